@@ -9,7 +9,7 @@ import {Mandates} from "./Mandates.sol";
 
 /// @title Restarts of a cluster after a full outage
 /// @notice The leader names the boots that continue the log. Members normally wait for each other,
-/// and the owner can permit them to go on without some.
+/// and the owner or its guardian can permit them to go on without some.
 abstract contract ColdStarts is Mandates, IColdStarts {
     using SlotBitmap for uint256;
 
@@ -33,15 +33,59 @@ abstract contract ColdStarts is Mandates, IColdStarts {
     }
 
     /// @inheritdoc IColdStarts
-    function permitColdStart(uint256 absentSlots) external onlyOwner {
+    function permitColdStart(uint256 absentSlots) external {
+        _beginPermit();
+        for (uint256 slots = absentSlots; slots != 0; slots = slots.withoutLowest()) {
+            uint8 slot = slots.lowest();
+            require(_activeSlots.contains(slot), NotActive(slot));
+            _addToPermit(_seats[slot].wallet);
+        }
+        _completePermit(absentSlots);
+    }
+
+    /// @inheritdoc IColdStarts
+    function permitColdStartWithout(address[] calldata wallets) external {
+        _beginPermit();
+        require(wallets.length <= SLOT_COUNT, PermitTooLong(wallets.length, SLOT_COUNT));
+        uint256 absentSlots = 0;
+        for (uint256 i = 0; i < wallets.length; ++i) {
+            address wallet = wallets[i];
+            Wallet storage known = _wallets[wallet];
+            require(known.tokenId != 0, NotRegistered(wallet));
+            if (_isMember(known)) absentSlots = absentSlots.including(known.slot);
+            _addToPermit(wallet);
+        }
+        _completePermit(absentSlots);
+    }
+
+    /// @inheritdoc IColdStarts
+    function setGuardian(address newGuardian) external onlyOwner {
+        _guardian = newGuardian;
+        emit GuardianSet(newGuardian);
+    }
+
+    function _beginPermit() private {
+        if (msg.sender != _guardian) _checkOwner();
         require(_cluster.mandate != 0, NotStarted());
-        uint256 strangers = absentSlots & ~_activeSlots;
-        require(strangers == 0, NotActive(strangers.lowest()));
+
+        _permit.walletCount = 0;
+    }
+
+    function _addToPermit(address wallet) private {
+        // Unchecked: a permit has at most 256 wallets.
+        unchecked {
+            _permit.wallets[_permit.walletCount++] = wallet;
+        }
+        emit AbsencePermitted(wallet);
+    }
+
+    function _completePermit(uint256 absentSlots) private {
         uint256 remaining = (_activeSlots & ~absentSlots).count();
         require(remaining >= _quorum(), PermitBelowQuorum(remaining, _quorum()));
 
-        uint64 expiry = absentSlots == 0 ? 0 : uint64(block.timestamp + PERMIT_SECONDS);
-        _permit = Permit(absentSlots, expiry);
+        uint64 expiry = _permit.walletCount == 0 ? 0 : uint64(block.timestamp + PERMIT_SECONDS);
+        _permit.absentSlots = absentSlots;
+        _permit.expiry = expiry;
         _cluster.hasPermit = absentSlots != 0;
         emit ColdStartPermitted(absentSlots, expiry);
     }

@@ -10,6 +10,7 @@ import {AppAuthorization} from "./AppAuthorization.sol";
 import {ColdStarts} from "./ColdStarts.sol";
 import {IAppAuth} from "./interfaces/IAppAuth.sol";
 import {IAppAuthBasicManagement} from "./interfaces/IAppAuthBasicManagement.sol";
+import {IAppEpochAuth, IAppEpochAuthWithTicket} from "./interfaces/IAppEpochAuth.sol";
 import {IERC5192} from "./interfaces/IERC5192.sol";
 import {Configuration} from "./interfaces/MembershipTypes.sol";
 import {MembershipViews} from "./MembershipViews.sol";
@@ -32,7 +33,7 @@ import {TokenRenderer} from "./TokenRenderer.sol";
 /// removal. The leader hands over, admits, removes marked members, and makes a cold start after a
 /// full outage. The owner mints, keeps the allow-lists, revokes, and permits a cold start without
 /// some members. So it can stop members and keep out new ones, but has no call that names a leader,
-/// adds a member or changes a roster.
+/// adds a member or changes a roster. Its guardian can only give and withdraw such permits.
 ///
 /// THE OWNER IS STILL TRUSTED: it decides which code gets the app's keys. A node's wallet is
 /// derived from these keys and a secret on its disk. So allowed code can act as any member whose
@@ -43,7 +44,7 @@ contract DstackMembershipNFT is AppAuthorization, ColdStarts {
     /// also the version of the EIP-712 domain in which members sign.
     uint256 public constant VERSION = 2;
     /// @notice Counts additions that programs for this `VERSION` can ignore.
-    uint256 public constant REVISION = 1;
+    uint256 public constant REVISION = 2;
 
     bytes4 private constant ERC4906_INTERFACE_ID = 0x49064906;
 
@@ -58,7 +59,7 @@ contract DstackMembershipNFT is AppAuthorization, ColdStarts {
         RosterState(configuration)
     {}
 
-    /// @notice Serves the functions of `IMembershipViews`.
+    /// @notice Serves the functions of `IMembershipViews` and `IKmsViews`.
     /// @dev The contract first calls itself with a static call, so the delegated code cannot write.
     /// Its only other call to itself is `onERC721Received`, which the views do not have.
     fallback(bytes calldata input) external returns (bytes memory) {
@@ -82,6 +83,8 @@ contract DstackMembershipNFT is AppAuthorization, ColdStarts {
         returns (bool)
     {
         return interfaceId == type(IAppAuth).interfaceId
+            || interfaceId == type(IAppEpochAuth).interfaceId
+            || interfaceId == type(IAppEpochAuthWithTicket).interfaceId
             || interfaceId == type(IAppAuthBasicManagement).interfaceId
             || interfaceId == ERC4906_INTERFACE_ID || interfaceId == type(IERC5192).interfaceId
             || super.supportsInterface(interfaceId);

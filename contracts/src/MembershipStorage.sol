@@ -20,7 +20,7 @@ abstract contract MembershipStorage {
         uint8 nextSlot;
         /// The time at which the allowance of cold starts is full again.
         uint40 coldStartsRefilledAt;
-        /// False if `_permit` was used or never set. It saves a cold start two storage slots.
+        /// False if `_permit.absentSlots` is used up or empty. It saves a cold start two slots.
         bool hasPermit;
     }
 
@@ -61,10 +61,24 @@ abstract contract MembershipStorage {
         uint16 seat;
     }
 
-    /// @dev The owner's permit for one cold start without these members.
+    /// @dev A permit for a cold start without some members.
     struct Permit {
+        /// The active members among `wallets`.
         uint256 absentSlots;
         uint64 expiry;
+        uint16 walletCount;
+        /// Everyone whom the permit names. Neither a removal nor a cold start changes this list.
+        /// It is not an array, so that replacing a long list costs no more than a short one.
+        mapping(uint256 position => address) wallets;
+    }
+
+    /// @dev One storage slot: 20 + 4 + 4 bytes.
+    struct App {
+        address id;
+        /// The KMS derives the app's keys for this epoch.
+        uint32 epoch;
+        /// Keys of earlier epochs are refused.
+        uint32 oldestEpoch;
     }
 
     uint64 internal _lastTokenId;
@@ -85,6 +99,21 @@ abstract contract MembershipStorage {
     /// @dev Keyed by mandate, so that no vote can count in another one.
     mapping(uint64 mandate => uint256 bitmap) internal _voters;
     Permit internal _permit;
+    address internal _guardian;
+
+    /// @dev How often the source of the members' shared secrets has changed.
+    uint64 internal _kmsGeneration;
+    App internal _app;
+    /// @dev Oldest first. Never empty, and without zero or repeats.
+    address[] internal _kmsRoots;
+
+    mapping(bytes32 composeHash => bool allowed) internal _allowedComposeHashes;
+    mapping(bytes32 deviceId => bool allowed) internal _allowedDeviceIds;
+    mapping(bytes32 osImageHash => bool allowed) internal _allowedOsImages;
+    uint256 internal _osImageCount;
+    bool internal _allowAnyDevice;
+    bool internal _requireTcbUpToDate;
+    bool internal _allowAnyTeeVariant;
 
     function _quorum() internal view returns (uint256) {
         // Unchecked: there are at most 256 members.
@@ -98,7 +127,12 @@ abstract contract MembershipStorage {
         return _cluster.mandate != 0 && _activeSlots.contains(slot);
     }
 
-    /// @dev The members that a cold start may excuse now.
+    /// @dev Whether this wallet is an active member of a mandate.
+    function _isMember(Wallet storage wallet) internal view returns (bool) {
+        return wallet.seat != 0 && _isSeated(wallet.slot);
+    }
+
+    /// @dev The active members that a cold start may excuse now.
     function _permittedSlots() internal view returns (uint256) {
         return _cluster.hasPermit && block.timestamp < _permit.expiry ? _permit.absentSlots : 0;
     }

@@ -13,13 +13,13 @@ import {
     TokenStanding,
     TokenView
 } from "./interfaces/MembershipTypes.sol";
+import {KmsViews} from "./KmsViews.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
-import {MembershipStorage} from "./MembershipStorage.sol";
 
 /// @title Read-only functions for which the membership contract has no room
 /// @notice The membership contract creates this contract, and runs its code on its own storage
 /// inside a static call. Called at its own address, it describes an empty cluster.
-contract MembershipViews is MembershipStorage, IMembershipViews {
+contract MembershipViews is KmsViews, IMembershipViews {
     using SlotBitmap for uint256;
 
     /// @inheritdoc IMembershipViews
@@ -76,6 +76,26 @@ contract MembershipViews is MembershipStorage, IMembershipViews {
     /// @inheritdoc IMembershipViews
     function coldStartPermit() external view returns (uint256 absentSlots) {
         return _permittedSlots();
+    }
+
+    /// @inheritdoc IMembershipViews
+    function excusedFormerMembers() external view returns (address[] memory wallets) {
+        if (block.timestamp >= _permit.expiry) return wallets;
+        address[] memory former = new address[](_permit.walletCount);
+        uint256 count = 0;
+        for (uint256 i = 0; i < former.length; ++i) {
+            address wallet = _permit.wallets[i];
+            if (!_isMember(_wallets[wallet])) former[count++] = wallet;
+        }
+        wallets = new address[](count);
+        for (uint256 i = 0; i < count; ++i) {
+            wallets[i] = former[i];
+        }
+    }
+
+    /// @inheritdoc IMembershipViews
+    function guardian() external view returns (address) {
+        return _guardian;
     }
 
     /// @inheritdoc IMembershipViews

@@ -3,22 +3,19 @@ pragma solidity 0.8.37;
 
 import {INodeAccess} from "./interfaces/INodeAccess.sol";
 import {IRegistrationPolicy} from "./interfaces/IRegistrationPolicy.sol";
+import {KeyProof} from "./interfaces/MembershipTypes.sol";
 import {Endpoints} from "./libraries/Endpoints.sol";
 import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
 import {RosterState} from "./RosterState.sol";
 
-/// @title The KMS roots and app id that registrations must prove, and the format of endpoints
+/// @title The KMS roots, app id and app epochs that registrations prove, and endpoints' format
 abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     uint256 private constant KMS_ROOTS_MAX = 8;
+    uint256 private constant APP_EPOCHS_MAX = 8;
 
     /// @inheritdoc IRegistrationPolicy
     /// @dev A copy of the first of `_kmsRoots`, so that a registration reads only one slot.
     address public kmsRoot;
-    uint64 private _kmsGeneration;
-    /// @inheritdoc IRegistrationPolicy
-    address public appId;
-    /// @dev Oldest first. Never empty, and without zero or repeats.
-    address[] private _kmsRoots;
 
     constructor(address kmsRoot_) {
         _setKmsRoot(kmsRoot_);
@@ -66,17 +63,29 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     }
 
     /// @inheritdoc IRegistrationPolicy
-    function kmsRoots() external view returns (address[] memory roots, uint64 generation) {
-        return (_kmsRoots, _kmsGeneration);
+    function setAppEpochs(uint32 oldest, uint32 current) external onlyOwner {
+        // Unchecked: the first comparison rules out an underflow, and there will never be 2^64
+        // generations.
+        unchecked {
+            require(
+                oldest <= current && current - oldest < APP_EPOCHS_MAX,
+                InvalidAppEpochs(oldest, current)
+            );
+            if (oldest != _app.oldestEpoch && _cluster.mandate != 0) ++_kmsGeneration;
+        }
+        _app.oldestEpoch = oldest;
+        _app.epoch = current;
+        emit AppEpochsSet(oldest, current);
     }
 
-    /// @param signer The root that signed a key proof; zero if the signature is malformed.
-    function _requireKmsRoot(address signer) internal view {
-        if (signer == kmsRoot) return;
-        require(
-            _findKmsRoot(signer) < _kmsRoots.length,
-            KmsSignatureChain.InvalidKmsSignature(signer, kmsRoot)
-        );
+    /// @dev Requires that an allowed root signed the proof's app key, for an allowed epoch. A proof
+    /// does not name its epoch, so each one is tried.
+    function _requireIssuedAppKey(KeyProof calldata proof) internal view {
+        for (uint32 epoch = _app.oldestEpoch;; ++epoch) {
+            address signer = KmsSignatureChain.recoverKmsRoot(proof, _app.id, epoch);
+            if (signer == kmsRoot || _findKmsRoot(signer) < _kmsRoots.length) return;
+            require(epoch < _app.epoch, KmsSignatureChain.InvalidKmsSignature(signer, kmsRoot));
+        }
     }
 
     /// @dev For the URL that clients use.
@@ -116,7 +125,7 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
         _requireNotStarted();
         require(newAppId != address(0), INodeAccess.ZeroAddress());
 
-        appId = newAppId;
+        _app.id = newAppId;
         emit AppIdSet(newAppId);
     }
 

@@ -23,9 +23,8 @@ abstract contract Roster is RegistrationPolicy {
         _requireBootKey(record.bootKey);
         _requireEndpoint(record.endpoint);
         _requirePeerEndpoint(record.peerEndpoint);
-        _requireKmsRoot(
-            KmsSignatureChain.recoverKmsRoot(proof, msg.sender, record.instanceId, appId)
-        );
+        KmsSignatureChain.requireDerivedKey(proof, msg.sender, record.instanceId);
+        _requireIssuedAppKey(proof);
 
         uint8 slot = _takeSeat(tokenId, record);
         emit NodeRegistered(_cluster.mandate, slot, tokenId, msg.sender, record);

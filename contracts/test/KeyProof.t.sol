@@ -208,7 +208,8 @@ contract KeyProofTest is ClusterTest {
         address appId,
         address kmsRoot
     ) external pure {
-        assertEq(KmsSignatureChain.recoverKmsRoot(given, caller, instanceId, appId), kmsRoot);
+        KmsSignatureChain.requireDerivedKey(given, caller, instanceId);
+        assertEq(KmsSignatureChain.recoverKmsRoot(given, appId, 0), kmsRoot);
     }
 
     function purpose() private pure returns (string memory) {

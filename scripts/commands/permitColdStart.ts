@@ -1,9 +1,10 @@
-/** `permit-cold-start`: lets a cluster that waits for lost members go on without them. The contract's owner signs. */
+/** `permit-cold-start`: lets a cluster that waits for lost members go on without them. The owner or the guardian signs. */
 import type { Command } from "commander";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { printLine } from "../lib/terminal.ts";
 import { planColdStartPermit } from "../operations/deploy/coldStartPermit.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { readGuardian } from "../operations/deploy/guardian.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
 const warning =
@@ -18,6 +19,8 @@ export function command(): Command {
       `member that is permanently lost. ${warning}`,
     notes:
       "The other members must be a quorum. The permit lasts for 24 hours, and a member that responds is not left out.\n" +
+      "Name all members that /health lists, also those that the contract has removed: a permit replaces the last one.\n" +
+      "The contract's owner signs, or its guardian.\n" +
       "Without --contract it changes the local cluster, whose owner is an unlocked account.",
     examples: [
       ["permit-cold-start node3", "lets the local cluster go on without node3"],
@@ -25,7 +28,7 @@ export function command(): Command {
       ["permit-cold-start --withdraw --contract 0x… --account me", "withdraws an unused permit"],
     ],
   })
-    .argument("[member...]", "a member's name or wallet address")
+    .argument("[member...]", "the name or wallet address of a member, or of a removed one")
     .option("--withdraw", "withdraw the permit", false);
   return withOwnerOptions(baseCommand);
 }
@@ -38,7 +41,9 @@ export async function main(args: readonly string[]): Promise<Result> {
     throw new UsageError("expected either the lost members, such as node3, or --withdraw");
   }
   const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
-  const steps = await planColdStartPermit(rpc, { contract, owner, members });
+  const guardian = await readGuardian(rpc, contract);
+  const sender = guardian !== null && sendOptions.signer?.address === guardian ? guardian : owner;
+  const steps = await planColdStartPermit(rpc, { contract, sender, members });
   if (!withdraw && steps.length > 0) printLine(warning);
   return confirmAndSend(rpc, steps, sendOptions, { contract, members });
 }

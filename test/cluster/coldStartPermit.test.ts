@@ -43,8 +43,6 @@ test("a cluster with one lost and one restarted member resumes with its data onc
   ]);
   await cluster.waitUntilServing(60_000, [1, 2]);
   expect((await increment(url(1))).value).toBe(before.value + 1);
-  // The cold start has used the permit up.
-  expect((await permit("--withdraw")).stdout).not.toContain("withdraw the permit");
 
   await cluster.restart(0);
   await cluster.waitUntilServing(60_000);

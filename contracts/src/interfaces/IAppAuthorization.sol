@@ -4,6 +4,7 @@ pragma solidity 0.8.37;
 /// @title Further rules on which instances get the app's keys
 interface IAppAuthorization {
     event AllowAnyDeviceSet(bool allowAnyDevice);
+    event AllowAnyTeeVariantSet(bool allowAnyTeeVariant);
     event RequireTcbUpToDateSet(bool requireTcbUpToDate);
     event OsImageHashAdded(bytes32 osImageHash);
     event OsImageHashRemoved(bytes32 osImageHash);
@@ -14,6 +15,10 @@ interface IAppAuthorization {
     /// @notice Allows every machine, listed or not. Only the owner may call it.
     function setAllowAnyDevice(bool allowed) external;
 
+    /// @notice Allows machines that the KMS does not report as "dstack-tdx". They are refused by
+    /// default. Only the owner may call it.
+    function setAllowAnyTeeVariant(bool allowed) external;
+
     /// @notice Requires the platform's TCB status to be `UpToDate`. Only the owner may call it.
     function setRequireTcbUpToDate(bool required) external;
 
@@ -23,17 +28,4 @@ interface IAppAuthorization {
 
     /// @notice Takes an OS image off the list, unless it is the last. Only the owner may call it.
     function removeOsImageHash(bytes32 osImageHash) external;
-
-    function allowedComposeHashes(bytes32 composeHash) external view returns (bool);
-
-    function allowedDeviceIds(bytes32 deviceId) external view returns (bool);
-
-    function allowedOsImages(bytes32 osImageHash) external view returns (bool);
-
-    /// @notice How many OS images are listed; with none listed, every image is allowed.
-    function osImageCount() external view returns (uint256);
-
-    function allowAnyDevice() external view returns (bool);
-
-    function requireTcbUpToDate() external view returns (bool);
 }

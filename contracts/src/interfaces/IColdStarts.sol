@@ -6,9 +6,13 @@ interface IColdStarts {
     /// @notice A cold start began this mandate. The boot keys are ascending by slot; `former` is
     /// the beginning that it follows.
     event ColdStarted(uint64 indexed mandate, bytes32[] bootKeys, bytes32 former);
-    /// @notice The owner permitted one cold start without these members, before `expiry` (seconds
-    /// since the Unix epoch). Both values are 0 if the owner withdrew the permit.
+    /// @notice One cold start is permitted without these active members, before `expiry` (seconds
+    /// since the Unix epoch). Both values are 0 if the permit was withdrawn.
     event ColdStartPermitted(uint256 absentSlots, uint64 expiry);
+    /// @notice The permit of the next `ColdStartPermitted` names this active or former member.
+    event AbsencePermitted(address indexed wallet);
+    /// @notice The owner named a guardian; zero: there is none.
+    event GuardianSet(address indexed guardian);
 
     /// @notice A cold start gives one boot key, possibly zero, for each active member.
     error WrongBootKeyCount(uint256 count, uint256 expected);
@@ -24,6 +28,8 @@ interface IColdStarts {
     error TooManyColdStarts(uint256 allowedAt);
     /// @notice A permit must leave at least a quorum of the members.
     error PermitBelowQuorum(uint256 remaining, uint256 quorum);
+    /// @notice Nodes read a permit's wallets in one call, so their number is limited.
+    error PermitTooLong(uint256 length, uint256 lengthMax);
     /// @notice Only `coldStartWithPermit` may excuse a member, and only one in a valid permit.
     error AbsenceNotPermitted(uint8 slot);
     /// @notice `coldStartWithPermit` must excuse at least one member. Use `coldStart` instead.
@@ -37,14 +43,26 @@ interface IColdStarts {
     function coldStart(uint64 mandate, bytes32[] calldata bootKeys, bytes32 former) external;
 
     /// @notice Like `coldStart`, but the boot key with all bits set excuses a member that the
-    /// owner's permit lists. The leader cannot be excused, and excused members do not count towards
+    /// permit lists. The leader cannot be excused, and excused members do not count towards
     /// the quorum of named boots.
     function coldStartWithPermit(uint64 mandate, bytes32[] calldata bootKeys, bytes32 former)
         external;
 
-    /// @notice Permits one cold start without these members, and replaces any earlier permit. It
-    /// ends after 24 hours, or with the next cold start of either kind. A member that is removed
-    /// drops out of it. Only the owner may call it.
+    /// @notice Permits a cold start without these wallets, and replaces any earlier permit. Only
+    /// the owner and the guardian may call it. The permit lasts 24 hours. Its active members must
+    /// leave a quorum, and are excused only until the next cold start of either kind. Its former
+    /// members are excused for the whole time, and so is an active one once it is removed.
+    /// @dev A cold start also waits for a removed member until the log has settled its removal.
+    /// This contract does not know the log, so the nodes check that part of the permit themselves.
+    /// @param wallets up to 256 wallets that are or were registered; none withdraws the permit
+    function permitColdStartWithout(address[] calldata wallets) external;
+
+    /// @notice Like `permitColdStartWithout`, for active members only.
     /// @param absentSlots bit i is set for the active member in slot i; 0 withdraws the permit
     function permitColdStart(uint256 absentSlots) external;
+
+    /// @notice Names the one account besides the owner that may give and withdraw permits. Only the
+    /// owner may call it. Like the allow-lists, the guardian stays when the owner changes.
+    /// @param newGuardian zero for none
+    function setGuardian(address newGuardian) external;
 }

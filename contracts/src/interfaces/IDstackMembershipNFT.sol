@@ -2,11 +2,11 @@
 pragma solidity 0.8.37;
 
 import {IERC721} from "@openzeppelin/contracts/token/ERC721/IERC721.sol";
-import {IAppAuth} from "./IAppAuth.sol";
 import {IAppAuthBasicManagement} from "./IAppAuthBasicManagement.sol";
 import {IAppAuthorization} from "./IAppAuthorization.sol";
 import {ICheckpoints} from "./ICheckpoints.sol";
 import {IColdStarts} from "./IColdStarts.sol";
+import {IKmsViews} from "./IKmsViews.sol";
 import {IMembershipViews} from "./IMembershipViews.sol";
 import {INodeAccess} from "./INodeAccess.sol";
 import {IRegistrationPolicy} from "./IRegistrationPolicy.sol";
@@ -23,7 +23,7 @@ interface IDstackMembershipNFT is
     IColdStarts,
     IMembershipViews,
     ICheckpoints,
-    IAppAuth,
+    IKmsViews,
     IAppAuthBasicManagement,
     IAppAuthorization
 {

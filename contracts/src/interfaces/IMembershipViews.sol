@@ -34,6 +34,13 @@ interface IMembershipViews is IERC5192 {
     /// the permit has expired or was used.
     function coldStartPermit() external view returns (uint256 absentSlots);
 
+    /// @notice The wallets in the permit that are not active members now. A cold start need not
+    /// wait for them. It is empty once the permit has expired, but a cold start does not use it up.
+    function excusedFormerMembers() external view returns (address[] memory wallets);
+
+    /// @notice The account besides the owner that may give and withdraw permits; zero if none.
+    function guardian() external view returns (address);
+
     /// @notice A token's name, standing and slot. Reverts if the token does not exist.
     function tokenOf(uint256 tokenId) external view returns (TokenView memory);
 

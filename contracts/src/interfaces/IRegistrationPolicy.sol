@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @title The KMS roots and app id that registrations must prove, and the format of endpoints
+/// @title The KMS roots, app id and app epochs that registrations prove, and endpoints' format
 interface IRegistrationPolicy {
     /// @notice This is now the oldest allowed KMS root. The one before it is no longer allowed.
     event KmsRootSet(address indexed kmsRoot);
@@ -11,6 +11,8 @@ interface IRegistrationPolicy {
     event KmsRootRemoved(address indexed kmsRoot);
     /// @notice Keys of this app are accepted from now on, and no others.
     event AppIdSet(address indexed appId);
+    /// @notice Keys of the app epochs from `oldest` to `current` are accepted.
+    event AppEpochsSet(uint32 oldest, uint32 current);
 
     /// @notice Mandate 1 has begun, so the app id can no longer change, and KMS roots can only be
     /// added and removed.
@@ -30,6 +32,8 @@ interface IRegistrationPolicy {
     /// @notice An endpoint is `http://` or `https://` and a lower-case host, then optionally a port
     /// and a path.
     error InvalidEndpoint(string endpoint);
+    /// @notice Between one and eight app epochs must be allowed.
+    error InvalidAppEpochs(uint32 oldest, uint32 current);
 
     /// @notice Replaces all KMS roots by this one. Only the owner may call it, before mandate 1.
     function setKmsRoot(address newKmsRoot) external;
@@ -45,13 +49,13 @@ interface IRegistrationPolicy {
     /// 1.
     function setAppId(address newAppId) external;
 
+    /// @notice Rotates the app's key. The KMS derives the keys of `current` for each instance that
+    /// boots, and keys from `oldest` to `current` are accepted. If `oldest` changes, members also
+    /// replace their shared secrets. Only the owner may call it.
+    /// @dev Unlike in dstack's own contract, both values may fall. A KMS or a guest OS without app
+    /// epochs boots nothing unless `current` is 0, and this contract cannot be upgraded.
+    function setAppEpochs(uint32 oldest, uint32 current) external;
+
     /// @notice Address of the oldest allowed KMS root. The members' shared secrets come from it.
     function kmsRoot() external view returns (address);
-
-    /// @return roots All allowed KMS roots, oldest first.
-    /// @return generation How often `kmsRoot` has changed since mandate 1 began.
-    function kmsRoots() external view returns (address[] memory roots, uint64 generation);
-
-    /// @notice The app whose keys are accepted, as dstack writes it: the address of its contract.
-    function appId() external view returns (address);
 }

@@ -5,7 +5,8 @@ import {KeyProof} from "../interfaces/MembershipTypes.sol";
 import {Signatures} from "./Signatures.sol";
 
 /// @title Checks dstack's key derivation: the signature chain from the KMS root to a node's key
-/// @notice The KMS signs `"dstack-kms-issued:" + app id + app key`; the app key signs
+/// @notice The KMS signs `"dstack-kms-issued:" + app id + app key`, or from app epoch 1 on
+/// `"dstack-kms-issued-v2:" + app id + epoch + app key`. The app key signs
 /// `purpose + ":" + hex(node key)`. Both are raw keccak256 messages over compressed keys, without
 /// Ethereum's prefix. The purpose binds the instance, which the derivation path would not: dstack
 /// does not sign the path.
@@ -24,16 +25,12 @@ library KmsSignatureChain {
     /// or app key. `signer` is zero if it is malformed.
     error InvalidKmsSignature(address signer, address expected);
 
-    /// @notice Reverts unless the proof shows that `caller`'s key was derived for this instance of
-    /// the app.
-    /// @return kmsRoot The root that signed the app key; zero if that signature is malformed. The
-    /// proof is worthless unless the caller checks this root.
-    function recoverKmsRoot(
-        KeyProof calldata proof,
-        address caller,
-        bytes20 instanceId,
-        address appId
-    ) internal pure returns (address kmsRoot) {
+    /// @notice Reverts unless the proof's app key derived `caller`'s key for this instance. That is
+    /// worthless unless the caller also checks the result of `recoverKmsRoot`.
+    function requireDerivedKey(KeyProof calldata proof, address caller, bytes20 instanceId)
+        internal
+        pure
+    {
         address key = _addressOf(proof.derivedPublicKey);
         require(key == caller, KeyNotCallers(key, caller));
 
@@ -44,9 +41,19 @@ library KmsSignatureChain {
             Signatures.DSTACK_V
         );
         require(appSigner == appKey, InvalidAppSignature(appSigner, appKey));
+    }
 
-        kmsRoot = Signatures.signerOf(
-            kmsMessageHash(proof.appPublicKey, appId), proof.kmsSignature, Signatures.DSTACK_V
+    /// @notice The root that signed the proof's app key, if it did so for this app and epoch; zero
+    /// if that signature is malformed.
+    function recoverKmsRoot(KeyProof calldata proof, address appId, uint32 appEpoch)
+        internal
+        pure
+        returns (address)
+    {
+        return Signatures.signerOf(
+            kmsMessageHash(proof.appPublicKey, appId, appEpoch),
+            proof.kmsSignature,
+            Signatures.DSTACK_V
         );
     }
 
@@ -68,13 +75,16 @@ library KmsSignatureChain {
     }
 
     /// @notice The hash that the KMS root signs for an app key.
-    function kmsMessageHash(bytes calldata appPublicKey, address appId)
+    function kmsMessageHash(bytes calldata appPublicKey, address appId, uint32 appEpoch)
         internal
         pure
         returns (bytes32)
     {
         // encodePacked: dstack's own format. All parts have fixed lengths.
-        return keccak256(abi.encodePacked("dstack-kms-issued:", appId, _compress(appPublicKey)));
+        bytes memory prefix = appEpoch == 0
+            ? abi.encodePacked("dstack-kms-issued:", appId)
+            : abi.encodePacked("dstack-kms-issued-v2:", appId, appEpoch);
+        return keccak256(abi.encodePacked(prefix, _compress(appPublicKey)));
     }
 
     /// @dev Does not check that the point is on the curve: a point off the curve has no private

@@ -26,6 +26,7 @@ contract Handler is ClusterTest {
     bool public beganWithoutColdStart;
     bool public departedWithoutConsent;
     bool public removedWithoutLeaving;
+    bool public strangerGavePermit;
     mapping(uint64 mandate => uint256) public votesCast;
 
     /// Deriving a wallet from its key takes longer than most calls of the contract.
@@ -176,6 +177,20 @@ contract Handler is ClusterTest {
         );
     }
 
+    function doSetGuardian(bool isNamed) external {
+        attempt(OWNER, abi.encodeCall(nft.setGuardian, (isNamed ? STRANGER : address(0))));
+    }
+
+    function doPermitWithout(uint256 i, uint256 j, bool byOwner) external {
+        address[] memory named = new address[](2);
+        (named[0], named[1]) = (_wallets[node(i)], _wallets[node(j)]);
+        bytes32 before = permitHash();
+        attempt(byOwner ? OWNER : STRANGER, abi.encodeCall(nft.permitColdStartWithout, (named)));
+        if (!byOwner && nft.guardian() != STRANGER && permitHash() != before) {
+            strangerGavePermit = true;
+        }
+    }
+
     function doAnchor(uint256 signers, uint64 index) external {
         Checkpoint memory checkpoint = Checkpoint({
             beginning: newestBeginning(),
@@ -258,6 +273,10 @@ contract Handler is ClusterTest {
         for (uint256 i = 0; i < cluster.members.length; ++i) {
             if (cluster.members[i].wallet == wallet) return (true, cluster.members[i]);
         }
+    }
+
+    function permitHash() private view returns (bytes32) {
+        return keccak256(abi.encode(nft.coldStartPermit(), nft.excusedFormerMembers()));
     }
 
     /// @dev All that a mandate fixes: who sits where and under which boot key.

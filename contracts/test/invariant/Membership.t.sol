@@ -47,6 +47,8 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         noMemberIsRemovedThatIsNeitherDepartingNorRevoked();
         anchorsGrow();
         permitListsOnlyMembers(members);
+        excusedFormerMembersOnceRegisteredAndAreNotActive(members);
+        onlyTheOwnerAndTheGuardianGivePermits();
         tokenInUseStaysWithItsHolder();
     }
 
@@ -130,6 +132,23 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
 
     function permitListsOnlyMembers(Member[] memory members) private view {
         assertEq(nft.coldStartPermit() & ~bitmapOf(members), 0);
+    }
+
+    function excusedFormerMembersOnceRegisteredAndAreNotActive(Member[] memory members)
+        private
+        view
+    {
+        address[] memory excused = nft.excusedFormerMembers();
+        for (uint256 i = 0; i < excused.length; ++i) {
+            assertNotEq(nft.nodeOf(excused[i]).tokenId, 0);
+            for (uint256 j = 0; j < members.length; ++j) {
+                assertNotEq(excused[i], members[j].wallet);
+            }
+        }
+    }
+
+    function onlyTheOwnerAndTheGuardianGivePermits() private view {
+        assertFalse(handler.strangerGavePermit());
     }
 
     function anchorsGrow() private view {

@@ -26,6 +26,17 @@ library Dstack {
         });
     }
 
+    /// @notice The root's signature for an app key of epoch 1 or later.
+    function epochSignature(uint256 kmsKey, uint256 appKey, address appId, uint32 epoch)
+        internal
+        returns (bytes memory)
+    {
+        bytes memory message = bytes.concat(
+            "dstack-kms-issued-v2:", bytes20(appId), bytes4(epoch), compressed(appKey)
+        );
+        return sign(kmsKey, keccak256(message));
+    }
+
     function purposeOf(bytes20 instanceId) internal pure returns (string memory) {
         return string.concat("cluster-node:", hexOf(abi.encodePacked(instanceId)));
     }

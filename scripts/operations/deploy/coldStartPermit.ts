@@ -1,4 +1,4 @@
-/** The owner's permit for one cold start without some members (protocol.md, 10.13). */
+/** The permit for one cold start without some members (protocol.md, 10.13). */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
@@ -10,74 +10,127 @@ import { createMemberNames, listNames } from "../../../node/src/runtime/contract
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
+import { findFormerWallet } from "./formerMembers.ts";
 import type { Step } from "./planTypes.ts";
 
 export type PermitRequest = {
   readonly contract: Address;
-  readonly owner: Address;
+  /** The owner or the guardian. */
+  readonly sender: Address;
   /** Names or wallet addresses. None withdraws the permit. */
   readonly members: readonly string[];
 };
 
 type NamedMember = {
-  readonly slot: number;
+  /** null for a former member. */
+  readonly slot: number | null;
+  readonly wallet: Address;
   readonly name: string;
+};
+
+type ActiveMember = NamedMember & {
   /** The name, the name of its token id, and its wallet, in lower case. */
   readonly aliases: readonly string[];
 };
 
-const permitFunction = AbiFunction.fromAbi(membershipAbi, "permitColdStart");
-const permitGas = 120_000n;
+const bySlots = AbiFunction.fromAbi(membershipAbi, "permitColdStart");
+const byWallets = AbiFunction.fromAbi(membershipAbi, "permitColdStartWithout");
+const permitGas = { base: 120_000n, perMember: 35_000n };
 const nameSearchMsMax = 20_000;
+const wayOut =
+  "restart the remaining members once with COLD_START=majority, as " +
+  '"A member is permanently lost" in docs/troubleshooting.md describes';
 
 /**
- * @returns no step if there is no permit to withdraw. A permit that exists is sent again, which renews it.
+ * @returns no step if the contract shows that there is no permit to withdraw. A permit that exists is sent again, which
+ * renews it.
  * @throws UsageError
  */
 export async function planColdStartPermit(
   rpc: Endpoint,
-  { contract, owner, members: requested }: PermitRequest,
+  { contract, sender, members: requested }: PermitRequest,
 ): Promise<readonly Step[]> {
-  if ((await contractRevision(rpc, contract)) === 0) {
+  const revision = await contractRevision(rpc, contract);
+  if (revision === 0)
+    throw new UsageError(`${contract} was deployed before contracts had permits: ${wayOut}`);
+  const absent = requested.length === 0 ? [] : await findAbsent(rpc, contract, requested);
+  const former = absent.filter(({ slot }) => slot === null);
+  if (revision === 1 && former.length > 0) {
     throw new UsageError(
-      `${contract} was deployed before contracts had permits: restart the remaining members with COLD_START=majority`,
+      `${contract} has removed ${formatNames(former)}, and was deployed before permits could name removed members: ${wayOut}`,
     );
   }
-  const toStep = (what: string, slots: bigint): Step => {
-    const data = AbiFunction.encodeData(permitFunction, [slots]);
-    return { what, by: owner, to: contract, data, value: 0n, gas: permitGas };
-  };
-  if (requested.length === 0) {
-    const read = {
-      address: contract,
-      abi: membershipAbi,
-      functionName: "coldStartPermit",
-    } as const;
-    const permitted = await createViemActions(rpc).readContract(read);
-    return permitted === 0n ? [] : [toStep("withdraw the permit for a cold start", 0n)];
-  }
-  const members = await readMembers(rpc, contract);
-  const absent = [...new Set(requested.map((text) => findMember(members, text)))];
-  const names = listNames(absent.map(({ name }) => name));
-  const quorum = quorumSize(members.length);
-  if (members.length - absent.length < quorum) {
-    throw new UsageError(
-      `a cold start needs ${quorum} of the ${members.length} members, so it cannot go without ${names}: ` +
-        "bring a member back, or restore a backup into a new cluster",
-    );
-  }
-  const slots = absent.reduce((bitmap, { slot }) => bitmap | (1n << BigInt(slot)), 0n);
-  return [toStep(`permit one cold start without ${names}`, slots)];
+  // From revision 2 on, a used permit still excuses its members once they are removed, which no view shows before.
+  if (revision === 1 && absent.length === 0 && (await readPermittedSlots(rpc, contract)) === 0n)
+    return [];
+  const data =
+    revision === 1
+      ? AbiFunction.encodeData(bySlots, [toBitmap(absent)])
+      : AbiFunction.encodeData(byWallets, [absent.map(({ wallet }) => wallet)]);
+  const what =
+    absent.length === 0
+      ? "withdraw the permit for a cold start"
+      : `permit one cold start without ${formatNames(absent)}`;
+  const gas = permitGas.base + permitGas.perMember * BigInt(absent.length);
+  return [{ what, by: sender, to: contract, data, value: 0n, gas }];
 }
 
-function findMember(members: readonly NamedMember[], text: string): NamedMember {
+/** @throws UsageError if a member is unknown, or if the others are not a quorum */
+async function findAbsent(
+  rpc: Endpoint,
+  contract: Address,
+  requested: readonly string[],
+): Promise<readonly NamedMember[]> {
+  const members = await readMembers(rpc, contract);
+  const byWallet = new Map<Address, NamedMember>();
+  for (const text of requested) {
+    const member = await findMember(rpc, contract, members, text);
+    byWallet.set(member.wallet, member);
+  }
+  const absent = [...byWallet.values()];
+  const active = absent.filter(({ slot }) => slot !== null);
+  const quorum = quorumSize(members.length);
+  if (members.length - active.length >= quorum) return absent;
+  throw new UsageError(
+    `a cold start needs ${quorum} of the ${members.length} members, so it cannot go without ${formatNames(active)}: ` +
+      "bring a member back, or restore a backup into a new cluster",
+  );
+}
+
+async function findMember(
+  rpc: Endpoint,
+  contract: Address,
+  members: readonly ActiveMember[],
+  text: string,
+): Promise<NamedMember> {
   const member = members.find(({ aliases }) => aliases.includes(text.toLowerCase()));
   if (member !== undefined) return member;
+  const wallet = await findFormerWallet(rpc, contract, text);
+  if (wallet !== null && !members.some((active) => active.wallet === wallet))
+    return { slot: null, wallet, name: text };
   const names = members.map(({ name }) => name).join(", ");
-  throw new UsageError(`${text} is not a member: expected one of ${names}, or a wallet address`);
+  throw new UsageError(
+    `${text} is not a member: expected one of ${names}, or the wallet address of a member or of a removed one`,
+  );
 }
 
-async function readMembers(rpc: Endpoint, contract: Address): Promise<readonly NamedMember[]> {
+function formatNames(members: readonly NamedMember[]): string {
+  return listNames(members.map(({ name }) => name));
+}
+
+function toBitmap(members: readonly NamedMember[]): bigint {
+  return members.reduce(
+    (bitmap, { slot }) => bitmap | (slot === null ? 0n : 1n << BigInt(slot)),
+    0n,
+  );
+}
+
+function readPermittedSlots(rpc: Endpoint, contract: Address): Promise<bigint> {
+  const read = { address: contract, abi: membershipAbi, functionName: "coldStartPermit" } as const;
+  return createViemActions(rpc).readContract(read);
+}
+
+async function readMembers(rpc: Endpoint, contract: Address): Promise<readonly ActiveMember[]> {
   const read = { address: contract, abi: membershipAbi, functionName: "cluster" } as const;
   const { members } = await createViemActions(rpc).readContract(read);
   const names = createMemberNames();
@@ -94,6 +147,6 @@ async function readMembers(rpc: Endpoint, contract: Address): Promise<readonly N
   return members.map(({ slot, tokenId, wallet }) => {
     const name = names.forToken(tokenId);
     const aliases = [name, `token-${tokenId}`, wallet].map((alias) => alias.toLowerCase());
-    return { slot, name, aliases };
+    return { slot, wallet: wallet.toLowerCase() as Address, name, aliases };
   });
 }

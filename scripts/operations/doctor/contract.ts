@@ -1,6 +1,7 @@
 /** Checks the membership contract, and that it is registered with dstack's KMS. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
+import { readGuardian } from "../deploy/guardian.ts";
 import { type KmsReader, kmsReader } from "../deploy/kms.ts";
 import { fixedRootRemedy } from "../deploy/kmsRoots.ts";
 import { type Membership, readMembership } from "../deploy/membership.ts";
@@ -23,10 +24,12 @@ export async function checkContract(
     wallets: Object.values(members).filter((wallet) => wallet !== null),
   });
   const { mandate, appId, owner } = membership;
+  const guardian = await readGuardian(rpc, contract);
+  const accounts = `owner ${owner}${guardian === null ? "" : `, guardian ${guardian}`}`;
   const progress = mandate === 0 ? "the cluster has not started" : `mandate ${mandate}`;
   return [
     appId === contract
-      ? healthy("contract", `${contract}, ${progress}, owner ${owner}`)
+      ? healthy("contract", `${contract}, ${progress}, ${accounts}`)
       : failure(
           "contract",
           `it accepts keys of the app ${appId}`,

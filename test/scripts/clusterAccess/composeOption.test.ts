@@ -23,6 +23,7 @@ test.each([
   ["doctor", []],
   ["workload", [workload, "--remove"]],
   ["permit-cold-start", ["node3"]],
+  ["guardian", []],
 ])("%s looks for the project that --compose names", async (name, args) => {
   // This stand-in for Docker records its arguments, and lists no container.
   const folder = temporaryFolder();

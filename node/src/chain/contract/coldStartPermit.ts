@@ -8,9 +8,7 @@ import { hexText, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 
 const permitFunction = AbiFunction.fromAbi(membershipAbi, "coldStartPermit");
-const formerMembersFunction = AbiFunction.from(
-  "function excusedFormerMembers() view returns (address[])",
-);
+const formerMembersFunction = AbiFunction.fromAbi(membershipAbi, "excusedFormerMembers");
 const slotCount = 256;
 
 export type PermitReader = {

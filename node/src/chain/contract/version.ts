@@ -55,7 +55,8 @@ export async function contractVersion(endpoint: Endpoint, contract: string): Pro
 }
 
 /**
- * Revision 1 adds the owner's cold-start permit and the tokens' metadata.
+ * Revision 1 adds the owner's cold-start permit and the tokens' metadata. Revision 2 adds permits for former members,
+ * the guardian, and app epochs.
  *
  * @returns 0 if the contract has no `REVISION`
  * @throws ChainError chain.unreachable; RpcRefusal

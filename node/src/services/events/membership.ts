@@ -1,7 +1,10 @@
 /** The membership contract's events about members and leaders. */
 export const membershipEvents: readonly string[] = [
+  "event AbsencePermitted(address indexed wallet)",
   "event AllowAnyDeviceSet(bool allowAnyDevice)",
+  "event AllowAnyTeeVariantSet(bool allowAnyTeeVariant)",
   "event Anchored(bytes32 indexed beginning, uint64 indexed index, bytes32 logRoot, bytes32 stateHash)",
+  "event AppEpochsSet(uint32 oldest, uint32 current)",
   "event AppIdSet(address indexed appId)",
   "event Approval(address indexed owner, address indexed approved, uint256 indexed tokenId)",
   "event ApprovalForAll(address indexed owner, address indexed operator, bool approved)",
@@ -18,6 +21,7 @@ export const membershipEvents: readonly string[] = [
   "event EndpointUpdated(uint64 indexed mandate, uint8 indexed slot, string endpoint)",
   "event EquivocationProved(uint64 indexed mandate, uint8 indexed slot, bytes32 beginning, uint64 index, address wallet)",
   "event GateInstancesSet(bool gateInstances)",
+  "event GuardianSet(address indexed guardian)",
   "event InstanceAssigned(uint256 indexed tokenId, bytes20 indexed instanceId)",
   "event KmsRootAdded(address indexed kmsRoot)",
   "event KmsRootRemoved(address indexed kmsRoot)",

@@ -25,6 +25,7 @@ let rpc: Endpoint;
 let earlier: string;
 let released: string;
 let revisionZero: string;
+let revisionOne: string;
 
 beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
@@ -35,6 +36,7 @@ beforeAll(async () => {
   earlier = await deployRelease("d8055840");
   released = await deployRelease("e48c7c7e");
   revisionZero = await deployRelease("4838b3b4");
+  revisionOne = await deployRelease("90b2704d");
 });
 afterAll(() => world?.stop());
 
@@ -64,8 +66,9 @@ test("the current contract reports version 2", async () => {
   expect(await readRoster(rpc, contract)).toMatchObject({ format: 2, contractVersion: 2 });
 });
 
-test("the current contract has revision 1, and the contracts of 0.1.0 and 0.2.0 have revision 0", async () => {
-  expect(await contractRevision(rpc, world.membership.contract)).toBe(1);
+test("the current contract has revision 2, that of 0.3.0 has 1, and those of 0.1.0 and 0.2.0 have 0", async () => {
+  expect(await contractRevision(rpc, world.membership.contract)).toBe(2);
+  expect(await contractRevision(rpc, revisionOne)).toBe(1);
   expect(await contractRevision(rpc, released)).toBe(0);
   expect(await contractRevision(rpc, revisionZero)).toBe(0);
   expect(await contractVersion(rpc, revisionZero)).toBe(2);

@@ -1,0 +1,43 @@
+/** `guardian`: shows or names the account that may permit cold starts besides the owner. The contract's owner signs. */
+import type { Command } from "commander";
+import { address } from "../lib/arguments.ts";
+import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
+import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import type { Address } from "../operations/deploy/deployment.ts";
+import { planGuardian, readGuardian } from "../operations/deploy/guardian.ts";
+import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
+
+export function command(): Command {
+  const baseCommand = newCommand({
+    name: "guardian",
+    description:
+      "Shows the cluster's guardian, or names one by a transaction. The guardian may run `permit-cold-start`, and " +
+      "nothing else. Name one if the owner is slow, such as a governance whose votes take days.",
+    notes:
+      "There is at most one guardian. It stays when the contract gets another owner.\n" +
+      "Without --contract it uses the local cluster, whose owner is an unlocked account.",
+    examples: [
+      ["guardian", "shows the local cluster's owner and guardian"],
+      ["guardian 0x… --contract 0x… --account me", "names the guardian of another cluster"],
+      ["guardian --remove --contract 0x… --account me", "leaves that cluster without one"],
+    ],
+  })
+    .argument("[address]", "the new guardian", address)
+    .option("--remove", "remove the guardian", false);
+  return withOwnerOptions(baseCommand);
+}
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const parsed = command().parse(args, { from: "user" });
+  const { remove } = parsed.opts<{ readonly remove: boolean }>();
+  const named = (parsed.processedArgs[0] as Address | undefined) ?? null;
+  if (named !== null && remove) throw new UsageError("expected an address or --remove, not both");
+  const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
+  if (named === null && !remove) {
+    const guardian = await readGuardian(rpc, contract);
+    const text = `owner     ${owner}\nguardian  ${guardian ?? "none"}`;
+    return { exitCode: exitCodes.success, document: { contract, owner, guardian }, text };
+  }
+  const steps = await planGuardian(rpc, { contract, owner, guardian: named });
+  return confirmAndSend(rpc, steps, sendOptions, { contract, guardian: named });
+}

@@ -1,0 +1,51 @@
+/** The guardian: the one account besides the owner that may give and withdraw permits for a cold start. */
+import * as AbiFunction from "ox/AbiFunction";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { contractRevision } from "../../../node/src/chain/contract/version.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { UsageError } from "../../lib/command.ts";
+import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
+import type { Address } from "./deployment.ts";
+import { gasLimits } from "./gas.ts";
+import type { Step } from "./planTypes.ts";
+
+export type GuardianRequest = {
+  readonly contract: Address;
+  readonly owner: Address;
+  /** null removes the guardian. */
+  readonly guardian: Address | null;
+};
+
+const nobody: Address = `0x${"00".repeat(20)}`;
+
+/**
+ * @returns null if there is none, also if the contract is too old to have one
+ * @throws ChainError, RpcRefusal
+ */
+export async function readGuardian(rpc: Endpoint, contract: Address): Promise<Address | null> {
+  const read = { address: contract, abi: membershipAbi, functionName: "guardian" } as const;
+  const guardian = await createViemActions(rpc).readContract(read).catch(nullIfLacking);
+  return guardian === null || guardian === nobody ? null : (guardian.toLowerCase() as Address);
+}
+
+/**
+ * @returns no step if the contract has that guardian already
+ * @throws UsageError
+ */
+export async function planGuardian(
+  rpc: Endpoint,
+  { contract, owner, guardian }: GuardianRequest,
+): Promise<readonly Step[]> {
+  if (guardian === nobody)
+    throw new UsageError(`${nobody} is not an account: expected another address, or --remove`);
+  if ((await readGuardian(rpc, contract)) === guardian) return [];
+  if ((await contractRevision(rpc, contract)) < 2) {
+    throw new UsageError(
+      `${contract} was deployed before contracts had a guardian: deploy a new one, and copy the data with \`dstack-cluster move\``,
+    );
+  }
+  const setGuardian = AbiFunction.fromAbi(membershipAbi, "setGuardian");
+  const data = AbiFunction.encodeData(setGuardian, [guardian ?? nobody]);
+  const what = guardian === null ? "remove the guardian" : `make ${guardian} the guardian`;
+  return [{ what, by: owner, to: contract, data, value: 0n, gas: gasLimits.setGuardian }];
+}
