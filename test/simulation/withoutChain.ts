@@ -1,20 +1,24 @@
 /**
  * A minority is unreachable while the chain records nothing. The other members must soon serve clients all the same,
- * and after the outage the contract must name the leader that serves (protocol.md, section 13).
+ * and after the outage the contract must name the leader that serves (protocol.md, section 13). In other runs,
+ * all members restart one after another while no endpoint responds (section 14).
  */
 import { quorumSize } from "../../node/src/consensus/state/quorum.ts";
-import { createRandom } from "../../scripts/lib/random.ts";
+import { createRandom, type Random } from "../../scripts/lib/random.ts";
 import type { ChainOutage } from "./faults/chainOutages.ts";
 import { checkResponses, disconnectMinority, drawMinority } from "./minority.ts";
 import { describeState } from "./oracle/health.ts";
 import { Violation } from "./oracle/violation.ts";
 import { findServingHost, type Host } from "./world/host.ts";
+import { endProcess, startProcess } from "./world/machines.ts";
 import { runUntil, type World } from "./world/world.ts";
 
 /** How long the majority may be without a response, in suspicion times. No block counts towards it. */
 const silenceMax = 10;
 /** How long each leader is away before the next thing happens, in suspicion times. */
 const absence = 15;
+/** How long a member may take to rejoin, in suspicion times. */
+const rejoinMax = 40;
 /** A vote's deadline is at most 140 seconds ahead. */
 export const expiryMs = 145_000;
 /** How long the contract may take to catch up: in suspicion times, and in blocks and attempts for each election. */
@@ -31,6 +35,10 @@ export function tryWithoutChain(world: World, outage: ChainOutage): boolean {
   const random = createRandom(scenario.seed).fork(33);
   const minority = [...drawMinority(world, random)];
   if (minority.length === 0) return false;
+  if (outage === "all endpoints are down" && canRestartAll(world) && random.fork(1).chance(0.5)) {
+    checkRestartsWithoutChain(world, random);
+    return true;
+  }
   const survivors = listMembers(world).filter((host) => !minority.includes(host));
   const endOutage = startOutage(world, outage, random.pick(survivors));
   const returns = [disconnectMinority(world, minority, random)];
@@ -49,6 +57,40 @@ export function tryWithoutChain(world: World, outage: ChainOutage): boolean {
   world.trace.note(() => "all are back");
   for (const bringBack of returns) bringBack();
   return true;
+}
+
+/** The roster must not be about to change, because a restarted member could not read the new one. */
+function canRestartAll(world: World): boolean {
+  const { revoked, departing, pending } = world.chain.head();
+  const isRunning = ({ purpose, processes }: Host) =>
+    purpose === "serving" && processes.length === 1;
+  return (
+    revoked.size + departing.size + pending.length === 0 && listMembers(world).every(isRunning)
+  );
+}
+
+/** @throws Violation unless each member rejoins, and the contract catches up afterwards */
+function checkRestartsWithoutChain(world: World, random: Random): void {
+  const members = listMembers(world);
+  const first = random.pick([findServingHost(members) ?? random.pick(members), ...members]);
+  let endOutage: (() => void) | null = null;
+  for (const host of [first, ...members.filter((other) => other !== first)]) {
+    const [process] = host.processes;
+    if (process === undefined) continue;
+    // If the outage begins only after the first crash, that member's disk lacks the last recorded election.
+    if (random.chance(0.5)) endOutage ??= startOutage(world, "all endpoints are down", host);
+    endProcess(world, process);
+    if (endOutage === null) checkContractCatchesUp(world);
+    endOutage ??= startOutage(world, "all endpoints are down", host);
+    if (random.chance(0.5)) checkServesWithoutChain(world, [host]);
+    const { replica } = startProcess(world, host, process.disk);
+    const untilMs = world.queue.nowMs() + rejoinMax * 10 * world.scenario.heartbeatMs;
+    if (!runUntil(world, untilMs, () => replica().status === "normal"))
+      throw new Violation("a member rejoins without the chain", describeState(world));
+  }
+  checkServesWithoutChain(world, []);
+  endOutage?.();
+  checkContractCatchesUp(world);
 }
 
 function listMembers({ chain, hosts }: World): readonly Host[] {

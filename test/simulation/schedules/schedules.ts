@@ -32,6 +32,7 @@ import {
   reorganisedRemoval,
   shrinkingUnderClone,
 } from "./members.ts";
+import { restartSchedules } from "./restarts.ts";
 import { snapshotBeforeSuffix } from "./snapshots.ts";
 import {
   coldStartOnQuorum,
@@ -75,6 +76,7 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   "both disks that hold a write are damaged": damagedQuorum,
   "a host keeps the process from when its member was the only one": keptFirstProcess,
   ...electionSchedules,
+  ...restartSchedules,
 };
 
 /**

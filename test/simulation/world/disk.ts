@@ -4,6 +4,7 @@
  * It keeps entries as bytes and reads them back like the journal, so a restart uses the entry codec.
  */
 import type { Promised, Write } from "../../../node/src/consensus/effect.ts";
+import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { type Entry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import type { Digest, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
@@ -19,13 +20,15 @@ export type Disk = {
   beforeIndex: number;
   entries: Entry[];
   damage: DamageMark | null;
+  /** What a process on this disk last read of the contract, and whether its endpoint misled it. */
+  storedView: { readonly view: ContractView; readonly isMisleading: boolean } | null;
   /** A process on this disk was shown a made-up cluster of its own: see madeUp.ts. */
   madeUp: boolean;
 };
 
 export function blankDisk(): Disk {
   const empty = { promised: null, snapshot: null, beforeIndex: 0, damage: null };
-  return { ...empty, entries: [], madeUp: false };
+  return { ...empty, entries: [], storedView: null, madeUp: false };
 }
 
 export function copyDisk(disk: Disk): Disk {

@@ -98,7 +98,9 @@ function accept(replica: Replica, unrecorded: readonly Election[]): Step {
 export function broadcastElections(replica: Replica): Step {
   const { elections, setup, nowMs } = replica;
   const unrecorded = listUnrecorded(elections);
-  const needsView = elections.isEnabled && cannotReadChain(replica);
+  // A boot that is still recovering may not know the cluster version.
+  const mayAsk = elections.isEnabled || replica.status === "recovering";
+  const needsView = mayAsk && cannotReadChain(replica);
   if (unrecorded.length === 0 && !needsView) return stay(replica);
   const isRepeatDue = nowMs - elections.repeatedMs >= setup.suspectAfterMs * repeatTimeouts;
   const effects = [...replica.peers.values()]
