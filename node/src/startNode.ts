@@ -17,7 +17,7 @@ import { getHealth } from "./runtime/report/report.ts";
 import { createAppSecretReader } from "./runtime/secrets/appSecrets.ts";
 import { startAttestation } from "./startup/attestation.ts";
 import { monitorCertificates } from "./startup/certificates.ts";
-import { findContract, register, watchContract } from "./startup/chain.ts";
+import { findContract, register, startFromStoredView, watchContract } from "./startup/chain.ts";
 import { type Clients, serveClients } from "./startup/clients.ts";
 import { createClientTls } from "./startup/clientTls.ts";
 import { monitorClock } from "./startup/clock.ts";
@@ -32,6 +32,7 @@ import type { NodeContext, NodeOptions } from "./startup/nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./startup/peers.ts";
 import { findQuotas } from "./startup/quotas.ts";
 import { openSecrets } from "./startup/secrets.ts";
+import { trackKnowledge } from "./startup/storedView.ts";
 import { monitorTimings, trackTimings } from "./startup/timings.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
@@ -114,10 +115,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   registerNodeGauges(metrics, nodeState, http.calls);
   registerUploadsGauge(metrics, config.dataDir);
   monitorTimings(context);
-  const joining = join(context, clients).catch((error: unknown) => {
-    const { exitCode, why } = describeStartFailure(error);
-    if (!signal.aborted) options.onHalt(exitCode, why);
-  });
+  const joining = join(context, clients).catch((error: unknown) => haltStart(context, error));
   return {
     reloadCertificate: certificates.reload,
     async stop() {
@@ -136,7 +134,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   nodeState.endpoint = fillPlaceholders(config.endpoint, enclave);
   if (isControlledByHost(context, enclave)) return;
 
-  const chain = await findContract(context, enclave);
+  const { chain, confirmed } = await findContract(context, enclave);
   const { chainId: id, contract, disagreeingEndpoints, funds } = chain;
   const { hasPermits, canExcuseFormerMembers } = chain;
   nodeState.chain = {
@@ -149,27 +147,36 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   };
   context.callContract = chain.callContract;
 
-  const secrets = await openSecrets(context, enclave, chain);
+  const knowledge = trackKnowledge(context, enclave, chain, confirmed);
+  const secrets = await openSecrets(context, enclave, chain, knowledge);
   context.readAppSecret = createAppSecretReader(secrets.shared, enclave.secret);
   const member = await createMember(context, enclave, chain, secrets);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
   const memberServices = connectServices(context, enclave, chain, member, secrets, clients);
   nodeState.memberServices = memberServices;
 
-  const { readAdmission } = secrets;
-  const attestation = startAttestation(context, enclave, { ...chain, readAdmission }, member);
+  if (confirmed !== null) startFromStoredView(context, member, confirmed);
+
+  const chainWithRoots = { ...chain, readAdmission: secrets.readAdmission };
+  const attestation = startAttestation(context, enclave, chainWithRoots, member, knowledge);
   context.attestation = attestation;
   nodeState.verdicts = attestation.verdicts;
 
-  member.attach(await connectToPeers(context, enclave, chain, attestation, member));
+  member.attach(await connectToPeers(context, enclave, chain, attestation, member, knowledge));
   nodeState.member = member;
   monitorClock(context, chain, member);
 
-  const watch = watchContract(context, chain, member, attestation.verdicts);
+  const watch = watchContract(context, chain, member, attestation.verdicts, knowledge);
   context.watch = watch;
-  const registered = await register(context, enclave, chain, attestation.prove);
-  if (registered === "this-boot") member.onRegistered();
-  watch.refresh();
+  async function registerBoot(): Promise<void> {
+    // A member that was removed while it ran registers again only after a restart.
+    if (member.removal() !== null) return;
+    const registered = await register(context, enclave, chain, attestation.prove);
+    if (registered === "this-boot") member.onRegistered();
+    watch.refresh();
+  }
+  if (confirmed === null) await registerBoot();
+  else watch.firstRead.then(registerBoot).catch((error: unknown) => haltStart(context, error));
 
   startDaemons({
     services,
@@ -185,6 +192,11 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   if (config.backupSchedule === null) return;
   const { runBackupSchedule } = await import("./startup/backupSchedule.ts");
   void runBackupSchedule(context, clients, config.backupSchedule);
+}
+
+function haltStart({ onHalt, signal }: NodeContext, error: unknown): void {
+  const { exitCode, why } = describeStartFailure(error);
+  if (!signal.aborted) onHalt(exitCode, why);
 }
 
 async function stop(

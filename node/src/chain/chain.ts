@@ -23,11 +23,12 @@ import {
   createContractReader,
   readBlock,
 } from "./contract/contractReader.ts";
-import { identifyChain } from "./contract/identify.ts";
+import { type IdentifyOptions, identifyChain } from "./contract/identify.ts";
 import { createMandateReader } from "./contract/mandates.ts";
 import { createPolicyChangeCheck } from "./contract/policyChanges.ts";
 import { createTokenNameFinder } from "./contract/tokenNames.ts";
 import { createViews } from "./contract/views.ts";
+import { withChainIdCheck } from "./endpoints/chainIdCheck.ts";
 import { createDisagreementLog } from "./endpoints/disagreements.ts";
 import { type Endpoints, failover } from "./endpoints/failover.ts";
 import { readWithQuorum } from "./endpoints/quorumRead.ts";
@@ -58,6 +59,7 @@ export type ChainOptions = {
    * Called at start-up after every failed attempt to reach the chain, with the reason why the node is still waiting.
    */
   readonly onWaiting?: (reason: string) => void;
+  readonly identifyWithoutChain?: IdentifyOptions["identifyWithoutChain"];
   readonly signal?: AbortSignal;
   readonly callTimeoutMs?: number;
   readonly minedTimeoutMs?: number;
@@ -97,7 +99,8 @@ export type ClusterChain = Chain &
   };
 
 /**
- * Resolves once the endpoints agree on the chain's id, and the contract exists there.
+ * Resolves once the endpoints agree on the chain's id, and the contract exists there, or once
+ * `identifyWithoutChain` has a result.
  *
  * @throws ChainError chain.wrongContract; the signal's reason, once it is aborted
  */
@@ -109,7 +112,10 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     withLagRetries(
       withMetrics(createRpcEndpoint(url, position, callTimeoutMs), count, options.log),
     );
-  const plainEndpoints = rpcUrls.map(openEndpoint);
+  let assumedId: number | null = null;
+  const plainEndpoints = rpcUrls.map((url, position) =>
+    withChainIdCheck(openEndpoint(url, position), () => assumedId),
+  );
   // For quorum reads. Where one response is enough, the next endpoint is called instead of waiting for a busy one.
   const endpoints = plainEndpoints.map(withRateLimitRetries);
   const readers = new Map(
@@ -117,10 +123,10 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
       (endpoint) => [endpoint, createContractReader(endpoint, contract, digest)] as const,
     ),
   );
-  const { onWaiting, signal } = options;
   const identification = { endpoints, quorum: rpcQuorum, contract, getReader, log };
-  const identified = await identifyChain({ ...identification, onWaiting, signal });
+  const identified = await identifyChain({ ...options, ...identification });
   const { chainId, contractVersion } = identified;
+  if (identified.isAssumed) assumedId = chainId;
   const { record: recordResults, disagreeing } = createDisagreementLog(log, count);
   const views = createViews({ ...identification, confirmations, onSettled: recordResults });
   const currentFees = createFeeEstimator(endpoints, rpcQuorum);

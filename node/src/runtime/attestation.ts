@@ -140,13 +140,15 @@ export type Admission = {
   readonly tcbUpToDateRequired: boolean;
 };
 
-/** Throws ChainError when the contract cannot be read. */
-export type ReadAdmission = (member: {
-  /** 32 bytes each. */
+/** The parts of a quote that the contract's allow-lists name: 32 bytes each. */
+export type Machine = {
   readonly composeHash: string;
   readonly deviceId: string;
   readonly osImageHash: string | null;
-}) => Promise<Admission>;
+};
+
+/** Throws ChainError when the contract cannot be read. */
+export type ReadAdmission = (machine: Machine) => Promise<Admission>;
 
 /** The result of verifying one boot. */
 export type Verdict =

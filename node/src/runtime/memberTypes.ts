@@ -115,7 +115,8 @@ export type Member = {
   readonly peerEvents: PeerEvents;
   attach(peers: Peers): void;
   peers(): Peers | null;
-  onView(view: ChainView): void;
+  /** @param stored only for a view from the disk, with the time at which other members read it */
+  onView(view: ChainView, stored?: { readonly readAtMs: number }): void;
   onRegistered(): void;
   /** Called with all boots that attestation refuses now. */
   onRefused(refused: readonly BootKey[]): void;

@@ -90,6 +90,8 @@ export type NodeStatus = {
     readonly contract: string | null;
     readonly block: number | null;
     readonly ageMs: number | null;
+    /** Set while the node runs on the view that it had stored, because it has not reached the chain since it started. */
+    readonly stored?: true;
     /** RPC endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
     readonly disagreeing: readonly string[];
     /** Why the last read failed, if it did. */

@@ -250,6 +250,9 @@ export type RecoverVoter = (
 
 export type PeerAddress = { readonly member: MemberId; readonly peerEndpoint: string };
 
+/** The length of the nonce in a request for a member's view of the contract. */
+export const viewNonceBytes = 32;
+
 /** A request between members outside of the protocol: to execute a client's call, or from a service. */
 export type PeerRequest =
   | { readonly kind: "command"; readonly payload: Uint8Array }

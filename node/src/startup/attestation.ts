@@ -9,6 +9,7 @@ import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
 import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
+import type { Knowledge } from "./storedView.ts";
 
 const pccsOutageImpact =
   "revocations are not seen, and no quote is accepted once the cached collateral and COLLATERAL_GRACE_MS have expired";
@@ -19,6 +20,7 @@ export function startAttestation(
   enclave: Enclave,
   chain: ClusterChain,
   member: Member,
+  { confirmed, admissions, fetchStatements }: Knowledge,
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
   const endOwnAttestation = member.peerEvents.attesting(enclave.wallet.address);
@@ -32,8 +34,13 @@ export function startAttestation(
     bootKey: identity.bootKey,
     tlsKey,
     chain,
-    dateMs: member.clock.nowMs,
-    newestView: () => member.chainView()?.view ?? null,
+    dateMs() {
+      const timeMsMin = member.chainView()?.isStored ? confirmed?.timeMsMin : undefined;
+      return Math.max(member.clock.nowMs(), timeMsMin ?? 0);
+    },
+    latestView: member.chainView,
+    admissions,
+    fetchStatements,
     onOwnProof: (problem) => {
       nodeState.attestation = problem;
       if (problem === null) endOwnAttestation();

@@ -17,6 +17,7 @@ import { sha256Chain } from "../storage/digest.ts";
 import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
+import { type ConfirmedView, confirmViewOnDisk, type Knowledge } from "./storedView.ts";
 
 const weiPerGwei = 1_000_000_000n;
 
@@ -35,13 +36,19 @@ function trackChainDependency({
 }
 
 /**
- * Resolves once the endpoints agree that the contract exists. @throws
- * ChainError chain.wrongContract
+ * Resolves once the endpoints agree that the contract exists, or the members have confirmed the view on this disk.
+ *
+ * @returns `confirmed` is null if the endpoints have responded
+ * @throws ChainError chain.wrongContract
  */
 export async function findContract(
-  { config, log, metrics, nodeState, onWaiting, signal }: NodeContext,
-  { wallet, keyProof }: Enclave,
-): Promise<ClusterChain> {
+  context: NodeContext,
+  enclave: Enclave,
+): Promise<{ readonly chain: ClusterChain; readonly confirmed: ConfirmedView | null }> {
+  const { config, log, metrics, nodeState, onWaiting, signal } = context;
+  const { wallet, keyProof } = enclave;
+  let confirmed: ConfirmedView | null = null;
+  let storedViewProblem = "";
   onWaiting("the chain");
   const reportProblem = trackChainDependency({ config, nodeState });
   const chain = await openChain({
@@ -57,12 +64,37 @@ export async function findContract(
     count: metrics.count,
     onWaiting(reason) {
       reportProblem(reason);
-      onWaiting(`the chain: ${reason}`);
+      onWaiting(`the chain: ${reason}; it cannot start from a stored view: ${storedViewProblem}`);
+    },
+    async identifyWithoutChain() {
+      const outcome = await confirmViewOnDisk(context, enclave);
+      if (!("problem" in outcome)) confirmed = outcome;
+      else if (outcome.problem !== storedViewProblem) {
+        storedViewProblem = outcome.problem;
+        log.info(
+          { part: "chain" },
+          `this node cannot start from a stored view: ${outcome.problem}`,
+        );
+      }
+      return confirmed;
     },
     signal,
   });
-  reportProblem(null);
-  return chain;
+  if (confirmed === null) reportProblem(null);
+  return { chain, confirmed };
+}
+
+/** Gives the member the view from the disk. Call this before attestation starts. */
+export function startFromStoredView(
+  { log }: NodeContext,
+  member: Member,
+  { view, readAtMs, ageMs }: ConfirmedView,
+): void {
+  member.onView(view, { readAtMs });
+  log.warn(
+    { part: "chain", block: Number(view.block.number), ageMs },
+    `the chain cannot be read, so this node starts from its stored view, which the members confirm and last read ${Math.round(ageMs / 1_000)} s ago`,
+  );
 }
 
 /** Passes the contract's state to the member, and verifies boots again when the contract's allowlists change. */
@@ -71,13 +103,17 @@ export function watchContract(
   chain: ClusterChain,
   member: Member,
   verdicts: Verdicts,
-): Watch {
+  knowledge: Knowledge,
+): Watch & { readonly firstRead: Promise<void> } {
   const { config, log, nodeState, signal } = context;
+  const { promise: firstRead, resolve: onRead } = Promise.withResolvers<void>();
   const reattest = startReattestation({
     verdicts,
     everyMs: config.reattestEveryMs,
     inUse: member.bootsInUse,
     policyChanged: chain.policyChanged,
+    onPolicyChange: knowledge.admissions.clear,
+    startsWithoutChain: knowledge.confirmed !== null,
     onRefused: member.onRefused,
     log: log.child({ part: "attestation" }),
     signal,
@@ -85,7 +121,9 @@ export function watchContract(
   const reportView = createViewReporter(context, chain);
   const reportProblem = trackChainDependency({ config, nodeState });
   const failures = trackRepeatedFailures();
-  return watchChain({
+  const stored = member.chainView();
+  if (stored !== null) reportView(stored.view);
+  const watch = watchChain({
     chain,
     // Writes are refused when the view is too old, so read often enough.
     pollMs: Math.min(config.chainPollMs, (config.maxChainLagMs ?? Number.POSITIVE_INFINITY) / 2),
@@ -100,8 +138,12 @@ export function watchContract(
         { block: Number(view.block.number), mandate, leader, confirmed },
         "the contract was read",
       );
+      if (member.chainView()?.isStored)
+        log.info({ part: "chain" }, "the chain was read, and replaces the stored view");
       member.onView(view);
       reattest.onView(view);
+      knowledge.save();
+      onRead();
     },
     onError: ({ fault, message }) => {
       nodeState.chainProblem = message;
@@ -110,6 +152,7 @@ export function watchContract(
     },
     signal,
   });
+  return { ...watch, firstRead };
 }
 
 /**

@@ -9,6 +9,7 @@ import type { Enclave } from "../tee/own/enclave.ts";
 import { openPeers } from "../transport/peers.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
 import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
+import type { Knowledge } from "./storedView.ts";
 
 /** Opens the channel to the other members. @throws Error when its address cannot be listened on */
 export async function connectToPeers(
@@ -17,6 +18,7 @@ export async function connectToPeers(
   { chainId, contract }: ClusterChain,
   { prove, verdicts }: NodeAttestation,
   member: Member,
+  { respond }: Knowledge,
 ): Promise<Peers> {
   const { config, identity, log, metrics } = context;
   // Import this before opening the peers: peer events must not fire before the caller has received the peers.
@@ -32,6 +34,7 @@ export async function connectToPeers(
     digest: sha256Chain,
     prove,
     verify: verdicts.verify,
+    respondWithView: respond,
     events: member.peerEvents,
     log: log.child({ part: "peers" }),
     count: metrics.count,

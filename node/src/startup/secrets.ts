@@ -1,7 +1,7 @@
 /** Connects the keyring to the guest agent, the disk, the contract and the other members. */
 import type { ClusterChain } from "../chain/chain.ts";
 import type { Boot } from "../consensus/state/ids.ts";
-import type { ReadAdmission } from "../runtime/attestation.ts";
+import type { Admission, ReadAdmission } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import { secretPath } from "../runtime/hosting/serviceSecrets.ts";
 import { createKeyring, type KmsRoots } from "../runtime/secrets/keyring.ts";
@@ -16,6 +16,7 @@ import { recoverKmsRoot } from "../tee/keyProof.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { savedKeysPath, writeSavedKeys } from "../tee/own/savedKeys.ts";
 import type { NodeContext } from "./nodeContext.ts";
+import type { Knowledge } from "./storedView.ts";
 
 export type NodeSecrets = {
   readonly shared: SharedSecrets;
@@ -31,10 +32,14 @@ export async function openSecrets(
   context: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
+  { confirmed }: Knowledge,
 ): Promise<NodeSecrets> {
   const { nodeState, signal } = context;
   const keyring = openKeyring(context, enclave);
-  const { readAdmission, readRoots, lastRoots } = trackRoots(chain);
+  const { readAdmission, readRoots, lastRoots } = trackRoots(
+    chain,
+    confirmed?.admissions[0]?.admission,
+  );
   const sealKeys = await openSealKeys(keyring, lastRoots);
   const exchange = createSecretExchange({
     keyring,
@@ -103,8 +108,9 @@ function openKeyring({ config, files, log }: NodeContext, enclave: Enclave) {
   });
 }
 
-function trackRoots(chain: ClusterChain) {
-  let roots: KmsRoots | null = null;
+/** @param confirmed after a start without the chain, an admission that the members have confirmed */
+function trackRoots(chain: ClusterChain, confirmed: Admission | undefined) {
+  let roots = confirmed === undefined ? null : toKmsRoots(confirmed);
   let [startedCount, newestApplied] = [0, 0];
   let firstRead: Promise<unknown> | null = null;
 
@@ -113,8 +119,7 @@ function trackRoots(chain: ClusterChain) {
     const nth = startedCount;
     const admission = await chain.readAdmission(request);
     if (nth > newestApplied) {
-      const { kmsRoot, laterKmsRoots, kmsGeneration } = admission;
-      roots = { allowed: [kmsRoot, ...laterKmsRoots], generation: kmsGeneration };
+      roots = toKmsRoots(admission);
       newestApplied = nth;
     }
     return admission;
@@ -133,4 +138,8 @@ function trackRoots(chain: ClusterChain) {
   }
 
   return { readAdmission, readRoots, lastRoots: () => roots };
+}
+
+function toKmsRoots({ kmsRoot, laterKmsRoots, kmsGeneration }: Admission): KmsRoots {
+  return { allowed: [kmsRoot, ...laterKmsRoots], generation: kmsGeneration };
 }

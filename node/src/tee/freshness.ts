@@ -9,12 +9,13 @@
  *
  * While the chain is unreachable, the last results read from it are used. A host could then present a quote that is too
  * old (though never for another key), or a quote whose image has since been removed from the contract's allowlists.
- * `graceMs` limits for how long.
+ * `graceMs` limits for how long. After that, a node accepts only the boots that other members confirm (withoutChain.ts).
  */
 
 import { ClusterError } from "../errors.ts";
 import { findBlockByAge } from "../lib/blockSearch.ts";
-import type { Admission, BootProof, ReadAdmission } from "../runtime/attestation.ts";
+import type { Admission, BootProof, Machine, ReadAdmission } from "../runtime/attestation.ts";
+import type { AdmissionCache } from "../runtime/contract/admissionCache.ts";
 import type { Block, Log } from "../runtime/ports.ts";
 import { QuoteError } from "./quote/quote.ts";
 
@@ -41,10 +42,13 @@ export type Freshness = {
 
 export type FreshnessOptions = Blocks & {
   readonly readAdmission: ReadAdmission;
+  readonly admissions: Pick<AdmissionCache, "get" | "readThrough">;
+  /** The time since the view of the contract was read; infinite while there is none. */
+  readonly viewAgeMs: () => number;
   readonly log: Log;
   /** Maximum age of a proof, counted from when it could have named a later block. */
   readonly ageMsMax: number;
-  /** How long earlier results are used after the chain's last response. */
+  /** How long earlier results are used after the view was read. */
   readonly graceMs: number;
   /** Milliseconds of a monotonic clock. */
   readonly clockMs?: (() => number) | undefined;
@@ -52,24 +56,18 @@ export type FreshnessOptions = Blocks & {
   readonly dateMs?: (() => number) | undefined;
 };
 
-const admissionsMax = 256;
-
 export function createFreshness(options: FreshnessOptions): Freshness {
-  const { head, blockAt, readAdmission, log, ageMsMax, graceMs } = options;
+  const { head, blockAt, readAdmission, admissions, viewAgeMs, log, ageMsMax, graceMs } = options;
   const { clockMs = () => performance.now(), dateMs = Date.now } = options;
-  const admissions = new Map<string, Admission>();
   const heights = createKnownHeights(ageMsMax, clockMs);
   let newest: Block | null = null;
-  let respondedMs = Number.NEGATIVE_INFINITY;
 
   /** Returns null if the chain is unreachable within the grace period, and throws after that period. */
   async function tryRead<Value>(read: () => Promise<Value>): Promise<Value | null> {
     try {
-      const result = await read();
-      respondedMs = clockMs();
-      return result;
+      return await read();
     } catch (error) {
-      if (!(error instanceof ClusterError) || clockMs() - respondedMs > graceMs) throw error;
+      if (!(error instanceof ClusterError) || viewAgeMs() > graceMs) throw error;
       return null;
     }
   }
@@ -108,17 +106,10 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     heights.record(headBlock.number);
   }
 
-  async function admission(member: Parameters<ReadAdmission>[0]): Promise<Admission> {
-    const cacheKey = JSON.stringify(member);
-    const result = await tryRead(() => readAdmission(member));
-    const resolved = result ?? admissions.get(cacheKey);
-    // There is no cached result, so read again, in order to throw an error that has the reason.
-    if (resolved === undefined) return await readAdmission(member);
-    admissions.delete(cacheKey);
-    const oldest = admissions.keys().next();
-    if (admissions.size >= admissionsMax && oldest.done !== true) admissions.delete(oldest.value);
-    admissions.set(cacheKey, resolved);
-    return resolved;
+  async function admission(machine: Machine): Promise<Admission> {
+    const read = () => admissions.readThrough(machine, readAdmission);
+    // Without a cached result, read again, in order to throw an error that has the reason.
+    return (await tryRead(read)) ?? admissions.get(machine) ?? (await read());
   }
 
   return {

@@ -72,6 +72,21 @@ test("with an RPC quorum of one, a node starts, reads and writes through any wor
   await chain.announceBoot(testBootKey(0), `0x${"9a".repeat(32)}`);
 });
 
+test("a node that has started without the chain reads only from endpoints of the chain that it assumed", async () => {
+  async function openAssuming(chainId: number) {
+    tamper(0, isUnreachable);
+    const identifyWithoutChain = async () => ({ chainId, contractVersion: 2 });
+    const rpcUrls = proxies.slice(0, 1).map(({ url }) => url);
+    const chain = await world.chain(0, { rpcUrls, identifyWithoutChain });
+    tamper(0, (_, forward) => forward());
+    return chain;
+  }
+  expect((await (await openAssuming(31_337)).read()).view.mandate).toBe(1);
+  await expect((await openAssuming(5)).read()).rejects.toThrow(
+    "serves chain 31337, but this node started from a stored view of chain 5",
+  );
+});
+
 // protocol, "Who says what"
 test("one lying RPC endpoint out of three cannot forge a mandate when the RPC quorum is two", async () => {
   const { chain, lines, counts } = await open(2);

@@ -1,7 +1,12 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
-import type { BootProof, ProveBoot, VerifyBoot } from "../../../node/src/runtime/attestation.ts";
+import type {
+  Admission,
+  BootProof,
+  ProveBoot,
+  VerifyBoot,
+} from "../../../node/src/runtime/attestation.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { createBootProver } from "../../../node/src/tee/own/proveBoot.ts";
 import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
@@ -187,6 +192,19 @@ test("a proof is accepted during the grace period while the chain is unreachable
   expect(await catchFault(verify(proof))).toMatchObject({ code: "chain.unreachable" });
 });
 
+test("14.4 a boot that the members confirm is judged without the chain, by the confirmed admission", async () => {
+  const proof = await prover()();
+  chain.state.away = true;
+  const verifyBy = (admission: Admission) => {
+    const witnesses = { areNeeded: () => true, confirmAdmission: async () => admission };
+    return createTestVerification(simulator, chain, enclave, { witnesses }).verify(proof);
+  };
+  const allowed = permissiveAdmission(simulator);
+  await expect(verifyBy(allowed)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
+  const fault = await catchFault(verifyBy({ ...allowed, composeHashAllowed: false }));
+  expect(fault).toMatchObject({ code: "quote.rejected", check: "compose hash" });
+});
+
 test("a pruned block does not count as an unreachable chain", async () => {
   const old = await prover()();
   chain.extend(1_000);
@@ -263,6 +281,18 @@ test("the last proof is returned while the chain is unreachable, however old it 
   chain.state.away = true;
   nowMs = 3_600_000;
   expect(await prove()).toBe(first);
+});
+
+test("14.5 a proof that is made while the chain is unreachable names the block that the members have read", async () => {
+  const block = await chain.head();
+  chain.state.away = true;
+  const { log } = recordingLog();
+  const fetchFallbackBlock = async () => block;
+  const options = { ...chain, enclave, bootKey: key, tlsKey, cluster, log, fetchFallbackBlock };
+  const proof = await createBootProver(options)();
+  chain.state.away = false;
+  expect(proof.blockHash).toBe(block.hash);
+  await expect(verifier()(proof)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 });
 
 test("the caller gets the reason if there is no proof and none can be made", async () => {

@@ -80,6 +80,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
     digest,
     prove: () => Promise.resolve(makeProof(self, identity)),
     verify,
+    respondWithView: () => null,
     events: {
       connected: (boot) => connected.push(boot),
       disconnected: (boot) => disconnected.push(boot),

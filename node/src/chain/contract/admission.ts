@@ -7,7 +7,7 @@
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { memberId } from "../../consensus/state/ids.ts";
-import type { Admission, ReadAdmission } from "../../runtime/attestation.ts";
+import type { Admission, Machine, ReadAdmission } from "../../runtime/attestation.ts";
 import type { Block } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
@@ -15,8 +15,6 @@ import type { Endpoint } from "../endpoints/rpc.ts";
 import { readNewestBlock } from "./contractReader.ts";
 import { readKmsRoots } from "./kmsRoots.ts";
 import { createViewCalls, type ViewCalls } from "./viewCalls.ts";
-
-type AdmissionQuery = Parameters<ReadAdmission>[0];
 
 const functions = {
   appId: AbiFunction.fromAbi(membershipAbi, "appId"),
@@ -61,7 +59,7 @@ export function createAdmissionReader(options: AdmissionOptions): ReadAdmission 
 
 async function readAdmissionAt(
   calls: ViewCalls,
-  { composeHash, deviceId, osImageHash }: AdmissionQuery,
+  { composeHash, deviceId, osImageHash }: Machine,
   { hash: blockHash }: Block,
 ): Promise<Admission> {
   const { callAt, decodeOrThrow } = calls;

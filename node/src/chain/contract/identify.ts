@@ -15,8 +15,12 @@ export type IdentifyOptions = {
   readonly getReader: (endpoint: Endpoint) => ContractReader;
   readonly log: Log;
   readonly onWaiting?: ((reason: string) => void) | undefined;
+  /** Called after each failed attempt. If it returns a result, the node goes on with that. */
+  readonly identifyWithoutChain?: (() => Promise<IdentifiedChain | null>) | undefined;
   readonly signal?: AbortSignal | undefined;
 };
+
+export type IdentifiedChain = { readonly chainId: number; readonly contractVersion: number };
 
 type ChainIdentity = { readonly chainId: number; readonly identified: ContractIdentity };
 
@@ -27,27 +31,36 @@ type ChainIdentity = { readonly chainId: number; readonly identified: ContractId
  */
 export async function identifyChain(
   options: IdentifyOptions,
-): Promise<{ readonly chainId: number; readonly contractVersion: number }> {
+): Promise<IdentifiedChain & { readonly isAssumed: boolean }> {
   const { endpoints, quorum, contract, log, onWaiting, signal } = options;
   let lastReason = "";
-  const identity = await retry(
-    () =>
-      readWithQuorum(endpoints, quorum, {
+
+  async function attempt(): Promise<ChainIdentity | IdentifiedChain> {
+    try {
+      return await readWithQuorum(endpoints, quorum, {
         query: (endpoint) => fetchIdentity(endpoint, options),
         toKey: ({ chainId, identified }) => `${chainId} ${Object.values(identified).join()}`,
-      }),
-    {
-      signal,
-      onFailure(error) {
-        if (!(error instanceof ChainError)) throw error;
-        onWaiting?.(error.message);
-        if (error.message !== lastReason) log.warn({ fault: error.fault }, "waiting for the chain");
-        lastReason = error.message;
-      },
+      });
+    } catch (error) {
+      const assumed = error instanceof ChainError ? await options.identifyWithoutChain?.() : null;
+      if (assumed == null) throw error;
+      return assumed;
+    }
+  }
+
+  const identity = await retry(attempt, {
+    signal,
+    onFailure(error) {
+      if (!(error instanceof ChainError)) throw error;
+      onWaiting?.(error.message);
+      if (error.message !== lastReason) log.warn({ fault: error.fault }, "waiting for the chain");
+      lastReason = error.message;
     },
-  );
+  });
+  if (!("identified" in identity)) return { ...identity, isAssumed: true };
   const { chainId, identified } = identity;
-  if ("version" in identified) return { chainId, contractVersion: identified.version };
+  if ("version" in identified)
+    return { chainId, contractVersion: identified.version, isAssumed: false };
   throw wrongContract(contract, `on chain ${chainId}, ${identified.problem}`);
 }
 

@@ -335,8 +335,10 @@ async function health(
     certificates: listCertificates?.(),
     services: services.filter(isActive).map(({ name }) => name),
   };
-  const away = service.status().away?.map(({ part }) => part);
-  const details = { ...(away && { away }), ...verboseFields };
+  const { away: outages, chain } = service.status();
+  const away = outages?.map(({ part }) => part);
+  const storedView = chain.stored && { storedView: { ageMs: chain.ageMs } };
+  const details = { ...(away && { away }), ...storedView, ...verboseFields };
   const currentHealth = service.health();
   if (!currentHealth.ok)
     throw new RequestError({ code: "node.unhealthy", details }, currentHealth.reason);

@@ -2,9 +2,17 @@
 import type { Mandate, MemberId } from "../../consensus/state/ids.ts";
 import type { ChainView, MemberRecord } from "../ports.ts";
 
+export type LatestView = {
+  readonly view: ChainView;
+  /** When it was read from the chain. For a stored view, that is when the members that confirmed it read it. */
+  readonly readAtMs: number;
+  /** Set if the view comes from the disk, because this process has not read the chain yet. */
+  readonly isStored?: true;
+};
+
 export type ContractStatus = {
-  record(view: ChainView, readAtMs: number): void;
-  chainView(): { readonly view: ChainView; readonly readAtMs: number } | null;
+  record(latest: LatestView): void;
+  chainView(): LatestView | null;
   /** null while the contract lists this member, and also if it has never listed it. */
   removal(): Removal | null;
 };
@@ -18,12 +26,12 @@ export type Removal = {
 };
 
 export function createContractStatus(self: MemberId): ContractStatus {
-  let newest: { readonly view: ChainView; readonly readAtMs: number } | null = null;
+  let newest: LatestView | null = null;
   let removal: Removal | null = null;
   return {
-    record(view, readAtMs) {
-      removal = detectRemoval(removal, newest?.view ?? null, view, self);
-      newest = { view, readAtMs };
+    record(latest) {
+      removal = detectRemoval(removal, newest?.view ?? null, latest.view, self);
+      newest = latest;
     },
     chainView: () => newest,
     removal: () => removal,

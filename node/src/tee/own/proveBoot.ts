@@ -3,7 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
-import type { Log } from "../../runtime/ports.ts";
+import type { Block, Log } from "../../runtime/ports.ts";
 import { type Blocks, selectProofBlock } from "../freshness.ts";
 import { bootHash, bootReportData } from "../reportData.ts";
 import type { Enclave } from "./enclave.ts";
@@ -14,6 +14,8 @@ export type BootProver = Blocks & {
   readonly bootKey: BootKey;
   readonly tlsKey: string;
   readonly cluster: { readonly chainId: number; readonly contract: string };
+  /** The block to name while the chain is unreachable; null if none is known. */
+  readonly fetchFallbackBlock?: () => Promise<Block | null>;
   readonly log: Log;
   /**
    * A new quote is made at this age. Half of the age that verifiers accept leaves a margin for differences between the
@@ -36,8 +38,8 @@ type CachedProof = { readonly proof: BootProof; readonly createdMs: number; chec
 /**
  * One proof serves all peers until it is `renewAfterMs` old (default 5 minutes). Whether its block is still on the
  * chain is checked in the background, so a call waits for chain and quote only when there is no fresh proof. If a peer
- * refused the proof, it may have been too old, so a new one is made at once, also in the background. While the chain or
- * guest agent is unreachable, the last proof is returned.
+ * refused the proof, it may have been too old, so a new one is made at once, also in the background. While there is no
+ * block to name, or the guest agent is unreachable, the last proof is returned.
  *
  * @throws EnclaveError, ChainError while there is no proof at all
  */
@@ -94,7 +96,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
 
 async function makeProof(prover: BootProver): Promise<BootProof> {
   const { enclave, bootKey, tlsKey, cluster } = prover;
-  const block = await selectProofBlock(prover, Date.now());
+  const block = await findBlock(prover);
   const { wallet } = enclave;
   const statement = {
     ...cluster,
@@ -116,6 +118,16 @@ async function makeProof(prover: BootProver): Promise<BootProof> {
     signature: proofSignature(wallet.sign(personalHash(bootHash(statement)))),
     keyProof: enclave.keyProof,
   };
+}
+
+async function findBlock(prover: BootProver): Promise<Block> {
+  try {
+    return await selectProofBlock(prover, Date.now());
+  } catch (error) {
+    const block = error instanceof ClusterError ? await prover.fetchFallbackBlock?.() : null;
+    if (block == null) throw error;
+    return block;
+  }
 }
 
 /** Encodes a signature as wallets and EVM tools expect it, with v as 27 or 28. */

@@ -22,6 +22,13 @@ test("the dashboard has each service's statistics, or the reason why they are un
   );
 });
 
+test("/health gives the age of a stored view", async () => {
+  const chain = { ...status.chain, stored: true, ageMs: 7_000 } as const;
+  const app = createApp(fixture({ status: () => ({ ...status, chain }) }));
+  const body = await (await app.request("/health")).json();
+  expect(body).toMatchObject({ ok: true, storedView: { ageMs: 7_000 } });
+});
+
 test.each([
   [{ ok: true }, 200],
   [{ ok: false, reason: "no leader" }, 503],

@@ -1,4 +1,5 @@
-import { afterEach, expect, test } from "vitest";
+import { setImmediate } from "node:timers/promises";
+import { afterEach, expect, test, vi } from "vitest";
 import { ChainError } from "../../../../node/src/chain/errors.ts";
 import { type BootKey, bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
@@ -47,6 +48,8 @@ function start(changes: Partial<ReattestOptions> = {}) {
     everyMs: never,
     inUse: () => new Set([first, second]),
     policyChanged: async () => false,
+    onPolicyChange: () => undefined,
+    startsWithoutChain: false,
     onRefused: (refused) => told.push(refused),
     log,
     signal: controller.signal,
@@ -106,6 +109,25 @@ test("a change of the contract's admission rules triggers re-attestation immedia
     [12n, 12n],
   ]);
 });
+
+test.each([
+  [false, [0, 0, 1]],
+  [true, [1, 1, 2]],
+])(
+  "admissions are forgotten when the rules change, and at the first view if startsWithoutChain is %s",
+  async (startsWithoutChain, expected) => {
+    const onPolicyChange = vi.fn();
+    const policyChanged = async (_from: bigint, to: bigint) => to === 12n;
+    const { onBlock } = start({ startsWithoutChain, onPolicyChange, policyChanged });
+    const counts = [];
+    for (const number of [9n, 11n, 12n]) {
+      onBlock(number);
+      await setImmediate();
+      counts.push(onPolicyChange.mock.calls.length);
+    }
+    expect(counts).toEqual(expected);
+  },
+);
 
 test("a boot that is rejected when it connects, between two re-attestation rounds, is reported too", async () => {
   const { state, told } = start();

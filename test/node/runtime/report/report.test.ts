@@ -58,7 +58,7 @@ function createNodeState(
   otherVersion: string | null = null,
 ): NodeState {
   const contractStatus = createContractStatus(addressForSlot(0));
-  for (const view of views) contractStatus.record(view, nowMs);
+  for (const view of views) contractStatus.record({ view, readAtMs: nowMs });
   const names = createMemberNames();
   for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
   const member: Partial<Member> = {

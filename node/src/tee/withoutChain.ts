@@ -1,0 +1,58 @@
+/** Attestation when this node's own view is too old, or comes from its disk (protocol.md, 14.4 and 14.5). */
+import type { MemberId } from "../consensus/state/ids.ts";
+import type { Admission, Machine } from "../runtime/attestation.ts";
+import type { AdmissionCache } from "../runtime/contract/admissionCache.ts";
+import type { LatestView } from "../runtime/contract/contractStatus.ts";
+import {
+  findNewestBlock,
+  findUnconfirmedBoot,
+  type ViewStatements,
+} from "../runtime/contract/witnesses.ts";
+import type { Block, ChainView } from "../runtime/ports.ts";
+import { unverifiable } from "./quote/quote.ts";
+
+export type WitnessOptions = {
+  readonly latestView: () => LatestView | null;
+  readonly admissions: Pick<AdmissionCache, "get">;
+  /** Resolves with the other members' statements, and this node's own. */
+  readonly fetchStatements: (view: ChainView) => Promise<ViewStatements>;
+  /** How long a node judges boots alone after it has read the chain. */
+  readonly graceMs: number;
+  readonly clockMs: () => number;
+};
+
+export type Witnesses = {
+  /** Whether this node must ask the members before it accepts a new boot. */
+  areNeeded(): boolean;
+  /** @throws QuoteError quote.unverifiable */
+  confirmAdmission(member: MemberId, machine: Machine): Promise<Admission>;
+  /** The newest block that this node or another member has read; null while this node has no view. */
+  fetchNewestBlock(): Promise<Block | null>;
+};
+
+export function createWitnesses(options: WitnessOptions): Witnesses {
+  const { latestView, admissions, fetchStatements, graceMs, clockMs } = options;
+  return {
+    areNeeded() {
+      const latest = latestView();
+      return latest !== null && (latest.isStored || clockMs() - latest.readAtMs > graceMs);
+    },
+    async confirmAdmission(member, machine) {
+      const [view, admission] = [latestView()?.view, admissions.get(machine)];
+      if (view === undefined || admission === null)
+        throw unconfirmed("it does not know whether the contract allows this image and machine");
+      const boot = { member, entry: { machine, admission } };
+      const refusal = findUnconfirmedBoot(view, boot, await fetchStatements(view));
+      if (refusal !== null) throw unconfirmed(refusal.problem);
+      return admission;
+    },
+    async fetchNewestBlock() {
+      const view = latestView()?.view;
+      return view === undefined ? null : findNewestBlock(view, await fetchStatements(view));
+    },
+  };
+}
+
+function unconfirmed(problem: string) {
+  return unverifiable(`this node cannot read the chain, and ${problem}`);
+}

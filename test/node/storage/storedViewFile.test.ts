@@ -1,0 +1,73 @@
+import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { signJson } from "../../../node/src/runtime/contract/signedJson.ts";
+import { openStoredViewFile } from "../../../node/src/storage/storedViewFile.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { recordingLog } from "../../support/recorders.ts";
+import { createEntry, createSigner, createStoredView } from "../runtime/contract/knowledge.ts";
+
+const sample = join(import.meta.dirname, "storedView1.txt");
+const stored = createStoredView();
+const signer = createSigner(1);
+
+function open() {
+  const directory = temporaryFolder();
+  const { log, lines } = recordingLog();
+  const file = openStoredViewFile({ directory, signer, log });
+  return { file, lines, path: join(directory, "stored-view") };
+}
+
+test("a view is stored in format 1", async () => {
+  const { file, path } = open();
+  await file.save(stored);
+  await expect(await readFile(path, "utf8")).toMatchFileSnapshot(sample);
+});
+
+test("a file in format 1 can be read", async () => {
+  const { file, path } = open();
+  await copyFile(sample, path);
+  expect(await file.read()).toEqual(stored);
+});
+
+test("14.1 a new block causes no write, but a new admission does", async () => {
+  const { file } = open();
+  const view = { ...stored.view, block: { ...stored.view.block, number: 101n } };
+  await file.save(stored);
+  await file.save({ ...stored, view });
+  expect(await file.read()).toEqual(stored);
+  const changed = { ...stored, view, admissions: [createEntry(1, false)] };
+  await file.save(changed);
+  expect(await file.read()).toEqual(changed);
+});
+
+const purpose = "dstack-cluster/stored-view";
+const damaged = "is damaged, or belongs to another wallet";
+
+test.each<[string, (text: string) => string, string]>([
+  ["is empty", () => "", damaged],
+  ["is cut off", (text) => text.slice(0, -9), damaged],
+  ["was changed", (text) => text.replace('"owner":"0x"', '"owner":"0y"'), damaged],
+  [
+    "is another wallet's",
+    () => signJson(createSigner(2), purpose, { format: 1, ...stored }),
+    damaged,
+  ],
+  ["is newer", () => signJson(signer, purpose, { format: 2, ...stored }), "is not in format 1"],
+])("14.1 a file that %s is not used", async (_, change, problem) => {
+  const { file, path } = open();
+  await writeFile(path, change(await readFile(sample, "utf8")));
+  expect(await file.read()).toEqual({ problem: `the file stored-view ${problem}` });
+});
+
+test("a failed write is reported once, and is repeated at the next call", async () => {
+  const { file, path, lines } = open();
+  await mkdir(`${path}.new`);
+  await file.save(stored);
+  await file.save(stored);
+  expect(lines.map(({ level }) => level)).toEqual(["warn", "debug"]);
+  expect(await file.read()).toEqual({ problem: "the file stored-view does not exist" });
+  await rm(`${path}.new`, { recursive: true });
+  await file.save(stored);
+  expect(await file.read()).toEqual(stored);
+});
