@@ -63,7 +63,7 @@ export const fixes: readonly Fix[] = [
     edits: [
       {
         file: "runtime/calls/currentLeader.ts",
-        find: "return awakeMs - leadership.quorumAwakeMs + (atMs - nowMs);",
+        find: "return atMs - indexHeldByQuorum([leadership.roster], ackTimes);",
         replace: "return 0;",
       },
     ],

@@ -4,8 +4,10 @@
  * A membership change starts a new term with the same leader, which is active again within milliseconds. Calls wait
  * during that time and are not refused.
  */
+import { isCounted } from "../../consensus/replication/replicate.ts";
 import { findRecordedLeader, listUnrecorded } from "../../consensus/state/elections.ts";
 import type { Boot, Mandate, MemberId, Term } from "../../consensus/state/ids.ts";
+import { indexHeldByQuorum } from "../../consensus/state/quorum.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 
 export function leads(replica: Replica): boolean {
@@ -78,11 +80,20 @@ export function hasConfirmedLeader(replica: Replica): boolean {
   return awakeMs - confirmedMs <= setup.suspectAfterMs;
 }
 
-/** The time since a quorum last confirmed this replica as its leader; Infinity if it is not the active leader. */
-export function timeUnconfirmedMs({ leadership, awakeMs, nowMs }: Replica, atMs: number): number {
+/**
+ * The time since a quorum last confirmed this replica as its leader; Infinity if it is not the active leader. Unlike
+ * `quorumAwakeMs`, it includes the time in which this process was stalled.
+ */
+export function timeUnconfirmedMs(replica: Replica, atMs: number): number {
+  const { leadership, setup } = replica;
   if (leadership?.stage !== "active") return Number.POSITIVE_INFINITY;
-  // The replica's clocks show the time of its last tick.
-  return awakeMs - leadership.quorumAwakeMs + (atMs - nowMs);
+  const own = { boot: setup.self, status: replica.status, ackedMs: atMs };
+  const ackTimes = new Map<MemberId, number>();
+  for (const { boot, status, ackedMs } of [...leadership.progress.values(), own]) {
+    if (isCounted(replica, leadership, boot, status)) ackTimes.set(boot.member, ackedMs);
+  }
+  // It finds the greatest number that a quorum has reached, which here is a time.
+  return atMs - indexHeldByQuorum([leadership.roster], ackTimes);
 }
 
 /**

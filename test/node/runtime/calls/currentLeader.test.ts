@@ -10,8 +10,10 @@ import {
   isStable,
   leads,
   servingLeaderId,
+  timeUnconfirmedMs,
 } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import { a, b, c } from "../../consensus/boots.ts";
+import { createServingCluster } from "../../consensus/protocol/cluster.ts";
 import { makeRoster, makeView, registered } from "../../consensus/support.ts";
 
 const roster = makeRoster([a, b, c]);
@@ -112,4 +114,18 @@ test("a leader without a quorum does not count as stable, because the contract m
 test("a former leader does not mistake its predecessor for the current leader", () => {
   const promised = { term: term(2), leaderBootKey: b.bootKey };
   expect(servingLeaderId({ ...followerIn(3, a, {}), promised })).toBeNull();
+});
+
+test("a leader is unconfirmed since a quorum's last acks, even if it was stalled meanwhile", () => {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.cut(c);
+  cluster.pass(2_000);
+  const { nowMs } = cluster.replica(a);
+  const confirmedMs = nowMs - timeUnconfirmedMs(cluster.replica(a), nowMs);
+  expect(confirmedMs).toBeGreaterThanOrEqual(nowMs - 200);
+
+  cluster.cut(b);
+  cluster.take(a, { kind: "tick", monotonicMs: nowMs + 900, wallMs: 0 });
+  expect(timeUnconfirmedMs(cluster.replica(a), nowMs + 950)).toBe(nowMs + 950 - confirmedMs);
+  expect(timeUnconfirmedMs(cluster.replica(b), nowMs)).toBe(Number.POSITIVE_INFINITY);
 });
