@@ -40,7 +40,7 @@ export type NodeFaults = {
   resume(number: number): Promise<void>;
 };
 
-/** How long to wait for a clone to learn its role. Without a chain, for example, it never does. */
+/** How long to wait for a clone to learn its role. Without a chain and a quorum, for example, it never does. */
 export const cloneReadyWithinMs = 10_000;
 
 export type CloneFaults = {

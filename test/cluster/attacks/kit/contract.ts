@@ -20,6 +20,7 @@ const functions = {
   leave: AbiFunction.fromAbi(membershipAbi, "leave"),
   addComposeHash: AbiFunction.fromAbi(membershipAbi, "addComposeHash"),
   removeComposeHash: AbiFunction.fromAbi(membershipAbi, "removeComposeHash"),
+  setRequireTcbUpToDate: AbiFunction.fromAbi(membershipAbi, "setRequireTcbUpToDate"),
 };
 
 export function createChainClient(rpcUrl: string, contract: string) {
@@ -48,6 +49,8 @@ export function createChainClient(rpcUrl: string, contract: string) {
       sendAsOwner("allow", AbiFunction.encodeData(functions.addComposeHash, [`0x${hash}`])),
     disallow: (hash: string) =>
       sendAsOwner("disallow", AbiFunction.encodeData(functions.removeComposeHash, [`0x${hash}`])),
+    requireUpToDate: () =>
+      sendAsOwner("require", AbiFunction.encodeData(functions.setRequireTcbUpToDate, [true])),
     leave: (wallet: string) => send(wallet, AbiFunction.encodeData(functions.leave)),
     send,
     /** The contract's custom error, in lower case; "accepted" if there is none. */
