@@ -134,6 +134,11 @@ function hashView({ view, members, pending, owner, workloads }: ChainView): stri
 }
 
 function hashAdmission({ machine, admission }: MachineAdmission): string {
-  const fields = JSON.stringify(admission, Object.keys(admission).sort());
-  return hash("sha256", `${toMachineKey(machine)} ${fields}`);
+  return hash("sha256", `${toMachineKey(machine)} ${JSON.stringify(admission, sortKeys)}`);
+}
+
+/** An admission from the disk may have its fields in another order than one from the chain. */
+function sortKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -68,6 +68,17 @@ test("14.3 a stored view is not used after the KMS roots have changed", () => {
   });
 });
 
+test("14.2 an admission's hash covers nested fields, in any order", () => {
+  const { machine, admission } = createEntry(1);
+  function hashWith(appEpochs: { readonly oldest: number; readonly current: number }) {
+    const extended = { ...admission, appEpochs };
+    const knowledge = { ...known, admissions: [{ machine, admission: extended }] };
+    return createViewStatement(knowledge, 0).admissionHashes;
+  }
+  expect(hashWith({ oldest: 0, current: 1 })).toEqual(hashWith({ current: 1, oldest: 0 }));
+  expect(hashWith({ oldest: 0, current: 1 })).not.toEqual(hashWith({ oldest: 1, current: 1 }));
+});
+
 test.each<[string, ContractKnowledge]>([
   ["a revoked member", withThird({ revoked: true })],
   ["another instance", withThird({ instanceId: "cd" })],
