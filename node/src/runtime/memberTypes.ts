@@ -132,7 +132,7 @@ export type Member = {
   readonly isLeaderLost: LeaderLoss["isLost"];
   /**
    * If this member leads, hands over leadership to `successor`, or else to the member that lacks the fewest entries.
-   * Resolves when the chain has accepted the handover, or after `msMax`.
+   * Resolves when the successor is elected and the chain has accepted or refused that, or after `msMax`.
    */
   stepDown(msMax: number, successor?: MemberId | null): Promise<void>;
   stop(): Promise<void>;

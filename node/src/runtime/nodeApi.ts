@@ -346,8 +346,8 @@ export type NodeApi = {
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
   getServiceContext(definition: AnyService): AtMember;
   /**
-   * On the leader: asks the contract to make another member the leader. This costs a transaction, so it cannot be
-   * repeated for some time. Resolves once the chain has accepted the handover, or after a timeout. A member that is not
+   * On the leader: resigns in favour of another member. This costs a transaction, so it cannot be
+   * repeated for some time. Resolves once that member is elected, or after a timeout. A member that is not
    * fit to lead is not made leader.
    */
   handOver(to: MemberId): Promise<void>;

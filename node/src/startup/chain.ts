@@ -13,6 +13,7 @@ import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { ChainView } from "../runtime/ports.ts";
 import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
+import { describeEndpointBehind } from "../runtime/report/obstacles.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
@@ -28,7 +29,7 @@ function trackChainDependency({
   const changes =
     config.chainWaitMs === null
       ? "changes of leader and members"
-      : "changes of members, handovers and cold starts";
+      : "changes of members and cold starts";
   const writes =
     config.maxChainLagMs === null ? "writes continue, but" : "writes stop after MAX_CHAIN_LAG_MS;";
   const affects = `${writes} ${changes} wait, and so do events and payments`;
@@ -121,6 +122,7 @@ export function watchContract(
   const reportView = createViewReporter(context, chain);
   const reportProblem = trackChainDependency({ config, nodeState });
   const failures = trackRepeatedFailures();
+  let wasBehind = false;
   const stored = member.chainView();
   if (stored !== null) reportView(stored.view);
   const watch = watchChain({
@@ -130,7 +132,6 @@ export function watchContract(
     isCalm: () => isStable(member.runner.replica()),
     onView: (view) => {
       nodeState.chainProblem = null;
-      reportProblem(null);
       failures.reset();
       reportView(view);
       const { mandate, leader, confirmed } = view.view;
@@ -141,6 +142,10 @@ export function watchContract(
       if (member.chainView()?.isStored)
         log.info({ part: "chain" }, "the chain was read, and replaces the stored view");
       member.onView(view);
+      const behind = describeEndpointBehind(member.runner.replica());
+      if (behind !== null && !wasBehind) log.warn({ event: "endpoint-behind" }, behind);
+      wasBehind = behind !== null;
+      reportProblem(behind);
       reattest.onView(view);
       knowledge.save();
       onRead();

@@ -1,4 +1,5 @@
 /** Feeds the node's report of its timings and of its disk's space. */
+import { isResigning } from "../consensus/leadership/resignation.ts";
 import { findServingLeader, isRecorded } from "../runtime/calls/currentLeader.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { Observe } from "../runtime/ports.ts";
@@ -41,5 +42,11 @@ function findLeader({ member }: NodeState): Observation["leader"] {
   const replica = member.runner.replica();
   const leader = findServingLeader(replica);
   if (leader === null) return null;
-  return { isSelf: leader.isSelf, mandate: leader.mandate, recorded: isRecorded(replica, leader) };
+  const { isSelf, mandate } = leader;
+  return {
+    isSelf,
+    isResigning: isResigning(replica),
+    mandate,
+    recorded: isRecorded(replica, leader),
+  };
 }

@@ -15,6 +15,7 @@ const ignoredFields: readonly (keyof Replica)[] = [
   "suspicion",
   "following",
   "silentSince",
+  "isolatedAwakeMs",
   "lastStateHash",
   "certification",
   "membership",

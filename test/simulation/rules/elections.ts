@@ -126,8 +126,8 @@ export const electionRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/borrowedView.ts",
-        find: "!shouldBorrow(informed, read)",
-        replace: "true",
+        find: "!hasWaitedForView(replica, 1))",
+        replace: "true)",
       },
     ],
     threatens: "liveness",

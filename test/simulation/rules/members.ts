@@ -8,7 +8,7 @@ export const memberRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/membershipChanges.ts",
-        find: "isLive && learner.matchIndex >= Math.max(startIndex, catchUpGoal.index)",
+        find: "isLive && hasCaughtUp",
         replace: "isLive",
       },
     ],

@@ -109,6 +109,7 @@ export function describeEffect(effect: Effect, nameOf: NameOf): Line {
 /** Heartbeats and gossip. `describeAck` describes acks. */
 function isRoutine(message: Message): boolean {
   if (message.kind === "append") return message.entries.length === 0;
+  if (message.kind === "elections") return message.unrecorded.length === 0;
   return (
     message.kind === "ack" || message.kind === "report" || message.kind === "checkpoint-signature"
   );
@@ -159,7 +160,7 @@ export function describeMessage(message: Message, nameOf: NameOf): string {
     case "confidence":
       return `confidence in ${message.mandate}`;
     case "elections":
-      return `unrecorded leaders ${message.unrecorded.map(({ successor }) => letterOf(successor)).join("") || "none"}`;
+      return `unrecorded leaders ${message.unrecorded.map(({ successor }) => letterOf(successor)).join("")}`;
     default:
       return `${message.kind} in ${message.term}`;
   }

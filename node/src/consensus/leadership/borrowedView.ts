@@ -1,93 +1,189 @@
 /**
- * A replica that cannot read the contract learns from the other members whom it names (protocol.md, 13.8). Without
- * that, it could follow only changes of leader that have a certificate, and so no handover.
+ * Members whose endpoints show different mandates agree on one (protocol.md, 13.8). An endpoint may be down, or stuck at
+ * an old block, and its member would otherwise follow only the changes of leader whose certificates it has seen.
  *
- * It borrows only the mandate and the leader, and only from members with the same roster. Safety depends on neither.
+ * Members that are a quorum with the same read keep it, and elect a leader by themselves. So one lying endpoint cannot
+ * lead them astray. All others go on from the latest mandate that any of them has read. They borrow only the mandate and
+ * the leader, and only from members with the same roster. Safety depends on neither.
  */
 import type { ElectionReport, RecordedLeader } from "../message.ts";
+import type { ContractView } from "../state/contractView.ts";
 import {
   dropObsolete,
   findRecordedLeader,
   isSameLeader,
   leadsThrough,
   listUnrecorded,
+  noElections,
 } from "../state/elections.ts";
 import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
+import { listNormal } from "./peers.ts";
 
-/** True once the replica has waited for a new view for a suspicion time. */
+/** A peer's read is forgotten unless the peer repeats it within this many suspicion times. */
+const peerReadTimeouts = 3;
+
+/** True once the replica has waited for a new view for a suspicion time, without any response from its endpoint. */
 export function cannotReadChain({ elections, awakeMs, setup }: Replica): boolean {
   const { unreadSinceMs } = elections;
   return unreadSinceMs !== null && awakeMs - unreadSinceMs > setup.suspectAfterMs;
+}
+
+/** True while the replica asks its peers what they read. It has their responses before it may borrow. */
+export function needsPeerReads(replica: Replica): boolean {
+  // A boot that is still recovering may not know the cluster version.
+  const mayAsk = replica.elections.isEnabled || replica.status === "recovering";
+  return mayAsk && hasWaitedForView(replica, 1 / 2);
+}
+
+function hasWaitedForView({ elections, awakeMs, setup }: Replica, timeouts: number): boolean {
+  const { waitingSinceMs } = elections;
+  return waitingSinceMs !== null && awakeMs - waitingSinceMs > setup.suspectAfterMs * timeouts;
 }
 
 /**
  * Call this on each tick. A stable node reads the contract only now and then, so a long time without a view means
  * something only while the replica waits for one.
  */
-export function trackUnreadChain(replica: Replica): Replica {
+export function trackWaitForView(replica: Replica): Replica {
   const { elections, awakeMs } = replica;
-  const unreadSinceMs = isWaitingForView(replica) ? (elections.unreadSinceMs ?? awakeMs) : null;
-  if (unreadSinceMs === elections.unreadSinceMs) return replica;
-  return { ...replica, elections: { ...elections, unreadSinceMs } };
+  const isWaiting = isWaitingForView(replica);
+  const waitingSinceMs = isWaiting ? (elections.waitingSinceMs ?? awakeMs) : null;
+  const unreadSinceMs = isWaiting ? (elections.unreadSinceMs ?? awakeMs) : null;
+  if (waitingSinceMs === elections.waitingSinceMs && unreadSinceMs === elections.unreadSinceMs)
+    return replica;
+  return { ...replica, elections: { ...elections, waitingSinceMs, unreadSinceMs } };
 }
 
 function isWaitingForView(replica: Replica): boolean {
   const { elections, view, peers } = replica;
   if (view === null || replica.setup.chainWaitMs === null) return false;
   if (elections.borrowed !== null || listUnrecorded(elections).length > 0) return true;
-  if (lacksLeader(replica)) return true;
+  if (lacksLeader(replica, view)) return true;
   for (const { connected, report } of peers.values()) {
     if (connected && report !== null && report.mandate > view.mandate) return true;
   }
   return false;
 }
 
-function lacksLeader({ view, setup, leadership, suspicion, awakeMs }: Replica): boolean {
-  if (view?.leader !== setup.self.member) {
-    return suspicion.cause === "silent" || suspicion.cause === "not-serving";
+/** True unless the leader in this view has served within the last suspicion time. */
+function lacksLeader(replica: Replica, { mandate, leader }: ContractView): boolean {
+  const { setup, leadership, following, awakeMs } = replica;
+  if (leader === setup.self.member) {
+    const isActive = leadership?.stage === "active";
+    return !isActive || awakeMs - leadership.quorumAwakeMs >= setup.suspectAfterMs;
   }
-  const isActive = leadership?.stage === "active";
-  return !isActive || awakeMs - leadership.quorumAwakeMs >= setup.suspectAfterMs;
+  const hasServed =
+    following?.mandate === mandate && following.leader.member === leader && following.active;
+  return !hasServed || awakeMs - following.heardAwakeMs > setup.suspectAfterMs;
 }
 
-/** Records what a member of the same roster has read, and borrows it if enough members agree. */
+/**
+ * What this replica tells its peers that the contract names. It passes on a borrowed view only while it cannot read the
+ * chain, or else members would keep a view alive that no endpoint shows any more. Each member must read a cold start
+ * for itself (10.9).
+ */
+export function findReadToShare(replica: Replica): RecordedLeader | null {
+  const { chainView, borrowed } = replica.elections;
+  if (borrowed !== null && cannotReadChain(replica)) return borrowed;
+  return chainView?.coldMandate === chainView?.mandate ? null : findOwnRead(chainView);
+}
+
+function findOwnRead(chainView: ContractView | null): RecordedLeader | null {
+  if (chainView === null || chainView.leader === null) return null;
+  return { mandate: chainView.mandate, leader: chainView.leader };
+}
+
+/** Records what a member with the same roster has read. */
 export function onPeerRead(replica: Replica, peer: MemberId, report: ElectionReport): Replica {
   const { elections, awakeMs } = replica;
   const { chainView } = elections;
-  const { recorded: read, needsView } = report;
-  if (read === null || chainView === null || !cannotReadChain(replica)) return replica;
-  // A peer that cannot read the chain either reports an old read, which can only move this replica forward.
-  if (needsView && read.mandate <= (findRecordedLeader(elections)?.mandate ?? 0)) return replica;
+  // A cold start changes the roster's boots, so a peer that has read one has read this replica's.
+  const isCold = chainView?.coldMandate === chainView?.mandate;
+  const read = report.recorded ?? (isCold ? findOwnRead(chainView) : null);
+  if (read === null) return replica;
   const peerReads = new Map(elections.peerReads).set(peer, { ...read, heardAwakeMs: awakeMs });
-  const informed = { ...replica, elections: { ...elections, peerReads } };
-  if (read.mandate < chainView.mandate || !shouldBorrow(informed, read)) return informed;
-  const isOwnRead = read.mandate === chainView.mandate && read.leader === chainView.leader;
-  const borrowed = isOwnRead ? null : read;
-  return { ...informed, elections: dropObsolete({ ...informed.elections, borrowed }) };
+  return { ...replica, elections: { ...elections, peerReads } };
 }
 
-function shouldBorrow(replica: Replica, read: RecordedLeader): boolean {
+/** Call this on each tick. The view must be derived again if the result is another replica. */
+export function maybeBorrow(replica: Replica): Replica {
   const { elections, view } = replica;
+  if (view === null || !hasWaitedForView(replica, 1)) return replica;
   const recorded = findRecordedLeader(elections);
-  if (view === null || recorded === null || isSameLeader(read, recorded)) return false;
-  const witnesses = listWitnesses(replica, read);
-  if (witnesses.length + 1 < quorumSize(view.roster.members.length)) return false;
-  // Some members' endpoints lag behind those of others.
-  if (read.mandate <= recorded.mandate && listWitnesses(replica, recorded).length > 0) return false;
-  if (leadsThrough(elections.accepted, read)) return true;
-  // The witnesses' endpoints may lie, so they cannot depose a leader that serves. Its own word does.
-  return lacksLeader(replica) || witnesses.some((member) => member === view.leader);
+  const latest = findLatestRead(replica, view);
+  if (recorded === null || latest === null || !isLater(latest, recorded)) return replica;
+  // If the read shows only that an election was recorded, the view stays the same. No other read deposes a leader.
+  const isRecord = leadsThrough(elections.accepted, latest);
+  if (!isRecord && !lacksLeader(replica, view)) return replica;
+  const canFindOut = !isRecord || !cannotReadChain(replica);
+  if (canFindOut && isSharedByQuorum(replica, view, recorded)) return replica;
+  return { ...replica, elections: dropObsolete({ ...elections, borrowed: latest }) };
 }
 
-/** The peers that have lately reported `read`. */
-function listWitnesses(
+/** Call this after each read of the contract. It replaces what the replica has borrowed, unless it is still behind. */
+export function withChainView(replica: Replica, chainView: ContractView): Replica {
+  const { elections, nowMs } = replica;
+  const hasSameRoster = elections.chainView?.roster.hash === chainView.roster.hash;
+  const isEndpointBehind = hasSameRoster && isBehindBorrowed(replica, chainView);
+  const updated = dropObsolete({
+    ...elections,
+    chainView,
+    readMs: nowMs,
+    borrowed: isEndpointBehind ? elections.borrowed : null,
+    isEndpointBehind,
+    accepted: hasSameRoster ? elections.accepted : [],
+    unreadSinceMs: null,
+    peerReads: hasSameRoster ? elections.peerReads : noElections.peerReads,
+  });
+  return { ...replica, elections: updated };
+}
+
+/** True while a peer still vouches for the borrowed view, and too few agree with this replica's own read. */
+function isBehindBorrowed(replica: Replica, chainView: ContractView): boolean {
+  const { borrowed } = replica.elections;
+  const own = findOwnRead(chainView);
+  if (borrowed === null || own === null || !isLater(borrowed, own)) return false;
+  const latest = findLatestRead(replica, chainView);
+  return (
+    latest !== null && !isLater(borrowed, latest) && !isSharedByQuorum(replica, chainView, own)
+  );
+}
+
+/** Null without a quorum of normal members: a cold start needs the mandate that the contract really shows. */
+function findLatestRead(replica: Replica, view: ContractView): RecordedLeader | null {
+  if (listNormal(replica, view.roster).length < quorumSize(view.roster.members.length)) return null;
+  const reads = view.roster.members
+    .filter(({ id }) => !view.revoked.includes(id))
+    .flatMap(({ id }) => findPeerRead(replica, id) ?? []);
+  return reads.reduce<RecordedLeader | null>(
+    (latest, read) => (latest === null || isLater(read, latest) ? read : latest),
+    null,
+  );
+}
+
+/** True if this replica and the peers that report `read` can elect a leader. */
+function isSharedByQuorum(replica: Replica, view: ContractView, read: RecordedLeader): boolean {
+  const sharing = listNormal(replica, view.roster).filter(({ boot: { member }, isConnected }) => {
+    const theirs = member === replica.setup.self.member ? read : findPeerRead(replica, member);
+    const mayVote = isConnected && !view.revoked.includes(member);
+    return mayVote && theirs !== null && isSameLeader(theirs, read);
+  });
+  return sharing.length >= quorumSize(view.roster.members.length);
+}
+
+function findPeerRead(
   { elections, awakeMs, setup }: Replica,
-  read: RecordedLeader,
-): readonly MemberId[] {
-  return [...elections.peerReads]
-    .filter(([, peerRead]) => awakeMs - peerRead.heardAwakeMs <= setup.suspectAfterMs)
-    .filter(([, peerRead]) => isSameLeader(peerRead, read))
-    .map(([member]) => member);
+  peer: MemberId,
+): RecordedLeader | null {
+  const read = elections.peerReads.get(peer);
+  if (read === undefined || awakeMs - read.heardAwakeMs > setup.suspectAfterMs * peerReadTimeouts)
+    return null;
+  return { mandate: read.mandate, leader: read.leader };
+}
+
+/** After a reorganisation, endpoints may show two leaders of one mandate. Any order will do that all members share. */
+function isLater(a: RecordedLeader, b: RecordedLeader): boolean {
+  return a.mandate === b.mandate ? a.leader > b.leader : a.mandate > b.mandate;
 }

@@ -9,7 +9,7 @@ import { quorumSize } from "../state/quorum.ts";
 import { asCandidate, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
 import { listOmissible } from "./omittedMembers.ts";
-import { recentlyHeard } from "./peers.ts";
+import { listResponding } from "./peers.ts";
 
 export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
 
@@ -23,8 +23,7 @@ export function findBlockingDisks(replica: Replica): readonly DamagedDisk[] {
 }
 
 function findBlockingDisksIn(replica: Replica, roster: Roster): readonly DamagedDisk[] {
-  const { suspectAfterMs } = replica.setup;
-  const responding = recentlyHeard(replica, roster, suspectAfterMs * 2);
+  const responding = listResponding(replica, roster);
   const damaged = responding.flatMap(({ boot, damageId }) =>
     damageId === undefined ? [] : [{ member: boot.member, damageId }],
   );

@@ -11,7 +11,7 @@ import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
 import { listOmissible } from "./omittedMembers.ts";
-import { type Candidate, recentlyHeard } from "./peers.ts";
+import { listResponding } from "./peers.ts";
 
 /**
  * What to do about a leader that responds, but cannot pay for a cold start that is needed: `replace` it, or `wait`
@@ -20,7 +20,7 @@ import { type Candidate, recentlyHeard } from "./peers.ts";
 export function checkLeaderWallet(replica: Replica, view: ContractView): "replace" | "wait" | null {
   const emptyWallets = findEmptyWallets(replica, view);
   if (view.leader === null || !emptyWallets.includes(view.leader)) return null;
-  const voters = listPresent(replica, view)
+  const voters = listResponding(replica, view.roster)
     .map(({ boot }) => boot.member)
     .filter((id) => id !== view.leader && !view.revoked.includes(id));
   if (voters.every((id) => emptyWallets.includes(id))) return "wait";
@@ -36,14 +36,14 @@ export function isWaitingForFunds(replica: Replica, view: ContractView): boolean
 /** The members that report that they cannot pay for a cold start. Empty unless one is needed. */
 export function findEmptyWallets(replica: Replica, view: ContractView): readonly MemberId[] {
   if (!needsColdStart(replica, view)) return [];
-  return listPresent(replica, view).flatMap(({ boot, cannotPay }) =>
+  return listResponding(replica, view.roster).flatMap(({ boot, cannotPay }) =>
     cannotPay ? [boot.member] : [],
   );
 }
 
 /** True if the reports show that too many members have restarted, and the contract has no cold start for them yet. */
 export function needsColdStart(replica: Replica, view: ContractView): boolean {
-  const present = listPresent(replica, view);
+  const present = listResponding(replica, view.roster);
   const { length } = view.roster.members;
   const quorum = quorumSize(length);
   if (present.length < quorum) return false;
@@ -59,9 +59,4 @@ export function needsColdStart(replica: Replica, view: ContractView): boolean {
   );
   const omittedCount = listOmissible(replica, view.roster, present).length;
   return !isPaidFor && length - omittedCount - restarted.length < quorum;
-}
-
-/** Uses the same time span as the leader does when it requests a cold start. */
-function listPresent(replica: Replica, view: ContractView): readonly Candidate[] {
-  return recentlyHeard(replica, view.roster, replica.setup.suspectAfterMs * 2);
 }

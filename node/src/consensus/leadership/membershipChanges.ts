@@ -3,14 +3,16 @@
  * (protocol.md, "Changing the members").
  *
  * Safety depends on the joint quorums of step 4b. Every change can finish because there is only one
- * at a time, by an active leader, on a roster that the chain will not revert.
+ * at a time, by an active leader, on a roster that the chain will not revert, and among members that can read the result.
  */
 import type { Effect } from "../effect.ts";
 import type { ContractView } from "../state/contractView.ts";
 import type { MemberId } from "../state/ids.ts";
 import { isQuorumOfEach, quorumSize } from "../state/quorum.ts";
 import { asLeader, emit, type Leading, type Replica, type Step, stay } from "../state/replica.ts";
-import { findRemovalCertificate, isLeaving, isSilentFor } from "./removals.ts";
+import type { Member } from "../state/roster.ts";
+import { listExpecting } from "./expectedChanges.ts";
+import { findRemovalCertificate, isAbsentFor, isLeaving } from "./removals.ts";
 
 /** A pending node is withdrawn after it has been silent for this many suspicion times. */
 const pendingTimeouts = 3_600;
@@ -25,7 +27,7 @@ export function changeMembers(replica: Replica, responsiveMembers: ReadonlySet<M
   if (nowMs - leadership.changeRequestedMs < setup.suspectAfterMs * 2) return stay(replica);
   const change =
     nextRemoval(replica, leadership, view, responsiveMembers) ??
-    nextAdmission(replica, leadership, view) ??
+    nextAdmission(replica, leadership, view, responsiveMembers) ??
     nextWithdrawal(replica, view);
   if (change === null) return stay(replica);
   return emit({ ...replica, leadership: { ...leadership, changeRequestedMs: nowMs } }, change);
@@ -50,15 +52,41 @@ function nextRemoval(
 ): Effect | null {
   const { self } = replica.setup;
   const live = caughtUpMembers(replica, leadership, responsiveMembers);
-  const removable = view.roster.members
-    .map(({ id }) => id)
-    .filter((id) => id !== self.member && hasQuorumWithout(view, live, id));
-  const member =
-    removable.find((id) => view.revoked.includes(id)) ??
-    removable.find((id) => view.departing.includes(id));
-  if (member !== undefined) return { kind: "remove", mandate: view.mandate, member };
-  const certificates = removable.map((id) => findRemovalCertificate(replica, leadership, view, id));
+  const removable = view.roster.members.filter(
+    ({ id }) => id !== self.member && hasQuorumWithout(view, live, id),
+  );
+  const findIn = (leaving: readonly MemberId[]) =>
+    removable.find(
+      (member) =>
+        leaving.includes(member.id) && canFinish(replica, view, responsiveMembers, member),
+    );
+  const member = findIn(view.revoked) ?? findIn(view.departing);
+  if (member !== undefined) return { kind: "remove", mandate: view.mandate, member: member.id };
+  const certificates = removable.map(({ id }) =>
+    findRemovalCertificate(replica, leadership, view, id),
+  );
   return certificates.find((effect) => effect !== null) ?? null;
+}
+
+/**
+ * True if the members that respond, and that will be able to read the new roster, are a quorum before and after the
+ * change.
+ *
+ * @param changing the node to admit, or the member to remove
+ */
+function canFinish(
+  replica: Replica,
+  { roster }: ContractView,
+  responsiveMembers: ReadonlySet<MemberId>,
+  changing: Member,
+): boolean {
+  const others = roster.members.filter(({ id }) => id !== changing.id);
+  const isAdmission = others.length === roster.members.length;
+  const after = { ...roster, members: isAdmission ? [...others, changing] : others };
+  const able = [...listExpecting(replica, changing.slot)].filter(
+    (id) => responsiveMembers.has(id) || (isAdmission && id === changing.id),
+  );
+  return isQuorumOfEach([roster, after], new Set(able));
 }
 
 /** The responsive members that hold all entries committed one suspicion time ago. */
@@ -85,7 +113,7 @@ function hasQuorumWithout(
 /** A pending node occupies a slot in the contract, and its machine may be permanently down. */
 function nextWithdrawal(replica: Replica, { mandate, pending }: ContractView): Effect | null {
   const timeoutMs = replica.setup.suspectAfterMs * pendingTimeouts;
-  const silentNode = pending.find(({ id }) => isSilentFor(replica, id, timeoutMs));
+  const silentNode = pending.find(({ id }) => isAbsentFor(replica, id, timeoutMs));
   return silentNode === undefined ? null : { kind: "remove", mandate, member: silentNode.id };
 }
 
@@ -94,16 +122,20 @@ function nextWithdrawal(replica: Replica, { mandate, pending }: ContractView): E
  * it registered: that boot has never lost any state, so it may count towards a quorum at once.
  */
 function nextAdmission(
-  { nowMs, setup, refusedBoots }: Replica,
+  replica: Replica,
   { progress, catchUpGoal, startIndex }: Leading,
   view: ContractView,
+  responsiveMembers: ReadonlySet<MemberId>,
 ): Effect | null {
-  const ready = view.pending.find(({ id, bootKey }) => {
+  const { nowMs, setup, refusedBoots } = replica;
+  const ready = view.pending.find((node) => {
+    const { id, bootKey } = node;
     const learner = progress.get(bootKey);
     if (learner === undefined || learner.boot.member !== id || refusedBoots.has(bootKey))
       return false;
     const isLive = nowMs - learner.ackedMs < setup.suspectAfterMs;
-    return isLive && learner.matchIndex >= Math.max(startIndex, catchUpGoal.index);
+    const hasCaughtUp = learner.matchIndex >= Math.max(startIndex, catchUpGoal.index);
+    return isLive && hasCaughtUp && canFinish(replica, view, responsiveMembers, node);
   });
   if (ready === undefined) return null;
   return { kind: "admit", mandate: view.mandate, member: ready.id, bootKey: ready.bootKey };

@@ -31,7 +31,9 @@ import {
 } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
 import { onFirstChannel } from "./attestationGrace.ts";
+import { listChangingSlots, needsReadForChange } from "./expectedChanges.ts";
 import { excludeLog } from "./fetch.ts";
+import { listPermittedFormer } from "./omittedMembers.ts";
 import { buildPrepare, maybeAdoptLog } from "./takeover.ts";
 
 /** A peer is forgotten after this many suspicion times without a connection or a message. */
@@ -102,7 +104,7 @@ export function onReport(replica: Replica, from: Boot, report: Report): Step {
     report,
   };
   const updated = withPeer(replica, peer);
-  return report.mandate > (replica.view?.mandate ?? 0)
+  return report.mandate > (replica.view?.mandate ?? 0) || needsReadForChange(replica, report)
     ? emit(updated, { kind: "refresh-view" })
     : stay(updated);
 }
@@ -136,6 +138,7 @@ function sendReport(replica: Replica, to: Boot) {
 
 function buildReport(replica: Replica): Report {
   const { status, view, promised, log, membership, commitIndex, setup } = replica;
+  const [changingSlots, excused] = [listChangingSlots(replica), listPermittedFormer(replica)];
   return {
     kind: "report",
     status,
@@ -147,6 +150,9 @@ function buildReport(replica: Replica): Report {
     clusterVersionMax: setup.clusterVersionMax,
     ...buildLogHistory(replica),
     ...(replica.cannotPay ? { cannotPay: true } : {}),
+    rosterHash: view?.roster.hash ?? noHash,
+    ...(changingSlots.length === 0 ? {} : { changingSlots }),
+    ...(excused.length === 0 ? {} : { excused }),
   };
 }
 
@@ -175,9 +181,13 @@ export type Candidate = LogHistory & {
   readonly slot: number;
   /** The member was heard from very recently and it responds, so messages get through in both directions. */
   readonly isReachable: boolean;
+  /** This replica has a channel to it, on which it responds. */
+  readonly isConnected: boolean;
   readonly status: Status;
   /** The mandate in its view of the contract. */
   readonly mandate: Mandate;
+  /** The roster in that view; null if its messages are older than revision 4. */
+  readonly rosterHash: Hash | null;
   readonly last: Position;
   readonly beginning: Hash;
   readonly commitIndex: number;
@@ -208,18 +218,32 @@ export function recentlyHeard(
   const candidates = roster.members.flatMap(({ id, slot }) => {
     if (id === setup.self.member) {
       if (refusedBoots.has(setup.self.bootKey)) return [];
-      return [
-        toCandidate(replica, { slot, boot: setup.self, isReachable: true }, buildReport(replica)),
-      ];
+      const identity = { slot, boot: setup.self, isReachable: true, isConnected: true };
+      return [toCandidate(replica, identity, buildReport(replica))];
     }
     const peer = latest.get(id);
     if (peer === undefined || peer.report === null) return [];
     const { boot, report, heardAwakeMs } = peer;
     const isReachable =
       peer.isResponsive && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshFraction;
-    return [toCandidate(replica, { slot, boot, isReachable }, report)];
+    const isConnected = peer.connected && peer.isResponsive;
+    return [toCandidate(replica, { slot, boot, isReachable, isConnected }, report)];
   });
   return treatSupersededAsEmpty(candidates);
+}
+
+/** The members of `roster` that could take part in a cold start: messages get through in both directions. */
+export function listResponding(replica: Replica, roster: Roster): readonly Candidate[] {
+  return recentlyHeard(replica, roster, replica.setup.suspectAfterMs * 2).filter(
+    ({ isConnected }) => isConnected,
+  );
+}
+
+/** The members that a leader can use without the chain: they are normal, and have a log. */
+export function listNormal(replica: Replica, roster: Roster): readonly Candidate[] {
+  return recentlyHeard(replica, roster, replica.setup.suspectAfterMs).filter(
+    ({ status, last }) => status === "normal" && last.index > 0,
+  );
 }
 
 /**
@@ -235,7 +259,7 @@ function treatSupersededAsEmpty(candidates: readonly Candidate[]): readonly Cand
 
 function toCandidate(
   { view }: Replica,
-  identity: Pick<Candidate, "boot" | "slot" | "isReachable">,
+  identity: Pick<Candidate, "boot" | "slot" | "isReachable" | "isConnected">,
   report: Report,
 ): Candidate {
   const {
@@ -251,6 +275,7 @@ function toCandidate(
   const common = {
     ...identity,
     mandate: reportedMandate,
+    rosterHash: report.rosterHash ?? null,
     hasKnownBeginning,
     cannotPay: report.cannotPay === true,
     ...(damageId === undefined ? {} : { damageId }),

@@ -15,6 +15,7 @@ import { cannotReadChain } from "./borrowedView.ts";
 import {
   deadlineMarginSeconds,
   deadlineSecondsMax,
+  handOverWaitMs,
   recastMs,
   resubmitMs,
   sendToMembers,
@@ -36,7 +37,8 @@ export function recordingTick(replica: Replica): Step {
     ...replica,
     elections: { ...elections, attempt: { ...attempt, mandate, dueMs: nowMs + delayMs } },
   });
-  if (attempt === null) return stay(withAttemptIn(turn * submitTurnMs));
+  if (attempt === null)
+    return stay(withAttemptIn(waitForHandOverMs(replica, election) + turn * submitTurnMs));
   if (nowMs < attempt.dueMs) return stay(replica);
   const attempted = withAttemptIn(resubmitMs);
   if (needsRenewal(replica, view, election)) {
@@ -49,6 +51,13 @@ export function recordingTick(replica: Replica): Step {
     deadline,
     signatures,
   });
+}
+
+/** A leader that has just resigned has sent a handover, which has the same result as its certificate. */
+function waitForHandOverMs({ suspicion, nowMs }: Replica, election: Election): number {
+  const hasResigned = election.signatures.some(({ member }) => member === election.leader);
+  if (!hasResigned || suspicion.mandate !== election.mandate + 1) return 0;
+  return Math.max(0, suspicion.mandateSeenMs + handOverWaitMs - nowMs);
 }
 
 function needsRenewal({ wallMs }: Replica, { revoked }: ContractView, election: Election): boolean {

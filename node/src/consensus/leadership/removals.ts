@@ -54,7 +54,7 @@ function membersToRemove(replica: Replica, view: ContractView): readonly MemberI
     .filter(
       (id) =>
         isRefused(replica, view, id) ||
-        (removeAfterMs !== null && isSilentFor(replica, id, removeAfterMs)),
+        (removeAfterMs !== null && isAbsentFor(replica, id, removeAfterMs)),
     );
 }
 
@@ -81,6 +81,12 @@ export function isSilentFor(
   return awakeMs - (silentSince.get(member) ?? awakeMs) >= durationMs;
 }
 
+/** Like `isSilentFor`, but a silence that this replica shared with a quorum says nothing about that member. */
+export function isAbsentFor(replica: Replica, member: MemberId, durationMs: number): boolean {
+  const { awakeMs, isolatedAwakeMs } = replica;
+  return awakeMs - isolatedAwakeMs >= durationMs && isSilentFor(replica, member, durationMs);
+}
+
 /**
  * Records, for each member in the contract, since when it has been silent. Boots that fail attestation count as silent.
  */
@@ -98,7 +104,9 @@ export function recordSilence(replica: Replica): Replica {
     ({ id }) => !recentlyHeardIds.has(id),
   );
   const silentSinceEntries = silent.map(({ id }) => [id, silentSince.get(id) ?? awakeMs] as const);
-  return { ...replica, silentSince: new Map(silentSinceEntries) };
+  const hearsQuorum = isQuorumOfEach([view.roster], recentlyHeardIds.add(setup.self.member));
+  const isolatedAwakeMs = hearsQuorum ? replica.isolatedAwakeMs : awakeMs;
+  return { ...replica, silentSince: new Map(silentSinceEntries), isolatedAwakeMs };
 }
 
 export function onRemovalSigned(replica: Replica, removal: Removal): Step {

@@ -2,11 +2,12 @@
  * Members that hear different peers may prefer different successors, and then their votes make no certificate. On the
  * chain single votes add up all the same, but the chain may be down. So they agree by themselves (protocol.md, 13.10).
  *
- * A member that reaches a quorum stands for election by voting for itself, and everyone votes for the lowest slot that
- * it hears standing. The lowest of all never yields, and the quorum that it reaches votes for it.
+ * A member that reaches a quorum stands for election by voting for itself, and everyone votes for the greatest log that
+ * it hears standing. The greatest of all never yields, and the quorum that it reaches votes for it.
  */
 import type { ContractView } from "../state/contractView.ts";
 import type { MemberId } from "../state/ids.ts";
+import { isGreater } from "../state/log.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { type Candidate, recentlyHeard } from "./peers.ts";
@@ -36,20 +37,29 @@ export function resolveSplitVote(
     if (member === self) return reachesQuorum;
     return suspicion.votes.get(member)?.message.successor === member;
   };
-  const choice = (isSplit ? reachable.find(isStanding)?.boot.member : undefined) ?? preferred;
+  const choice = (isSplit ? findBest(reachable.filter(isStanding)) : undefined) ?? preferred;
   if (choice !== self || reachesQuorum) return choice;
   // A vote for itself would draw the votes of the few members that it reaches.
   return reachable.find(({ boot }) => boot.member !== self)?.boot.member ?? self;
 }
 
+/**
+ * The greatest log, and then the lowest slot. Members of older releases go by the slot alone, so if one of them stands,
+ * all must do the same.
+ *
+ * @param standing in slot order
+ */
+function findBest(standing: readonly Candidate[]): MemberId | undefined {
+  const isBySlot = standing.some(({ rosterHash }) => rosterHash === null);
+  const hasGreatestLog = ({ last }: Candidate) =>
+    !standing.some((other) => isGreater(other.last, last));
+  return standing.find((candidate) => isBySlot || hasGreatestLog(candidate))?.boot.member;
+}
+
 /** The members that may vote, and that this one reaches in both directions, including itself. In slot order. */
 function listReachable(replica: Replica, view: ContractView): readonly Candidate[] {
-  const { setup, peers } = replica;
-  return recentlyHeard(replica, view.roster, setup.suspectAfterMs).filter(
-    ({ boot: { member, bootKey }, isReachable }) =>
-      member !== view.leader &&
-      !view.revoked.includes(member) &&
-      isReachable &&
-      (member === setup.self.member || peers.get(bootKey)?.connected === true),
+  return recentlyHeard(replica, view.roster, replica.setup.suspectAfterMs).filter(
+    ({ boot: { member }, isReachable, isConnected }) =>
+      member !== view.leader && !view.revoked.includes(member) && isReachable && isConnected,
   );
 }

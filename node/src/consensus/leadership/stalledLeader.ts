@@ -1,12 +1,13 @@
-/** A leader whose disk is stalled hands over, if the other members can continue without it (protocol.md, 8.17). */
+/** A leader whose disk is stalled resigns, if the other members can continue without it (protocol.md, 8.17). */
 import { isCounted } from "../replication/replicate.ts";
 import { isDiskStalled } from "../state/diskStall.ts";
 import type { MemberId } from "../state/ids.ts";
 import { isQuorumOfEach } from "../state/quorum.ts";
 import { emit, type Leading, type Replica, type Step, stay } from "../state/replica.ts";
 import { chooseSuccessor } from "./peers.ts";
+import { resign } from "./resignation.ts";
 
-export function handOverIfStalled(replica: Replica): Step {
+export function resignIfStalled(replica: Replica): Step {
   const { leadership, view, setup, nowMs } = replica;
   if (!isDiskStalled(replica) || leadership?.stage !== "active") return stay(replica);
   if (view?.leader !== setup.self.member) return stay(replica);
@@ -21,16 +22,13 @@ export function handOverIfStalled(replica: Replica): Step {
   const successor = chooseSuccessor(replica, view, new Set(excluded))?.boot.member;
   if (successor === undefined) return stay(replica);
 
-  return emit(
-    { ...replica, leadership: { ...leadership, changeRequestedMs: nowMs } },
-    {
-      kind: "note",
-      severity: "error",
-      event: "disk-stalled",
-      detail: { successor, waitedMs: Math.round(replica.diskWaitMs) },
-    },
-    { kind: "hand-over", mandate: view.mandate, successor },
-  );
+  const requested = { ...replica, leadership: { ...leadership, changeRequestedMs: nowMs } };
+  return emit(resign(requested, successor), {
+    kind: "note",
+    severity: "error",
+    event: "disk-stalled",
+    detail: { successor, waitedMs: Math.round(replica.diskWaitMs) },
+  });
 }
 
 /** An ack waits for all earlier writes, so a recent ack shows that the follower's disk works. */

@@ -18,9 +18,9 @@ import type { Boot } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import { andThen, emit, type Peer, type Replica, type Step, stay } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
-import { cannotReadChain, onPeerRead } from "./borrowedView.ts";
+import { cannotReadChain, findReadToShare, needsPeerReads, onPeerRead } from "./borrowedView.ts";
 import { findVoteQuorum, resubmitMs } from "./noConfidence.ts";
-import { recentlyHeard } from "./peers.ts";
+import { listNormal } from "./peers.ts";
 
 /** Peers that seem to know the unrecorded elections are sent them only once in this many suspicion times. */
 const repeatTimeouts = 10;
@@ -44,7 +44,10 @@ export function maybeAcceptCertificate(replica: Replica): Step {
   const unrecorded = [...listUnrecorded(elections), election];
   if (!isAcceptable(view, election) || unrecorded.length > unrecordedMax) return stay(replica);
   // If this member has just submitted the certificate, its transaction may still be waiting for a block.
-  const wasSubmitted = unrecorded.length === 1 && Number.isFinite(suspicion.submittedMs);
+  const wasSubmitted =
+    unrecorded.length === 1 &&
+    Number.isFinite(suspicion.submittedMs) &&
+    suspicion.cause !== "resigned";
   const attempt = wasSubmitted
     ? { mandate: view.mandate, dueMs: suspicion.submittedMs + resubmitMs }
     : elections.attempt;
@@ -53,10 +56,7 @@ export function maybeAcceptCertificate(replica: Replica): Step {
 
 /** Without a quorum of normal members that have a log, the next leader would need the chain anyway. */
 function hasNormalQuorum(replica: Replica, { roster }: ContractView): boolean {
-  const normal = recentlyHeard(replica, roster, replica.setup.suspectAfterMs).filter(
-    ({ status, last }) => status === "normal" && last.index > 0,
-  );
-  return normal.length >= quorumSize(roster.members.length);
+  return listNormal(replica, roster).length >= quorumSize(roster.members.length);
 }
 
 /** True if the contract would accept these voters and this successor. */
@@ -92,15 +92,13 @@ function accept(replica: Replica, unrecorded: readonly Election[]): Step {
 }
 
 /**
- * Call this whenever the replica sends its report. It sends nothing while the replica reads the contract and the
- * contract names its leader.
+ * Call this whenever the replica sends its report. It sends nothing while the contract, as the replica has read it,
+ * names a leader that serves.
  */
 export function broadcastElections(replica: Replica): Step {
   const { elections, setup, nowMs } = replica;
   const unrecorded = listUnrecorded(elections);
-  // A boot that is still recovering may not know the cluster version.
-  const mayAsk = elections.isEnabled || replica.status === "recovering";
-  const needsView = mayAsk && cannotReadChain(replica);
+  const needsView = needsPeerReads(replica);
   if (unrecorded.length === 0 && !needsView) return stay(replica);
   const isRepeatDue = nowMs - elections.repeatedMs >= setup.suspectAfterMs * repeatTimeouts;
   const effects = [...replica.peers.values()]
@@ -135,17 +133,11 @@ function sendElections(
   return [{ kind: "send", to, message, after: "durable" }];
 }
 
-/** What other members may borrow. Each member must read a cold start for itself (protocol.md, 10.9). */
-function findReadToShare({ elections }: Replica): RecordedLeader | null {
-  const isCold = elections.chainView?.coldMandate === elections.chainView?.mandate;
-  return isCold ? null : findRecordedLeader(elections);
-}
-
 export function onElectionReport(replica: Replica, from: Boot, report: ElectionReport): Step {
   const { view, setup } = replica;
   if (setup.chainWaitMs === null || report.rosterHash !== view?.roster.hash) return stay(replica);
-  const canHelp =
-    report.needsView && !cannotReadChain(replica) && findReadToShare(replica) !== null;
+  // A replica that cannot read the chain keeps sending what it knows anyway.
+  const canHelp = report.needsView && !cannotReadChain(replica);
   const reply = canHelp ? sendElections(replica, from, { unrecorded: [], needsView: false }) : [];
   if (findMember(view.roster, from.member) === undefined) return emit(replica, ...reply);
   const informed = onPeerRead(replica, from.member, report);

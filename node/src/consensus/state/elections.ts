@@ -23,8 +23,12 @@ export type Elections = {
   readonly isEnabled: boolean;
   /** What this replica itself last read from the contract. */
   readonly chainView: ContractView | null;
-  /** What the other members read from the contract, while this replica cannot read it. */
+  /** When it read that. */
+  readonly readMs: number;
+  /** What another member read from the contract, while this replica cannot read it or its endpoint is behind. */
   readonly borrowed: RecordedLeader | null;
+  /** The replica has read the contract since it borrowed, and its endpoint showed less. */
+  readonly isEndpointBehind: boolean;
   /**
    * Consecutive elections, oldest first. Invariant: they lead through the recorded leader. An election that is recorded
    * stays here until the chain has confirmed it.
@@ -38,7 +42,9 @@ export type Elections = {
     /** Set while a renewal lacks its quorum: when this replica next votes on the chain instead. */
     readonly voteDueMs?: number;
   } | null;
-  /** Since when this replica has needed a new view without getting one, on the `awakeMs` clock. */
+  /** Since when this replica has needed a new view, on the `awakeMs` clock. */
+  readonly waitingSinceMs: number | null;
+  /** Like `waitingSinceMs`, but each read of the contract resets it, whatever it shows. */
   readonly unreadSinceMs: number | null;
   /** What each peer last read from the contract, and when it reported that. */
   readonly peerReads: ReadonlyMap<MemberId, RecordedLeader & { readonly heardAwakeMs: number }>;
@@ -51,10 +57,13 @@ export type Elections = {
 export const noElections: Elections = {
   isEnabled: false,
   chainView: null,
+  readMs: Number.NEGATIVE_INFINITY,
   borrowed: null,
+  isEndpointBehind: false,
   accepted: [],
   renewals: new Map(),
   attempt: null,
+  waitingSinceMs: null,
   unreadSinceMs: null,
   peerReads: new Map(),
   repeatedMs: Number.NEGATIVE_INFINITY,
@@ -98,19 +107,6 @@ export function leadsThrough(accepted: readonly Election[], recorded: RecordedLe
     (election) =>
       isSameLeader(election, recorded) || isSameLeader(resultOfElection(election), recorded),
   );
-}
-
-/** Call this after each read of the contract. What a replica reads itself replaces what it has borrowed. */
-export function withChainView(elections: Elections, chainView: ContractView): Elections {
-  const hasSameRoster = elections.chainView?.roster.hash === chainView.roster.hash;
-  return dropObsolete({
-    ...elections,
-    chainView,
-    borrowed: null,
-    accepted: hasSameRoster ? elections.accepted : [],
-    unreadSinceMs: null,
-    peerReads: noElections.peerReads,
-  });
 }
 
 /** Drops the elections that the contract has confirmed, and those that it can no longer record. */

@@ -8,9 +8,9 @@ export type Vote = { readonly message: NoConfidence; readonly heardAwakeMs: numb
 
 /**
  * `not-serving`: the leader has not begun to serve, or reports that it has no quorum. `cannot-pay`: its wallet holds too
- * little for a cold start that is needed.
+ * little for a cold start that is needed. `resigned`: it votes against itself.
  */
-export type Cause = "silent" | "not-serving" | "endpoint-unreachable" | "cannot-pay";
+export type Cause = "silent" | "not-serving" | "endpoint-unreachable" | "cannot-pay" | "resigned";
 
 /** Whether this replica suspects the current leader, and the votes of other members. */
 export type Suspicion = {
@@ -33,6 +33,8 @@ export type Suspicion = {
   readonly sinceMs: number | null;
   /** Why this replica suspects the leader; null if it does not. */
   readonly cause: Cause | null;
+  /** Only at the leader: whom it last asked to succeed it, and when. */
+  readonly resignation: { readonly successor: MemberId; readonly atMs: number } | null;
   readonly ownVote: NoConfidence | null;
   /** When this replica last asked the runtime to sign a vote. */
   readonly signingMs: number;
@@ -73,6 +75,7 @@ export function noSuspicion(
     idleLeaders,
     sinceMs: null,
     cause: null,
+    resignation: null,
     ownVote: null,
     signingMs: Number.NEGATIVE_INFINITY,
     lastSentMs: Number.NEGATIVE_INFINITY,

@@ -1,6 +1,7 @@
 /** Implements `NodeApi`: handles clients' calls on this node, or forwards them to the leader. */
 
 import { termToConfirm } from "../../consensus/replication/reads.ts";
+import { listUnrecorded, unrecordedMax } from "../../consensus/state/elections.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { ReadPoint } from "../../framework/service.ts";
@@ -24,7 +25,7 @@ import { createLiveReporter } from "../report/live.ts";
 import { memberStatuses, peerStatuses } from "../report/memberReport.ts";
 import { findMemberRecord, getHealth, getNodePosition, getNodeStatus } from "../report/report.ts";
 import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults } from "./calls.ts";
-import { hasUnrecordedLeader, leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
+import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
 import { createKeepAliveForwarder, keepAliveCommand } from "./keepAliveBatches.ts";
 import { createLeaderWait } from "./leaderWait.ts";
 
@@ -144,9 +145,10 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     async handOver(to) {
       const member = requireMember(nodeState);
       if (!leads(member.runner.replica())) throw notLeaderError(member);
-      if (hasUnrecordedLeader(member.runner.replica())) {
-        const reason =
-          "the contract has not recorded this leader yet, so it cannot hand over; try again once /status shows leader.recorded";
+      // Requests must not use up the elections that a failed leader needs.
+      const { length } = listUnrecorded(member.runner.replica().elections);
+      if (length >= unrecordedMax / 2) {
+        const reason = `the contract has not recorded the last ${length} elections: restore access to the chain, and try again`;
         throw new CallError({ code: "node.unavailable", reason }, reason);
       }
       const retryAfterMs = handedOverMs + handOverEveryMs - nowMs();

@@ -1,9 +1,8 @@
 /** Tells the replica whom the contract's owner has permitted a cold start to omit (protocol.md, 10.13). */
-import { listSilent } from "../../consensus/leadership/omittedMembers.ts";
-import { recentlyHeard } from "../../consensus/leadership/peers.ts";
+import { listObstacles } from "../../consensus/leadership/obstacles.ts";
 import type { MemberId } from "../../consensus/state/ids.ts";
-import { quorumSize } from "../../consensus/state/quorum.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import { hasConfirmedLeader } from "../calls/currentLeader.ts";
 import type { Sweeper } from "../memberTypes.ts";
 import type { Chain } from "../ports.ts";
 import type { Runner } from "../runner.ts";
@@ -12,7 +11,7 @@ const readEveryMs = 2_000;
 
 /** It reads the contract only while a permit would help, so a healthy cluster sends no further requests. */
 export function createPermitMonitor(
-  chain: Pick<Chain, "readColdStartPermit">,
+  chain: Pick<Chain, "readColdStartPermit" | "readExcusedFormerMembers">,
   { replica, input }: Pick<Runner, "replica" | "input">,
 ): Sweeper {
   let nextReadMs = 0;
@@ -24,35 +23,36 @@ export function createPermitMonitor(
   async function read(): Promise<void> {
     nextReadMs = Number.POSITIVE_INFINITY;
     // An unreachable chain is reported elsewhere, and no cold start can be made without it.
-    const slots = await chain.readColdStartPermit().catch(() => []);
+    const [slots, former] = await Promise.all([
+      chain.readColdStartPermit().catch(() => []),
+      chain.readExcusedFormerMembers().catch(() => []),
+    ]);
     const { view, nowMs } = replica();
     nextReadMs = nowMs + readEveryMs;
     const members = view?.roster.members ?? [];
-    report(members.filter(({ slot }) => slots.some((one) => one === slot)).map(({ id }) => id));
+    const listed = members.filter(({ slot }) => slots.some((one) => one === slot));
+    report([...listed.map(({ id }) => id), ...former]);
   }
 
   return {
     sweep() {
-      if (!waitsForSilentMember(replica())) report([]);
+      if (!needsPermit(replica())) report([]);
       else if (replica().nowMs >= nextReadMs) void read();
     },
   };
 }
 
-/** True if a quorum responds, but too few of them are normal, and another member is silent. */
-function waitsForSilentMember(replica: Replica): boolean {
-  const { view, setup, leadership, following, awakeMs } = replica;
-  const servedMs = leadership?.stage === "active" ? leadership.quorumAwakeMs : null;
-  const heardMs = following?.active === true ? following.heardAwakeMs : null;
-  if (awakeMs - (servedMs ?? heardMs ?? Number.NEGATIVE_INFINITY) < setup.suspectAfterMs)
-    return false;
+/**
+ * True while a cold start is needed or under way. A member that lags does not know all the members that it waits for,
+ * but must report the permit all the same.
+ */
+export function needsPermit(replica: Replica): boolean {
+  const { view, setup } = replica;
   if (view === null || view.mandate === 0 || setup.coldStart === "majority") return false;
-  const present = recentlyHeard(replica, view.roster, setup.suspectAfterMs * 2);
-  const quorum = quorumSize(view.roster.members.length);
-  const normal = present.filter(({ status }) => status === "normal");
-  return (
-    present.length >= quorum &&
-    normal.length < quorum &&
-    listSilent(view.roster, present).length > 0
+  if (hasConfirmedLeader(replica)) return false;
+  if (view.coldMandate === view.mandate) return true;
+  return listObstacles(replica, view).some(
+    (obstacle) =>
+      obstacle.kind === "restarts" || (obstacle.kind === "chain" && obstacle.step === "cold-start"),
   );
 }

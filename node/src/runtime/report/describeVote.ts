@@ -17,6 +17,8 @@ export function describeVote(
       const message = `${leader} ${describeFailure(detail)}: suspecting the leader`;
       return { event: "suspected", message, fields };
     }
+    case "leader-resigned":
+      return { event: "voted", message: `${leader} resigns: voting ${vote}`, fields };
     case "no-confidence-signed":
       return { event: "voted", message: `voted ${vote}`, fields };
     case "no-confidence-cast": {

@@ -40,7 +40,13 @@ export type Observation = {
   readonly leader: Leader | null;
 };
 
-type Leader = { readonly isSelf: boolean; readonly mandate: number; readonly recorded: boolean };
+type Leader = {
+  readonly isSelf: boolean;
+  /** This node leads, and has asked for a successor. Its loss then does not count. */
+  readonly isResigning?: boolean;
+  readonly mandate: number;
+  readonly recorded: boolean;
+};
 type KnownMandate = Pick<MandateStart, "mandate" | "reason">;
 
 export type TimingTracker = {
@@ -94,7 +100,8 @@ export function createTimingTracker(nowMs: () => number): TimingTracker {
       const stallMs = findLongestMs(stalls.filter(({ endedMs }) => endedMs >= sinceMs));
       losses = [...losses, { ...lastLed, stallMs, next: leader }];
     }
-    lastLed = leader.isSelf ? { atMs, mandate: leader.mandate } : null;
+    lastLed =
+      leader.isSelf && leader.isResigning !== true ? { atMs, mandate: leader.mandate } : null;
   }
 
   function trackStart(atMs: number, isHealthy: () => boolean): void {

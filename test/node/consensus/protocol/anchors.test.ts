@@ -15,6 +15,7 @@ import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import {
   command,
+  connect,
   findEffects,
   hashGenesis,
   lastPosition,
@@ -118,7 +119,7 @@ test("10.8 a refused cold start is requested again once other boots have respond
   const report = makeReport(5, { status: "recovering", last: lastPosition(short) });
   const getColdStartRequests = (...from: readonly Boot[]) => {
     const heard = from.map((one) => receive(one, report));
-    const { effects } = stepAll(refused, [...heard, tick(1_500)]);
+    const { effects } = stepAll(refused, [...connect(...from), ...heard, tick(1_500)]);
     return findEffects(effects, "cold-start");
   };
   expect(getColdStartRequests(b, c)).toEqual([]);

@@ -3,7 +3,14 @@ import { expect, test } from "vitest";
 import type { Input } from "../../../../node/src/consensus/input.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c, d } from "../boots.ts";
-import { findEffects, makeBoot, makeRoster, makeView, propose } from "../support.ts";
+import {
+  findEffects,
+  findResignations,
+  makeBoot,
+  makeRoster,
+  makeView,
+  propose,
+} from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
 
 const three = makeRoster([a, b, c]);
@@ -150,9 +157,7 @@ test("11.10 a leader whose own attestation is rejected transfers leadership to a
   cluster.pass(300);
   cluster.take(a, refusing(a, b));
   cluster.pass(100);
-  expect(findEffects(cluster.effects(a), "hand-over")).toEqual([
-    { kind: "hand-over", mandate: 1, successor: c.member },
-  ]);
+  expect(findResignations(cluster.effects(a), a)).toEqual([{ mandate: 1, successor: c.member }]);
 });
 
 test("11.10 a leader whose attestation the other members reject is voted out, and the next leader removes it", () => {

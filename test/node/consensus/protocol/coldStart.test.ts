@@ -9,6 +9,7 @@ import {
   connect,
   findEffects,
   findMessages,
+  findResignations,
   lastPosition,
   makeAppend,
   makeBoot,
@@ -35,7 +36,7 @@ const recovering = (entries: readonly Entry[] = []) =>
 test("10.1 a member reports its progress four times per SUSPECT_AFTER_MS", () => {
   const member = registered(b, makeView(roster, 1, a), [a, c]);
   const first = step(member, tick(250));
-  const expectedReport = makeReport(1, { promisedTerm: term(0) });
+  const expectedReport = makeReport(1, { promisedTerm: term(0), rosterHash: roster.hash });
   expect(findMessages(first.effects, "report", a)).toEqual([expectedReport]);
   expect(findMessages(first.effects, "report", c)).toEqual([expectedReport]);
   expect(findMessages(step(first.replica, tick(499)).effects, "report")).toEqual([]);
@@ -125,13 +126,19 @@ test("10.2 the leader of a cold start transfers leadership if a boot that the co
   const changesWith = (status: "normal" | "recovering") => {
     const reports = [makeReport(2, { status, last }), makeReport(2, recovering())] as const;
     const heard = [receive(c, reports[0]), receive(b3, reports[1])];
-    const inputs = [observeView(cold), tick(1_000), ...heard, tick(4_900), ...heard, tick(5_000)];
+    const inputs = [
+      observeView(cold),
+      ...connect(b3),
+      tick(1_000),
+      ...heard,
+      tick(4_900),
+      ...heard,
+      tick(5_000),
+    ];
     const { effects } = stepAll(member.replica, inputs);
-    return effects.flatMap((one) =>
-      one.kind === "hand-over" || one.kind === "cold-start" ? [one] : [],
-    );
+    return [...findResignations(effects, a), ...findEffects(effects, "cold-start")];
   };
-  expect(changesWith("normal")).toMatchObject([{ kind: "hand-over", successor: b.member }]);
+  expect(changesWith("normal")).toMatchObject([{ successor: b.member }]);
   // Nobody could gather a quorum, so only another cold start helps.
   expect(changesWith("recovering")).toMatchObject([{ kind: "cold-start" }]);
 });

@@ -1,5 +1,6 @@
 /** protocol.md, 10.13: a cold start without the members that the owner's permit names. */
 import { expect, test } from "vitest";
+import { listObstacles } from "../../../../node/src/consensus/leadership/obstacles.ts";
 import { type Boot, excusedBoot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, c, c2, d, d2, e } from "../boots.ts";
 import { makeRoster, makeView, propose, withColdStart } from "../support.ts";
@@ -92,4 +93,39 @@ test("10.13 a permit does not override a damaged disk", () => {
   cluster.start(b2, { ...cluster.crash(b), damage: { id: "b".repeat(16), isAccepted: false } });
   permit(cluster, [a, b2], [c]);
   expect(runWithContract(cluster, view, 20_000, () => [a, b2]).coldMandate).toBe(0);
+});
+
+/** C is lost, and B restarts before the log shows that C's removal is committed. */
+function createClusterInRemoval() {
+  const { cluster, written } = createStoppedCluster();
+  const removed = makeView(makeRoster([a, b]), 2, a, view.roster);
+  cluster.show(removed);
+  return { cluster, written, removed };
+}
+
+test("10.13 the permit can name a member whose removal is not committed", () => {
+  const { cluster, written, removed } = createClusterInRemoval();
+  const waiting = runWithContract(cluster, removed, 20_000, () => [a, b2]);
+  expect(listObstacles(cluster.replica(a), waiting)).toContainEqual({
+    kind: "restarts",
+    missing: [c.member],
+    canRejoin: false,
+  });
+  permit(cluster, [a, b2], [c]);
+  expect(runUntilServing(cluster, waiting, [a, b2])).toBeDefined();
+  expect(listLogHashes(cluster, b2)).toContain(written);
+});
+
+test("10.13 a leader whose endpoint makes up a permit for a former member adopts no log without it", () => {
+  const { cluster, removed } = createClusterInRemoval();
+  permit(cluster, [a], [c]);
+  expect(runUntilServing(cluster, removed, [a, b2], 30_000)).toBeUndefined();
+});
+
+test("10.13 a member that sends reports, but cannot be reached, is left out", () => {
+  const { cluster, diskOfC } = createStoppedCluster();
+  cluster.start(c2, diskOfC);
+  for (const one of [a, b2]) cluster.take(one, { kind: "disconnected", boot: c2 });
+  permit(cluster, [a, b2], [c]);
+  expect(runUntilServing(cluster, view, [a, b2])).toBeDefined();
 });

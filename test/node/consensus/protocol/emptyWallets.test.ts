@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, c, c2, c3, d, e } from "../boots.ts";
-import { findEffects, makeRoster, makeView, withColdStart } from "../support.ts";
+import { findEffects, findResignations, makeRoster, makeView, withColdStart } from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
 import { runWithContract } from "./fakeContract.ts";
 
@@ -116,7 +116,7 @@ test("8.19 a leader that waits for a cold start does not hand over to a member t
   for (const [at, one] of restarted.entries()) cluster.start(one, disks[at]);
   setWallets(cluster, true, d);
   cluster.pass(10_000);
-  expect(findEffects(cluster.effects(a2), "hand-over")).toEqual([]);
+  expect(findResignations(cluster.effects(a2), a2)).toEqual([]);
   setWallets(cluster, false, d);
   cluster.pass(1_000);
   expect(findEffects(cluster.effects(a2), "hand-over")).toMatchObject([{ successor: d.member }]);

@@ -1,4 +1,4 @@
-/** protocol.md, 8.10, 8.11 and 8.13: leaders that hand over by themselves. */
+/** protocol.md, 8.10, 8.11 and 8.13: when a leader resigns, and in whose favour. */
 import { expect, test } from "vitest";
 import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../../node/src/consensus/state/log.ts";
@@ -7,6 +7,7 @@ import { a, a2, b, b2, c, c2, c3, d } from "../boots.ts";
 import {
   command,
   findEffects,
+  findResignations,
   lastPosition,
   makeBoot,
   makeEntries,
@@ -26,26 +27,26 @@ import { type Cluster, createServingCluster } from "./cluster.ts";
 
 const roster = makeRoster([a, b, c]);
 const view = makeView(roster, 1, a);
-const handOvers = (cluster: Cluster, by: Boot) => findEffects(cluster.effects(by), "hand-over");
+const resignations = (cluster: Cluster, by: Boot) => findResignations(cluster.effects(by), by);
 
 test("8.10 a leader that has lost its quorum transfers leadership, after the other members have had time to vote", () => {
   const cluster = createServingCluster([a, b, c, d]);
   cluster.pass(500);
   cluster.cut(c);
   cluster.pass(4_000);
-  expect(handOvers(cluster, a)).toEqual([]);
+  expect(resignations(cluster, a)).toEqual([]);
   cluster.cut(b);
   cluster.pass(2_900);
-  expect(handOvers(cluster, a)).toEqual([]);
+  expect(resignations(cluster, a)).toEqual([]);
   cluster.pass(200);
-  expect(handOvers(cluster, a)).toEqual([{ kind: "hand-over", mandate: 1, successor: d.member }]);
+  expect(resignations(cluster, a)).toEqual([{ mandate: 1, successor: d.member }]);
 });
 
 test("8.10 a leader that hears from no other member does not transfer leadership", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.pass(10_000);
-  expect(handOvers(cluster, a)).toEqual([]);
+  expect(resignations(cluster, a)).toEqual([]);
 });
 
 test("8.10 a leader transfers leadership if it lacks a quorum of an earlier roster that its term-start entry needs", () => {
@@ -60,9 +61,9 @@ test("8.10 a leader transfers leadership if it lacks a quorum of an earlier rost
   cluster.crash(d);
   cluster.pass(900);
   expect(cluster.replica(a).leadership?.stage).toBe("starting");
-  expect(handOvers(cluster, a)).toEqual([]);
+  expect(resignations(cluster, a)).toEqual([]);
   cluster.pass(6_000);
-  expect(handOvers(cluster, a).at(0)).toMatchObject({ mandate: 2, successor: b.member });
+  expect(resignations(cluster, a).at(0)).toMatchObject({ mandate: 2, successor: b.member });
 });
 
 test("8.10 the leader of a cold start steps down if any member that it needs is missing", () => {
@@ -113,8 +114,8 @@ test.each([
       receive(d, makeReport(2, { last: origin })),
       receive(c, makeReport(2, { status: "recovering", last: lastPosition(long) })),
     ]).replica;
-    expect(findEffects(step(reported, tick(2_000)).effects, "hand-over")).toEqual([
-      { kind: "hand-over", mandate: 2, successor: c.member },
+    expect(findResignations(step(reported, tick(2_000)).effects, a)).toEqual([
+      { mandate: 2, successor: c.member },
     ]);
   },
 );
@@ -125,12 +126,12 @@ test("8.13 a leader transfers leadership to the requested member, if that member
   const requestStepDown = (successor: Boot) => {
     cluster.forget();
     cluster.take(a, { kind: "step-down", successor: successor.member });
-    return handOvers(cluster, a);
+    return resignations(cluster, a);
   };
-  expect(requestStepDown(d)).toEqual([{ kind: "hand-over", mandate: 1, successor: d.member }]);
+  expect(requestStepDown(d)).toEqual([{ mandate: 1, successor: d.member }]);
   expect(requestStepDown(a)).toEqual([]);
   cluster.cut(d);
   cluster.pass(3_000);
   expect(requestStepDown(d)).toEqual([]);
-  expect(requestStepDown(c)).toEqual([{ kind: "hand-over", mandate: 1, successor: c.member }]);
+  expect(requestStepDown(c)).toEqual([{ mandate: 1, successor: c.member }]);
 });

@@ -9,8 +9,8 @@ import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, a2, b, c, d } from "../boots.ts";
 import {
-  findEffects,
   findMessages,
+  findResignations,
   makeAppend,
   makeBoot,
   makeEntries,
@@ -160,5 +160,5 @@ test("4.7 a leader keeps its term if the contract shows its mandate again", () =
   cluster.show(view, a);
   cluster.pass(9_000);
   expect(cluster.replica(a).leadership).toMatchObject({ term: 2, stage: "active" });
-  expect(findEffects(cluster.effects(a), "hand-over")).toEqual([]);
+  expect(findResignations(cluster.effects(a), a)).toEqual([]);
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c } from "../boots.ts";
-import { findEffects, makeRoster, makeView, propose } from "../support.ts";
+import { findEffects, findResignations, makeRoster, makeView, propose } from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
 import { runWithContract } from "./fakeContract.ts";
 
@@ -65,9 +65,9 @@ test("8.18 a member whose disk is stalled sends nothing, so it is not made leade
   );
   cluster.deliver();
   const request = { kind: "step-down", successor: b.member } as const;
-  expect(findEffects(cluster.take(a, request), "hand-over")).toEqual([]);
+  expect(findResignations(cluster.take(a, request), a)).toEqual([]);
 
   cluster.releaseDisk(b);
   cluster.pass(500);
-  expect(findEffects(cluster.take(a, request), "hand-over")).toHaveLength(1);
+  expect(findResignations(cluster.take(a, request), a)).toHaveLength(1);
 });

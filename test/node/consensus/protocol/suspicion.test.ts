@@ -7,6 +7,7 @@ import { a, b, c, d } from "../boots.ts";
 import {
   findEffects,
   findMessages,
+  findResignations,
   makeAppend,
   makeBoot,
   makeReport,
@@ -65,12 +66,10 @@ test("8.1 a member suspects a leader whose term-start is not committed within th
   expect(countVotesAt(active, 1_501)).toBe(0);
 });
 
-test("8.1 a leader does not suspect itself, and a non-member never suspects the leader", () => {
-  const leader = stepAll(registered(a, view, [b, c]), [
-    tick(59_900),
-    receive(b, makeReport(1)),
-  ]).replica;
-  expect(countVotesAt(leader, 60_000)).toBe(0);
+test("8.1 a leader that serves does not suspect itself, and a non-member never suspects the leader", () => {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.pass(5_000);
+  expect(findEffects(cluster.effects(a), "sign-vote")).toEqual([]);
   const stranger = registered(d, view, [a, b, c]);
   const updated = stepAll(stranger, [tick(59_900), receive(b, makeReport(1))]).replica;
   expect(countVotesAt(updated, 60_000)).toBe(0);
@@ -233,11 +232,11 @@ test("8.12 a leader that was paused does not treat its members as silent", () =>
   cluster.cut(b, c);
   cluster.take(a, tick(9_000));
   const effectKinds = cluster.effects(a).map(({ kind }) => kind);
-  expect(effectKinds).not.toContain("hand-over");
+  expect(findResignations(cluster.effects(a), a)).toEqual([]);
   expect(effectKinds).not.toContain("remove");
   const later = Array.from({ length: 30 }, (_, at) => tick(9_100 + 100 * at));
   cluster.take(a, ...later.flatMap((one) => [one, receive(b, makeReport(1))]));
-  expect(cluster.effects(a).map(({ kind }) => kind)).toContain("hand-over");
+  expect(findResignations(cluster.effects(a), a)).toHaveLength(1);
 });
 
 test("8.1 the logged reason for suspecting a new leader distinguishes a silent leader from one that responds but does not serve", () => {

@@ -1,90 +1,24 @@
 /** protocol.md, section 13: elections that do not wait for the chain. */
 import { expect, test } from "vitest";
-import type { Effect } from "../../../../node/src/consensus/effect.ts";
-import type { Election, ElectionReport } from "../../../../node/src/consensus/message.ts";
-import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
-import { listUnrecorded } from "../../../../node/src/consensus/state/elections.ts";
-import { type Boot, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
+import type { Election } from "../../../../node/src/consensus/message.ts";
+import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, c, d, e } from "../boots.ts";
-import { findEffects, findMessages, makeRoster, makeView, receive, wallMsAt } from "../support.ts";
-import { createServingCluster } from "./cluster.ts";
-
-/** A cluster under A whose members sign votes at once. Only the `readers` read the contract, twice a second. */
-function createElectingCluster(boots: readonly Boot[], changes: Partial<Setup> = {}) {
-  const cluster = createServingCluster(boots, changes);
-  const roster = makeRoster(boots);
-  const chain = { view: makeView(roster, 1, a), readers: [] as readonly Boot[] };
-  const handled = new Set<Effect>();
-
-  function signVotes(member: Boot): void {
-    for (const effect of findEffects(cluster.effects(member), "sign-vote")) {
-      if (handled.has(effect)) continue;
-      handled.add(effect);
-      const { leader: _, ...statement } = effect;
-      const vote = { ...statement, kind: "no-confidence", signature: "0x" } as const;
-      cluster.take(member, { kind: "vote-signed", vote });
-    }
-  }
-
-  return {
-    ...cluster,
-    roster,
-    chain,
-    signVotes,
-    enable(): void {
-      for (const member of boots) cluster.take(member, { kind: "elections-enabled" });
-    },
-    run(ms: number): void {
-      for (let passedMs = 0; passedMs < ms; passedMs += 100) {
-        if (passedMs % 500 === 0 && chain.readers.length > 0)
-          cluster.show(chain.view, ...chain.readers);
-        cluster.pass(100);
-        for (const member of boots) signVotes(member);
-        cluster.deliver();
-      }
-    },
-    record(number: number, leader: Boot, change: Partial<ContractView> = {}): void {
-      chain.view = { ...makeView(roster, number, leader), ...change };
-    },
-    findActive: (among: readonly Boot[]) =>
-      among.filter((member) => cluster.replica(member).leadership?.stage === "active"),
-    listSubmitted: (member: Boot) => findEffects(cluster.effects(member), "submit-no-confidence"),
-    unrecordedAt: (member: Boot) => listUnrecorded(cluster.replica(member).elections),
-  };
-}
-
-/** B has replaced A while nobody read the contract. */
-function electWithoutChain(boots: readonly Boot[]) {
-  const cluster = createElectingCluster(boots);
-  cluster.enable();
-  cluster.crash(a);
-  cluster.run(2_000);
-  cluster.forget();
-  return cluster;
-}
-
-function makeElection(number: number, leader: Boot, successor: Boot, voters: Boot[]): Election {
-  return {
-    mandate: mandate(number),
-    leader: leader.member,
-    successor: successor.member,
-    deadline: wallMsAt(0) / 1_000 + 100,
-    signatures: voters.map(({ member }) => ({ member, signature: "0x" })),
-  };
-}
-
-function makeElectionReport(boots: Boot[], fields: Partial<ElectionReport>): ElectionReport {
-  const rosterHash = makeRoster(boots).hash;
-  return {
-    kind: "elections",
-    rosterHash,
-    recorded: null,
-    needsView: false,
-    unrecorded: [],
-    ...fields,
-  };
-}
+import {
+  findEffects,
+  findMessages,
+  makeReport,
+  makeRoster,
+  makeView,
+  propose,
+  receive,
+  wallMsAt,
+} from "../support.ts";
+import {
+  createElectingCluster,
+  electWithoutChain,
+  makeElection,
+  makeElectionReport,
+} from "./electingCluster.ts";
 
 test("13.1 the successor takes over once the contract has had CHAIN_WAIT_MS to name it", () => {
   const cluster = createElectingCluster([a, b, c]);
@@ -282,65 +216,6 @@ test("13.7 replicas prefer the longer sequence of elections, and then the lower 
   expect(viewAfter(forC, makeElection(2, c, a, [a, b]))).toMatchObject({ mandate: 3 });
 });
 
-test("13.8 a member that cannot read the chain follows a handover", () => {
-  const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
-  cluster.crash(a);
-  cluster.record(2, b);
-  cluster.chain.readers = [b];
-  cluster.run(1_600);
-  expect(cluster.findActive([b, c])).toEqual([b]);
-  expect(cluster.replica(c).elections.borrowed).toEqual({ mandate: 2, leader: b.member });
-  cluster.show(cluster.chain.view, c);
-  expect(cluster.replica(c).view).toEqual(cluster.chain.view);
-});
-
-test("13.8 members agree on a handover that only one of them read before all endpoints failed", () => {
-  const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
-  cluster.crash(a);
-  cluster.show(makeView(cluster.roster, 2, b), b);
-  cluster.run(3_000);
-  expect(cluster.findActive([b, c])).toEqual([b]);
-});
-
-test("13.8 the old read of a peer that cannot read the chain takes no borrowed mandate back", () => {
-  const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
-  cluster.cut(a, b);
-  cluster.run(3_000);
-  const tell = (from: Boot, number: number, needsView: boolean) => {
-    const recorded = { mandate: mandate(number), leader: from.member };
-    cluster.take(c, receive(from, makeElectionReport([a, b, c], { recorded, needsView })));
-    return cluster.replica(c).view?.mandate;
-  };
-  expect(tell(b, 2, false)).toBe(2);
-  cluster.run(5_000);
-  expect(tell(a, 1, true)).toBe(2);
-  expect(tell(a, 1, false)).toBe(1);
-});
-
-test("13.8 a peer whose endpoint lies cannot depose the leader of members that cannot read the chain", () => {
-  const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
-  cluster.record(9, b);
-  cluster.chain.readers = [b];
-  cluster.run(5_000);
-  expect(cluster.findActive([a, b, c])).toEqual([a]);
-  expect(cluster.replica(c).view?.mandate).toBe(1);
-});
-
-test("13.8 one peer of five is too few to borrow from", () => {
-  const cluster = createElectingCluster([a, b, c, d, e]);
-  cluster.enable();
-  cluster.crash(a);
-  cluster.cut(d, e);
-  cluster.record(9, b);
-  cluster.chain.readers = [b];
-  cluster.run(5_000);
-  expect(cluster.replica(c).view?.mandate).toBe(1);
-});
-
 test("13.9 checkpoints are signed under an unrecorded leader", () => {
   const cluster = electWithoutChain([a, b, c]);
   const commands = [{ ticket: 1, payload: Uint8Array.of(1) }];
@@ -368,6 +243,49 @@ test("13.10 a member gives up a successor that the others do not vote for", () =
   }
   const signed = findEffects(cluster.effects(c), "sign-vote").map(({ successor }) => successor);
   expect([...new Set(signed)]).toEqual([b.member, c.member]);
+  expect(cluster.findActive([b, c])).toEqual([c]);
+});
+
+/** B was cut off while A and C took a snapshot. Then A died, and the chain is down. */
+function createClusterWithLaggard() {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.cut(b);
+  cluster.take(a, propose(...Array<number>(200).fill(1)));
+  cluster.run(4_000);
+  const index = cluster.replica(c).commitIndex;
+  cluster.take(c, { kind: "state-captured", index, state: Uint8Array.of(1) });
+  cluster.crash(a);
+  cluster.run(2_000);
+  return cluster;
+}
+
+test("13.10 a split vote goes to the greatest log", () => {
+  const cluster = createClusterWithLaggard();
+  cluster.mend(b);
+  cluster.run(3_000);
+  expect(cluster.findActive([b, c])).toEqual([c]);
+  expect(cluster.unrecordedAt(c)).toHaveLength(1);
+});
+
+test("13.10 a split vote goes to the lowest slot if a member of an older release stands", () => {
+  const cluster = createClusterWithLaggard();
+  const { deadline } = makeElection(1, a, b, []);
+  const vote = { kind: "no-confidence", mandate: mandate(1), deadline, signature: "0x" } as const;
+  for (let passedMs = 0; passedMs < 1_000; passedMs += 100) {
+    cluster.take(c, receive(b, makeReport(1)), receive(b, { ...vote, successor: b.member }));
+    cluster.run(100);
+  }
+  expect(cluster.replica(c).suspicion.ownVote?.successor).toBe(b.member);
+});
+
+test("8.11 a leader that was elected without the chain, and cannot fetch the log, is replaced without it", () => {
+  const cluster = createClusterWithLaggard();
+  cluster.mend(b);
+  const report = makeElectionReport([a, b, c], { unrecorded: [makeElection(1, a, b, [b, c])] });
+  cluster.take(c, receive(b, report));
+  cluster.run(5_000);
+  expect(cluster.unrecordedAt(c).map(({ successor }) => successor)).toEqual([b.member, c.member]);
   expect(cluster.findActive([b, c])).toEqual([c]);
 });
 
@@ -399,14 +317,4 @@ test("13.11 a deposed leader that restarts rejoins at once, but cannot force a t
   cluster.take(b, receive(a2, { kind: "refusal", term: refused, reason, promisedTerm }));
   cluster.run(1_000);
   expect(cluster.replica(b).leadership).toMatchObject({ term: 3, stage: "active" });
-});
-
-test("13.12 an unrecorded leader hands over only once the contract names it", () => {
-  const cluster = electWithoutChain([a, b, c]);
-  const stepDown = () =>
-    findEffects(cluster.take(b, { kind: "step-down", successor: null }), "hand-over");
-  expect(stepDown()).toEqual([]);
-  cluster.record(2, b);
-  cluster.show(cluster.chain.view, b, c);
-  expect(stepDown()).toMatchObject([{ mandate: 2, successor: c.member }]);
 });

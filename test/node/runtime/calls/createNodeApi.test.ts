@@ -29,6 +29,7 @@ import {
   storeOptions,
 } from "../../../support/storeCommands.ts";
 import { a, b, c } from "../../consensus/boots.ts";
+import { makeElection } from "../../consensus/protocol/electingCluster.ts";
 import {
   makeEntries,
   makeRoster,
@@ -293,13 +294,15 @@ test("a client can request a leadership handover only once in ten minutes, becau
   expect(requests).toEqual([c.member]);
 });
 
-test("a leader that the contract has not recorded refuses to hand over", async () => {
+test("a leader that the contract has not recorded hands over too", async () => {
   const replica = activeLeader();
   const chainView = makeView(makeRoster([a, b, c]), 1, b);
   const unrecorded = { ...replica, elections: { ...replica.elections, chainView } };
   const never = () => expect.unreachable();
-  const leader = createApi(never, undefined, unrecorded, never);
-  await expect(leader.handOver(c.member)).rejects.toThrow("has not recorded this leader yet");
+  const requests: unknown[] = [];
+  const stepDown = async (_msMax: number, successor?: unknown) => void requests.push(successor);
+  await createApi(never, undefined, unrecorded, stepDown).handOver(c.member);
+  expect(requests).toEqual([c.member]);
 });
 
 test("a member that has rejoined serves no local reads until it has applied its log", async () => {
@@ -333,4 +336,13 @@ test("a local read reports its age as the time since the last linearizable read,
   expect(await follower.query("local", count)).toMatchObject({ ageMs: 30_000 });
   await follower.query("linearizable", count);
   expect(await follower.query("local", count)).toMatchObject({ ageMs: 0 });
+});
+
+test("a leader refuses to hand over once half of the possible elections are unrecorded", async () => {
+  const replica = activeLeader();
+  const accepted = Array.from({ length: 50 }, (_, at) => makeElection(at + 1, b, a, []));
+  const behind = { ...replica, elections: { ...replica.elections, accepted } };
+  const never = () => expect.unreachable();
+  const leader = createApi(never, undefined, behind, never);
+  await expect(leader.handOver(c.member)).rejects.toThrow("has not recorded the last 50 elections");
 });

@@ -301,7 +301,8 @@ function outage(status: Status, responding: readonly (readonly [slot: number, st
   const peers = responding.map(([slot, peerStatus]) => {
     const { id, bootKey } = roster.members[slot] ?? expect.unreachable();
     const peer = makePeer(id, 0);
-    const report = peer.report === null ? null : { ...peer.report, status: peerStatus };
+    const { last } = alone.log;
+    const report = peer.report === null ? null : { ...peer.report, status: peerStatus, last };
     return [bootKey, { ...peer, boot: { member: id, bootKey }, report }] as const;
   });
   return { ...alone, status, awakeMs: nowMs, peers: new Map(peers) };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { withChainView } from "../../../../node/src/consensus/leadership/borrowedView.ts";
 import type { Election } from "../../../../node/src/consensus/message.ts";
-import { withChainView } from "../../../../node/src/consensus/state/elections.ts";
 import { mandate } from "../../../../node/src/consensus/state/ids.ts";
 import { createUnrecordedLog } from "../../../../node/src/runtime/report/unrecordedLog.ts";
 import {
@@ -46,7 +46,7 @@ function startWith(...accepted: readonly Election[]) {
   function read(number: number, leader: number): void {
     const view = replica.view ?? expect.unreachable();
     const chainView = { ...view, mandate: mandate(number), leader: addressForSlot(leader) };
-    replica = { ...replica, elections: withChainView(replica.elections, chainView) };
+    replica = withChainView(replica, chainView);
     wallMs += 1_000;
     log.sweep();
   }
