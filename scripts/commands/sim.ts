@@ -9,6 +9,7 @@ import {
   type Schedule,
   schedules,
 } from "../../test/simulation/explorer/schedules.ts";
+import { drawShortScenario } from "../../test/simulation/liveness/shortScenario.ts";
 import {
   describeFailure,
   describeRuns,
@@ -37,6 +38,7 @@ type Options = {
   readonly trace?: true;
   readonly rules?: true;
   readonly members?: true;
+  readonly liveness?: true;
   /** The name of a schedule, or its moves as text. `true` selects all named schedules. */
   readonly exhaust?: string | true;
   readonly replay?: string;
@@ -54,6 +56,7 @@ export function command(): Command {
         "sim --members --minutes 10",
         "simulates whole members, and compares them with a model of etcd",
       ],
+      ["sim --liveness", "short runs that end with the check that a connected majority serves"],
       ["sim --rules", "finds what breaks without each rule; writes rules/findings.tsv"],
       ["sim --exhaust", "tries every order of a few events after each risky schedule"],
       ['sim --replay "elect B; call B1 C1"', "shows each member's state during this schedule"],
@@ -63,6 +66,7 @@ export function command(): Command {
     .option("--seed <n>", "replay this seed", wholeNumber)
     .option("--trace", "with --seed: print the whole trace")
     .option("--members", "simulate whole members: runtime, journal, store, leases and watches")
+    .option("--liveness", "short runs that only check that a connected majority serves")
     .option("--rules", "switch off each rule of the protocol until an invariant breaks")
     .option("--minutes <n>", "how long to explore", parsePositive, 1)
     .option("--from <n>", "first seed to explore (default: based on the time)", wholeNumber)
@@ -103,8 +107,8 @@ async function tabulateRules(): Promise<Result> {
   return { exitCode: exitCodeFor(findings.includes(null)), document, text: table };
 }
 
-function replay(seed: number, { trace }: Options): Result {
-  const scenario = drawScenario(seed);
+function replay(seed: number, { trace, liveness }: Options): Result {
+  const scenario = (liveness ? drawShortScenario : drawScenario)(seed);
   const outcome = simulate(scenario, trace);
   const isBroken = outcome.violation !== null;
   const lines = [
@@ -118,14 +122,15 @@ function replay(seed: number, { trace }: Options): Result {
 
 const reportIntervalMs = 60_000;
 
-async function explore({ minutes, from, failures }: Options): Promise<Result> {
+async function explore({ minutes, from, failures, liveness }: Options): Promise<Result> {
   const startedMs = Date.now();
   const firstSeed = from ?? startedMs % 1_000_000_000;
   let [seedCount, failureCount, reportedAtMs] = [0, 0, startedMs];
-  const totals = await runSeeds({ first: firstSeed, last: null }, ({ seed, violation }) => {
+  const seeds = { first: firstSeed, last: null, isShort: liveness === true };
+  const totals = await runSeeds(seeds, ({ seed, violation }) => {
     if (violation !== null) {
       failureCount += 1;
-      printLine(reportFailure(drawScenario(seed)));
+      printLine(reportFailure((liveness ? drawShortScenario : drawScenario)(seed)));
     }
     seedCount += 1;
     if (Date.now() - reportedAtMs >= reportIntervalMs) {

@@ -65,6 +65,9 @@ export function drawScenario(seed: number): Scenario {
         faultsMs,
       }),
     ].sort((a, b) => a.atMs - b.atMs),
+    livenessCheck: createRandom(seed)
+      .fork(51)
+      .pick(["none", "before-healing"] as const),
     minorityStaysAway: createRandom(seed).fork(29).chance(0.35),
     ...drawElectionRules(createRandom(seed).fork(31), heartbeatMs),
   };
@@ -95,7 +98,7 @@ export function clientsOutrunLinks(scenario: Scenario): boolean {
   return batchBytesMax <= 600 && clientCount / thinkMs >= batchesInFlightMax / roundTripMs;
 }
 
-function drawNetwork(random: Random): NetworkSettings {
+export function drawNetwork(random: Random): NetworkSettings {
   return {
     delayMs: random.pick([0.2, 1, 20]),
     jitterMs: random.pick([0.5, 5, 60]),

@@ -37,6 +37,8 @@ export type Scenario = {
   /** `CHAIN_WAIT_MS`; null for `forever`. */
   readonly chainWaitMs: number | null;
   readonly faults: readonly Fault[];
+  /** When a majority must serve while all other faults stay: see liveness/check.ts. `only`: the run ends after that. */
+  readonly livenessCheck: "none" | "before-healing" | "only";
   /** After recovery, fewer members than a quorum are unreachable for a while: see minority.ts. */
   readonly minorityStaysAway: boolean;
   /** What is wrong with the chain while that minority is away: see withoutChain.ts. */

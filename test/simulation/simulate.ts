@@ -4,6 +4,7 @@
  * - `scenario.ts`, `faults/plan.ts`: what a seed stands for.
  * - `world/`: what members live in. `process/`: one boot of a member.
  * - `oracle/`: what must hold after every step, and how a run must end.
+ * - `liveness/`: a majority must serve while all other faults stay.
  * - `stage.ts`: a world that is played by hand. `schedules/`: schedules that seeds rarely hit.
  * - `scripts/lab/chaos/judge/`: checks what clients saw, for `chaos` too.
  */
@@ -15,6 +16,7 @@ import { counterAdapter, submitTo } from "./clients/gateway.ts";
 import { createEventCounter, createSharedClientOptions } from "./clients/sharedOptions.ts";
 import { createStoreClients, type StoreClients } from "./clients/storeClients.ts";
 import { injectFault } from "./faults/faults.ts";
+import { checkLiveness, type Liveness } from "./liveness/check.ts";
 import { tryWithoutMinority } from "./minority.ts";
 import { letterAt } from "./names.ts";
 import {
@@ -45,7 +47,11 @@ export type Outcome = {
   readonly committed: number;
   /** Time from the repair until all were normal and the leader active, in suspicion times. */
   readonly recovery: number;
+  /** Null if the run had no liveness check, or no majority to check. */
+  readonly liveness: Liveness | null;
 };
+
+type Progress = { -readonly [Key in "recovery" | "liveness"]: Outcome[Key] };
 
 /** How long recovery may take without faults: in suspicion times, or in confirmed transactions. */
 const recoveryMax = 200;
@@ -58,7 +64,7 @@ export function simulate(scenario: Scenario, recording = false): Outcome {
   const counting = createClients(world);
   const store = createStoreClients(world);
   const clients = [...counting, ...store.clients];
-  const progress = { recovery: 0 };
+  const progress: Progress = { recovery: 0, liveness: null };
   let violation: Outcome["violation"] = null;
   try {
     if (runToEnd(world, clients, progress)) checkHistories(world, counting, store);
@@ -75,7 +81,7 @@ export function simulate(scenario: Scenario, recording = false): Outcome {
     terms: world.chain.head().mandate,
     tally: world.tally,
     committed: world.oracle.committedTo(),
-    recovery: progress.recovery,
+    ...progress,
   };
 }
 
@@ -83,6 +89,7 @@ const livenessInvariants: readonly string[] = [
   "the cluster recovers",
   "a healthy leader is not deposed",
   "the cluster serves again",
+  "a connected majority serves",
   "a majority serves without the others",
   "a majority serves without the chain",
   "the contract names the leader that serves",
@@ -98,12 +105,8 @@ function toViolation(error: unknown): NonNullable<Outcome["violation"]> {
   return { invariant: "the core does not throw", detail };
 }
 
-/** @returns false if the cluster stopped for good, which `isStoppedToAvoidLoss` allows */
-function runToEnd(
-  world: World,
-  clients: readonly Client[],
-  progress: { recovery: number },
-): boolean {
+/** @returns false if the run ends early: by its scenario, or because `isStoppedToAvoidLoss` allows it */
+function runToEnd(world: World, clients: readonly Client[], progress: Progress): boolean {
   const { scenario, queue, hosts, random } = world;
   const suspectAfterMs = scenario.heartbeatMs * 10;
   for (const host of hosts.slice(0, scenario.memberCount)) {
@@ -121,6 +124,10 @@ function runToEnd(
   }
   for (const client of clients) client.start();
   runUntil(world, suspectAfterMs + scenario.faultsMs, () => false);
+
+  world.calm.isFrozen = true;
+  if (scenario.livenessCheck !== "none") progress.liveness = checkLiveness(world);
+  if (scenario.livenessCheck === "only") return false;
 
   world.calm.now = true;
   healAll(world);
@@ -177,14 +184,7 @@ function healAll(world: World): void {
   network.heal();
   routes.clear();
   refused.clear();
-  chain.halt(false);
-  chain.loseTransactions(false);
-  for (const endpoint of chain.endpoints) {
-    endpoint.away = false;
-    endpoint.lagBlocks = 0;
-    endpoint.lie = null;
-    endpoint.makesUp = false;
-  }
+  chain.repair();
   if (hosts.some(({ purpose }) => purpose === "gone")) endAllProcesses(world);
   for (const host of hosts) {
     host.writeMs = scenario.writeMs;

@@ -70,6 +70,7 @@ const calmScenario: Omit<Scenario, "memberCount" | "siteCount"> = {
   versions: { first: 1, restarted: 2 },
   chainWaitMs: 500,
   faults: [],
+  livenessCheck: "none",
   minorityStaysAway: false,
   chainOutage: null,
 };

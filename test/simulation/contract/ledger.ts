@@ -38,6 +38,8 @@ export type Ledger = {
   /** The search for a free slot begins here, so that freed slots stay unused for long. */
   readonly nextSlot: number;
   readonly anchor: Anchor | null;
+  /** The members and former members that the owner permits a cold start to omit. */
+  readonly permitted: readonly MemberId[];
 };
 
 /** One transaction. Returns the ledger after it, or null if the contract reverts. */
@@ -57,6 +59,7 @@ export function emptyLedger(genesisSize: number, digest: Digest): Ledger {
     revoked: new Set(),
     nextSlot: 0,
     anchor: null,
+    permitted: [],
   };
 }
 

@@ -2,6 +2,7 @@
 import {
   type BootKey,
   type Digest,
+  excusedBoot,
   type Hash,
   type Mandate,
   type MemberId,
@@ -14,6 +15,7 @@ import {
   type Call,
   getQuorumSize,
   isInGoodStanding,
+  isSeated,
   type Ledger,
   startTerm,
 } from "./ledger.ts";
@@ -159,16 +161,27 @@ export function coldStart(
   return (before) => {
     if (!mayLead(before, start) || !mayFollow(before, start.former)) return null;
     const { members } = before.roster;
-    const named = start.bootKeys.filter((key) => key !== noBoot).length;
+    const named = start.bootKeys.filter((key) => key !== noBoot && key !== excusedBoot).length;
     if (start.bootKeys.length !== members.length || named < getQuorumSize(before)) return null;
     const renamed = members.map((member, at) => ({
       ...member,
       bootKey: start.bootKeys[at] ?? noBoot,
     }));
+    const excused = renamed.filter(({ bootKey }) => bootKey === excusedBoot);
+    if (!excused.every(({ id }) => before.permitted.includes(id))) return null;
     const leader = renamed.find(({ id }) => id === before.leader);
     if (leader === undefined || leader.bootKey === noBoot) return null;
     const cold = startTerm({ ...before, roster: createRoster(renamed, digest) }, before.leader);
-    return { ...begin(cold, start.former, digest), coldMandate: cold.mandate };
+    const permitted = before.permitted.filter((id) => !isSeated(before, id));
+    return { ...begin(cold, start.former, digest), coldMandate: cold.mandate, permitted };
+  };
+}
+
+/** Called by the owner. A cold start uses up the permit for members, but not that for former members. */
+export function permitColdStart(absent: readonly MemberId[]): Call {
+  return (before) => {
+    const remaining = before.roster.members.filter(({ id }) => !absent.includes(id));
+    return remaining.length < getQuorumSize(before) ? null : { ...before, permitted: absent };
   };
 }
 

@@ -14,13 +14,13 @@ import { injectMadeUpCluster, type MadeUp } from "./madeUp.ts";
 import type { DiskAfter, Fault, FaultKind, Target } from "./plan.ts";
 import { isInPlay, mayTaint } from "./taint.ts";
 
-/** Does nothing once the world has been healed. */
+/** Does nothing once the faults are frozen. */
 export function injectFault(world: World, fault: Fault): void {
   const { calm } = world;
-  if (calm.now) return;
+  if (calm.isFrozen) return;
   world.trace.note(() => `fault: ${describeFault(fault)}`);
   const later = (forMs: number, run: () => void) =>
-    world.queue.after(forMs, () => calm.now || run());
+    world.queue.after(forMs, () => calm.isFrozen || run());
   const host = "target" in fault ? resolveTarget(world, fault.target) : null;
   const context: FaultContext = { world, host, later };
   if (hasKind(processFaults, fault)) injectProcessFault(context, fault);
@@ -52,6 +52,7 @@ const chainFaults = [
   "reorganise",
   "endpoint-away",
   "endpoint-lags",
+  "endpoint-stuck",
   "endpoint-lies",
 ] as const;
 type FaultOfKind<Kinds extends readonly FaultKind[]> = Extract<Fault, { kind: Kinds[number] }>;
@@ -89,7 +90,7 @@ function injectProcessFault(
     }
     case "pause":
       process?.interrupt(fault.afterEffects, () => {
-        if (world.calm.now) return;
+        if (world.calm.isFrozen) return;
         process.pause();
         trace.note(() => `${process.name} is paused`);
         later(fault.forMs, () => process.resume());
@@ -193,7 +194,7 @@ function injectChainFault(
     return;
   }
   const endpoint = host === null ? undefined : chain.endpoints[host.site];
-  if (endpoint === undefined) return;
+  if (host === null || endpoint === undefined) return;
   switch (fault.kind) {
     case "endpoint-away":
       endpoint.away = true;
@@ -205,6 +206,12 @@ function injectChainFault(
       endpoint.lagBlocks = fault.blocks;
       later(fault.forMs, () => {
         endpoint.lagBlocks = 0;
+      });
+      return;
+    case "endpoint-stuck":
+      chain.freezeEndpoint(host.site);
+      later(fault.forMs, () => {
+        endpoint.stuckAt = null;
       });
       return;
     case "endpoint-lies":
@@ -282,7 +289,7 @@ function crash(
   { downMs, disk: wanted }: { readonly downMs: number; readonly disk: DiskAfter },
 ): void {
   const host = world.hosts[process.site];
-  if (host === undefined || !process.alive() || world.calm.now) return;
+  if (host === undefined || !process.alive() || world.calm.isFrozen) return;
   endProcess(world, process);
   const { random } = world;
   const ended = process.disk;
@@ -291,7 +298,7 @@ function crash(
   if (!isInPlay(world, host)) host.rightDisk = disk;
   host.awaited.add(disk);
   world.queue.after(downMs, () => {
-    if (!host.awaited.delete(disk) || world.calm.now) return;
+    if (world.calm.isFrozen || !host.awaited.delete(disk)) return;
     startProcess(world, host, disk);
   });
 }

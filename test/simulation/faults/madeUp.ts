@@ -66,15 +66,15 @@ export function injectMadeUpCluster(
   misled.add(process.boot.bootKey);
   // The made-up contract accepted its registration, too.
   if (fault.tales[0] === "genesis") process.input({ kind: "registered" });
-  queue.after(fault.forMs * 0.8, () => !calm.now && writeLongLog(world, host, process));
+  queue.after(fault.forMs * 0.8, () => !calm.isFrozen && writeLongLog(world, host, process));
   queue.after(fault.forMs, () => {
-    if (calm.now) return;
+    if (calm.isFrozen) return;
     endpoint.makesUp = false;
     endpoint.lie = fault.ending === "named" ? withOwnBeginning : null;
     if (fault.ending === "named") handOverToHost(world, host);
     else strike();
     queue.after(fault.forMs, () => {
-      if (!calm.now && endpoint.lie === withOwnBeginning) endpoint.lie = null;
+      if (!calm.isFrozen && endpoint.lie === withOwnBeginning) endpoint.lie = null;
     });
   });
 }

@@ -60,6 +60,8 @@ export type Fault = { readonly atMs: number } & (
   /** The chain can be read, but no member's transaction reaches it, as if all wallets were empty. */
   | { readonly kind: "transactions-lost"; readonly forMs: number }
   | { readonly kind: "endpoint-away"; readonly target: Target; readonly forMs: number }
+  /** The endpoint keeps responding from one block. */
+  | { readonly kind: "endpoint-stuck"; readonly target: Target; readonly forMs: number }
   | {
       readonly kind: "endpoint-lags";
       readonly target: Target;
@@ -112,7 +114,7 @@ export type Fault = { readonly atMs: number } & (
 export type FakeViewKind = "cold start" | "genesis" | "true beginnings";
 
 export type FaultKind = Fault["kind"];
-type Weights = readonly (readonly [FaultKind, number])[];
+export type Weights = readonly (readonly [FaultKind, number])[];
 
 /** Relative frequency of each kind. */
 const weights: Weights = [
@@ -132,6 +134,7 @@ const weights: Weights = [
   ["chain-halt", 2],
   ["endpoint-away", 3],
   ["endpoint-lags", 3],
+  ["endpoint-stuck", 3],
   ["endpoint-lies", 3],
   ["reorganise", 4],
   ["step-down", 2],
@@ -178,7 +181,7 @@ export function drawFaults(draw: Draw): readonly Fault[] {
   return faults;
 }
 
-function drawFault(kind: FaultKind, atMs: number, draw: Draw): Fault {
+export function drawFault(kind: FaultKind, atMs: number, draw: Draw): Fault {
   const { random, siteCount, heartbeatMs } = draw;
   const site = () => random.integer(0, siteCount - 1);
   const target: Target = random.chance(0.4) ? "leader" : site();
@@ -269,6 +272,7 @@ type ChainFaultKind = Extract<
   | "transactions-lost"
   | "endpoint-away"
   | "endpoint-lags"
+  | "endpoint-stuck"
   | "endpoint-lies"
   | "reorganise"
 >;
@@ -289,6 +293,7 @@ function drawChainFault(
     case "transactions-lost":
       return { kind, atMs, forMs };
     case "endpoint-away":
+    case "endpoint-stuck":
       return { kind, atMs, target, forMs };
     case "endpoint-lags":
       return { kind, atMs, target, blocks: random.integer(1, 40), forMs };

@@ -28,6 +28,7 @@ export type Oracle = ProcessObserver & {
   learned(taken: Step): void;
   /** `process` registered its own boot key. */
   registered(bootKey: BootKey): void;
+  readonly permitted: QuorumChecker["permitted"];
   /** To be called when a boot begins. Its disk is only a cache, but what it considers committed must be committed. */
   booted(process: Process): void;
   ended(process: Process): void;
@@ -71,6 +72,7 @@ export function createOracle(digest: Digest, treeHash: TreeHash): Oracle {
   return {
     ...createCheckpointChecker(committed, treeHash),
     registered: known.electorate.registered,
+    permitted: known.electorate.permitted,
     booted: (process) => checkCommitted(known, process.name, process.replica()),
     ended: (process) => known.active.delete(process),
     learned: ({ replica, effects }) => learnEntries(known, effects, replica),

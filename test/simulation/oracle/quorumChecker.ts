@@ -16,6 +16,8 @@ import { Violation } from "./violation.ts";
 
 export type QuorumChecker = {
   registered(bootKey: BootKey): void;
+  /** The owner has permitted cold starts without these members. */
+  permitted(members: readonly MemberId[]): void;
   committed(entry: Entry): void;
   acked(boot: Boot, term: Term, upTo: { readonly index: number; readonly hash: Hash }): void;
   /** To be called after a replica has moved its commit index by counting, with its new state. */
@@ -36,6 +38,7 @@ type Ack = { readonly index: number; readonly hash: Hash };
 export function createQuorumChecker(lineage: Lineage): QuorumChecker {
   const validBoots = createValidBoots();
   const acks = createAcks();
+  const permitted = new Set<MemberId>();
 
   /** Members whose valid boot holds what is committed. */
   function holders(commit: Commit, entries: readonly Entry[]): ReadonlySet<MemberId> {
@@ -79,10 +82,11 @@ export function createQuorumChecker(lineage: Lineage): QuorumChecker {
     const counted = isColdStart
       ? coldHolders(commit, cold.roster, rosters)
       : holders(commit, entries);
-    const needed = (memberCount: number) =>
-      isColdStart && setup.coldStart === "all" ? memberCount : quorumSize(memberCount);
+    const needsAll = isColdStart && setup.coldStart === "all";
     const short = rosters.find(
-      ({ members }) => members.filter(({ id }) => counted.has(id)).length < needed(members.length),
+      ({ members }) =>
+        members.filter(({ id }) => counted.has(id)).length < quorumSize(members.length) ||
+        (needsAll && members.some(({ id }) => !counted.has(id) && !permitted.has(id))),
     );
     if (short === undefined) return null;
     const of = short.members.map(({ id }) => letterOf(id)).join("");
@@ -92,6 +96,9 @@ export function createQuorumChecker(lineage: Lineage): QuorumChecker {
 
   return {
     registered: validBoots.registered,
+    permitted(members) {
+      for (const member of members) permitted.add(member);
+    },
     committed: validBoots.committed,
     acked: acks.note,
     checkCommit(commit) {

@@ -6,6 +6,7 @@ import { memberRules } from "./members.ts";
 import { recoveryRules } from "./recovery.ts";
 import { replicationRules } from "./replication.ts";
 import type { Rule } from "./rule.ts";
+import { standstillRules } from "./standstills.ts";
 import { takeoverRules } from "./takeover.ts";
 
 export const rules: readonly Rule[] = [
@@ -16,6 +17,7 @@ export const rules: readonly Rule[] = [
   ...coldStartRules,
   ...memberRules,
   ...electionRules,
+  ...standstillRules,
 ];
 
 /** @throws Error if there is no rule of that name */

@@ -14,11 +14,17 @@ import { checkContractCatchesUp, checkServesWithoutChain, expiryMs } from "../wi
 const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 
 /** A leads, and the cluster version allows elections without the chain. */
-function setElectingStage(set: SetStage, size: number, changes: Partial<Scenario> = {}): Stage {
+export function setElectingStage(
+  set: SetStage,
+  size: number,
+  changes: Partial<Scenario> = {},
+): Stage {
   const versions = { first: unrecordedLeadersVersion, restarted: unrecordedLeadersVersion };
   const stage = set(size, { versions, blockMs: 200, ...changes });
   stage.until("all know the cluster version", () =>
-    stage.world.hosts.every(({ site }) => stage.process(site).replica().elections.isEnabled),
+    stage.world.hosts
+      .slice(0, size)
+      .every(({ site }) => stage.process(site).replica().elections.isEnabled),
   );
   return stage;
 }

@@ -40,6 +40,7 @@ import {
   staleLeader,
   unnamedBootsInColdStart,
 } from "./stale.ts";
+import { standstillSchedules } from "./standstills.ts";
 import { genesisOnSlowChain, leaderInMinority } from "./timeouts.ts";
 
 export const schedules: Readonly<Record<string, Schedule>> = {
@@ -77,6 +78,7 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   "a host keeps the process from when its member was the only one": keptFirstProcess,
   ...electionSchedules,
   ...restartSchedules,
+  ...standstillSchedules,
 };
 
 /**

@@ -6,6 +6,8 @@ import { searchFlags } from "./processRunner.ts";
 import type { Run, SeedRange } from "./seedRange.ts";
 import { sumRuns, type Totals } from "./totals.ts";
 
+type Seeds = { readonly first: number; readonly last: number | null; readonly isShort?: boolean };
+
 /**
  * Runs each seed from `first` on once, with as many workers as there are processors.
  *
@@ -13,7 +15,7 @@ import { sumRuns, type Totals } from "./totals.ts";
  * @throws Error if a worker fails; its own message goes to standard error
  */
 export async function runSeeds(
-  { first, last }: { readonly first: number; readonly last: number | null },
+  { first, last, isShort = false }: Seeds,
   onRun: (run: Run) => boolean,
 ): Promise<Totals> {
   const startedMs = performance.now();
@@ -26,7 +28,7 @@ export async function runSeeds(
       enough ||= !onRun(run);
       return enough;
     };
-    return runWorker({ from: first + nth, every: workerCount, to: last }, isEnough);
+    return runWorker({ from: first + nth, every: workerCount, to: last, isShort }, isEnough);
   });
   await Promise.all(ends);
   return sumRuns(runs, (performance.now() - startedMs) / 1_000);

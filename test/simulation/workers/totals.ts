@@ -9,6 +9,12 @@ export type Totals = Tally & {
   readonly simulatedHours: number;
   readonly terms: number;
   readonly operations: number;
+  /** The liveness checks, how many of them needed an operator, and the longest wait for a write in suspicion times. */
+  readonly liveness: {
+    readonly checks: number;
+    readonly remedied: number;
+    readonly silence: number;
+  };
 };
 
 const msPerHour = 3_600_000;
@@ -16,7 +22,13 @@ const msPerHour = 3_600_000;
 export function sumRuns(runs: readonly Run[], seconds: number): Totals {
   const sum = (of: (run: Run) => number) => runs.reduce((total, run) => total + of(run), 0);
   const failed = runs.filter(({ violation }) => violation !== null).map(({ seed }) => seed);
+  const checks = runs.flatMap(({ liveness }) => liveness ?? []);
   return {
+    liveness: {
+      checks: checks.length,
+      remedied: checks.filter(({ remedies }) => remedies.length > 0).length,
+      silence: checks.reduce((longest, { silence }) => Math.max(longest, silence), 0),
+    },
     runs: runs.length,
     failed: failed.sort((a, b) => a - b),
     seconds,
@@ -32,13 +44,15 @@ export function sumRuns(runs: readonly Run[], seconds: number): Totals {
 
 export function describeTotals(totals: Totals): string {
   const { runs, failed, seconds, simulatedHours, terms, operations } = totals;
-  const { coldStarts, admitted, removed, anchored } = totals;
+  const { coldStarts, admitted, removed, anchored, liveness } = totals;
   const which = failed.length === 0 ? "" : ` (${failed.join(", ")})`;
   return (
     `${runs} seeds, ${failed.length} failed${which}: ` +
     `${(runs / seconds).toFixed(1)} seeds/s, ` +
     `${(simulatedHours / seconds).toFixed(2)} simulated hours/s; ${terms} terms, ` +
     `${coldStarts} cold starts, ${admitted} admitted, ${removed} removed, ` +
-    `${anchored} anchors, ${operations} client calls`
+    `${anchored} anchors, ${operations} client calls; ` +
+    `${liveness.checks} majorities served, ${liveness.remedied} of them after a remedy, ` +
+    `each within ${Math.ceil(liveness.silence)} suspicion times`
   );
 }

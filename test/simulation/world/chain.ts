@@ -27,6 +27,8 @@ export type Endpoint = {
   away: boolean;
   /** How many blocks it is behind the head. */
   lagBlocks: number;
+  /** What it keeps showing while it is stuck at one block. */
+  stuckAt: ContractView | null;
   lie: Lie | null;
   /** The lie shows a made-up cluster: see madeUp.ts. */
   makesUp: boolean;
@@ -47,6 +49,12 @@ export type Chain = {
   halt(halted: boolean): void;
   /** While this is on, whatever is sent through an endpoint is lost. */
   loseTransactions(isLosing: boolean): void;
+  /** Whether blocks are mined, transactions arrive, and all endpoints show the newest block. */
+  isWorking(): boolean;
+  /** Ends all faults of the chain and its endpoints. */
+  repair(): void;
+  /** Makes the endpoint at `site` show the newest block from now on. */
+  freezeEndpoint(site: number): void;
   /**
    * Sends through the endpoint at `site`, or directly if that is null. The transaction is lost if the endpoint is unreachable.
    */
@@ -88,9 +96,7 @@ export function createChain(options: {
   readonly inspect: (before: Ledger, after: Ledger) => void;
 }): Chain {
   const { genesis, random, nowMs, note, siteCount, confirmations, allows, inspect } = options;
-  const endpoints = Array.from({ length: siteCount }, (): Endpoint => {
-    return { away: false, lagBlocks: 0, lie: null, makesUp: false };
-  });
+  const endpoints = Array.from({ length: siteCount }, (): Endpoint => ({ ...workingEndpoint }));
   const first = { number: 0, termSince: 0, ledger: genesis, transactions: [] };
   let blocks: Block[] = [{ ...first, view: toContractView(genesis, confirmations === 1) }];
   let waiting: Transaction[] = [];
@@ -149,6 +155,16 @@ export function createChain(options: {
     loseTransactions(value) {
       isLosing = value;
     },
+    isWorking: () => !halted && !isLosing && endpoints.every(isWorking),
+    repair() {
+      halted = false;
+      isLosing = false;
+      for (const endpoint of endpoints) repairEndpoint(endpoint);
+    },
+    freezeEndpoint(site) {
+      const endpoint = endpoints[site];
+      if (endpoint !== undefined) endpoint.stuckAt ??= newest().view;
+    },
     send(site, transaction) {
       if (site !== null && (isLosing || endpoints[site]?.away)) return;
       waiting.push(transaction);
@@ -160,6 +176,22 @@ export function createChain(options: {
   };
 }
 
+const workingEndpoint: Endpoint = {
+  away: false,
+  lagBlocks: 0,
+  stuckAt: null,
+  lie: null,
+  makesUp: false,
+};
+
+export function repairEndpoint(endpoint: Endpoint): void {
+  Object.assign(endpoint, workingEndpoint);
+}
+
+function isWorking({ away, lagBlocks, stuckAt, lie }: Endpoint): boolean {
+  return !away && lagBlocks === 0 && stuckAt === null && lie === null;
+}
+
 function readThroughEndpoint(
   endpoint: Endpoint | undefined,
   blocks: readonly Block[],
@@ -167,7 +199,7 @@ function readThroughEndpoint(
 ): ContractView | null {
   if (endpoint === undefined || endpoint.away) return null;
   const at = Math.max(blocks.length - 1 - endpoint.lagBlocks, 0);
-  const { view } = blocks[at] as Block;
+  const view = endpoint.stuckAt ?? (blocks[at] as Block).view;
   return endpoint.lie === null ? view : endpoint.lie(view, caller);
 }
 

@@ -62,6 +62,8 @@ export function handleContractRequest(
   }
   if (request.kind === "anchor" && !misled.has(bootKey)) oracle.anchoring(member, request);
   if (world.hosts[process.site]?.isWalletEmpty) return;
+  if (request.kind === "admit" || request.kind === "remove")
+    Object.assign(world.lastChange, { atMs: queue.nowMs(), member: request.member });
   const transaction = toTransaction(world, process, request);
   if (transaction !== null) later(() => world.chain.send(process.site, transaction));
 }

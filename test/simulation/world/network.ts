@@ -29,6 +29,8 @@ export type Network = {
   cut(from: number, to: number): () => void;
   /** Increases the loss; the returned function undoes this. */
   worsen(loss: number): () => void;
+  /** From now on no cut or loss applies between these sites, nor between them and clients. */
+  connect(sites: readonly number[]): void;
   /** No cuts, no loss, no duplication, until a link is cut again. */
   heal(): void;
 };
@@ -45,6 +47,7 @@ export function createNetwork(options: {
   /** Counts healings. Cuts and losses that began before the last one are already undone. */
   let healings = 0;
   const cuts = new Map<number, number>();
+  const connected = new Set<number>();
   const lastMs = new Map<string, number>();
   const pair = (from: number, to: number) => from * 64 + to;
 
@@ -57,10 +60,13 @@ export function createNetwork(options: {
     return atMs - nowMs();
   }
 
-  const isCut = (from: number, to: number) => (cuts.get(pair(from, to)) ?? 0) > 0;
+  const isConnected = (from: number, to: number) => connected.has(from) && connected.has(to);
+  const isCut = (from: number, to: number) =>
+    (cuts.get(pair(from, to)) ?? 0) > 0 && !isConnected(from, to);
 
   function carryOnce({ from, to, key }: Path, deliver: () => void): boolean {
-    if (isCut(from, to) || random.chance(settings.loss + extraLoss)) return false;
+    const loss = isConnected(from, to) ? 0 : settings.loss + extraLoss;
+    if (isCut(from, to) || random.chance(loss)) return false;
     after(delay(key), deliver);
     return true;
   }
@@ -87,7 +93,11 @@ export function createNetwork(options: {
         if (since === healings) extraLoss -= loss;
       };
     },
+    connect(sites) {
+      for (const site of [-1, ...sites]) connected.add(site);
+    },
     heal() {
+      connected.clear();
       healings += 1;
       cuts.clear();
       extraLoss = 0;

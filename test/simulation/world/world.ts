@@ -1,6 +1,6 @@
 /** A whole simulated cluster: hosts, network, chain, clients, and the oracle that checks them. */
 
-import type { BootKey, Hash } from "../../../node/src/consensus/state/ids.ts";
+import type { BootKey, Hash, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { findMember, type Roster } from "../../../node/src/consensus/state/roster.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { emptyLedger, type Ledger } from "../contract/ledger.ts";
@@ -39,8 +39,13 @@ export type World = {
   readonly random: Random;
   readonly nameOf: (key: BootKey) => string;
   readonly tally: Tally;
-  /** `now` is set once all faults are over and repaired. For `clientsSlowed`, see `clientsOutrunLinks`. */
-  readonly calm: { now: boolean; clientsSlowed: boolean };
+  /**
+   * From `isFrozen` on, no fault begins or ends by itself. `now` is set once all faults are over and repaired. For
+   * `clientsSlowed`, see `clientsOutrunLinks`.
+   */
+  readonly calm: { isFrozen: boolean; now: boolean; clientsSlowed: boolean };
+  /** The latest request to admit or remove a member. */
+  readonly lastChange: { atMs: number; member: MemberId | null };
 };
 
 /** What happened to the cluster, counted as blocks are mined. */
@@ -72,7 +77,8 @@ export function createWorld(
     routes: new Map(),
     random,
     nameOf: (key) => processOf.get(key)?.name ?? key.slice(0, 8),
-    calm: { now: false, clientsSlowed: false },
+    calm: { isFrozen: false, now: false, clientsSlowed: false },
+    lastChange: { atMs: 0, member: null },
     tally: { coldStarts: 0, admitted: 0, removed: 0, anchored: 0 },
     network: createNetwork({
       settings: scenario.network,

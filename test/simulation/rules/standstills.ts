@@ -1,0 +1,44 @@
+/** Rules without which a connected majority stops, although nothing is lost. */
+import type { Rule } from "./rule.ts";
+
+export const standstillRules: readonly Rule[] = [
+  {
+    name: "a permit can name a member whose removal is not committed",
+    section: "10.13",
+    edits: [{ file: "leadership/omittedMembers.ts", find: "isReadByAll(id)", replace: "false" }],
+    threatens: "liveness",
+  },
+  {
+    name: "a leader that cannot lead is replaced without the chain",
+    section: "8.13",
+    edits: [
+      { file: "leadership/resignation.ts", find: "vote === undefined", replace: "true" },
+      { file: "leadership/splitVotes.ts", find: "isBySlot || ", replace: "true || " },
+    ],
+    threatens: "liveness",
+  },
+  {
+    name: "a replica whose endpoint is stuck borrows a view",
+    section: "13.8",
+    edits: [
+      {
+        file: "leadership/borrowedView.ts",
+        find: "!hasWaitedForView(replica, 1))",
+        replace: "!cannotReadChain(replica))",
+      },
+    ],
+    threatens: "liveness",
+  },
+  {
+    name: "members change only if enough of them can read the change",
+    section: "11.6",
+    edits: [
+      {
+        file: "leadership/membershipChanges.ts",
+        find: "isQuorumOfEach([roster, after], new Set(able))",
+        replace: "true",
+      },
+    ],
+    threatens: "liveness",
+  },
+];

@@ -1,0 +1,81 @@
+/** Schedules in which a connected majority must serve, with or without an operator: see liveness/check.ts. */
+import assert from "node:assert/strict";
+import { leave } from "../contract/roster.ts";
+import { checkLiveness } from "../liveness/check.ts";
+import type { Remedy } from "../liveness/remedies.ts";
+import { memberAt } from "../names.ts";
+import type { Schedule, Stage } from "../stage.ts";
+import { join } from "../world/operators.ts";
+import { setElectingStage } from "./elections.ts";
+
+const [a, b, c, d] = [0, 1, 2, 3];
+
+function expectServes(
+  { world }: Stage,
+  majority: readonly number[],
+  remedies: readonly Remedy[] = [],
+): void {
+  assert.deepEqual(checkLiveness(world, majority)?.remedies, remedies);
+}
+
+const restartDuringRemoval: Schedule = (set) => {
+  const stage = setElectingStage(set, 3);
+  const { chain, lastChange } = stage.world;
+  stage.crash(c);
+  stage.mine({ name: "departure of C", call: leave(memberAt(c)) });
+  chain.halt(true);
+  stage.until("A asks to remove C", () => lastChange.member !== null);
+  stage.start(b, stage.crash(b));
+  chain.halt(false);
+  stage.until("C is removed", () => chain.head().roster.members.length === 2);
+  expectServes(stage, [a, b], ["permit"]);
+};
+
+/** B has voted for itself while it was cut off, and C has compacted what B lacks. */
+const laggardStands: Schedule = (set) => {
+  const stage = setElectingStage(set, 3, { snapshotEvery: 3, retainedEntries: 0 });
+  stage.part([b], [a, c]);
+  for (let count = 0; count < 10; count += 1) stage.increment(a, 1);
+  stage.world.chain.halt(true);
+  stage.crash(a);
+  stage.run(30);
+  expectServes(stage, [b, c]);
+};
+
+const endpointIsStuck: Schedule = (set) => {
+  const stage = setElectingStage(set, 3);
+  stage.world.chain.freezeEndpoint(c);
+  stage.elect(b);
+  stage.crash(a);
+  expectServes(stage, [b, c]);
+};
+
+const admissionWithoutEndpoint: Schedule = (set) => {
+  const stage = setElectingStage(set, 3, { siteCount: 4 });
+  const { chain, hosts } = stage.world;
+  const [endpoint, host] = [chain.endpoints[c], hosts[d]];
+  assert(endpoint !== undefined && host !== undefined);
+  stage.crash(b);
+  endpoint.away = true;
+  join(stage.world, host, "lost");
+  expectServes(stage, [a, c]);
+  endpoint.away = false;
+  stage.until("D is admitted", () => chain.head().roster.members.length === 4);
+};
+
+/** The members stay recovering, so the chain must come back first, and then the owner must excuse C. */
+const restartsWithoutChain: Schedule = (set) => {
+  const stage = setElectingStage(set, 3);
+  stage.world.chain.halt(true);
+  stage.crash(c);
+  stage.start(b, stage.crash(b));
+  expectServes(stage, [a, b], ["repair the chain", "permit"]);
+};
+
+export const standstillSchedules: Readonly<Record<string, Schedule>> = {
+  "a member restarts while a lost one is being removed": restartDuringRemoval,
+  "a member that is a snapshot behind stands while the chain is halted": laggardStands,
+  "a leader hands over while a member's endpoint is stuck": endpointIsStuck,
+  "a node joins while one member is down and another's endpoint is": admissionWithoutEndpoint,
+  "one member is down and another restarts while the chain is halted": restartsWithoutChain,
+};
