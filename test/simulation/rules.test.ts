@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { drawShortScenario } from "./liveness/shortScenario.ts";
 import { createAttempt } from "./rules/attempts.ts";
-import { type Rule, without } from "./rules/rule.ts";
+import { findShortSeed, type Rule, without } from "./rules/rule.ts";
 import { rules } from "./rules/rules.ts";
 import { ruleSchedules } from "./rules/schedules.ts";
 import { readRuns } from "./rules/table.ts";
@@ -24,6 +25,8 @@ describe.concurrent("an invariant breaks without this rule, as findings.tsv reco
 test("the same seeds break no invariant with all rules in place", () => {
   const seeds = new Set([...runs.values()].filter((run) => typeof run === "number"));
   for (const seed of seeds) expect(simulate(drawScenario(seed)).violation, `${seed}`).toBeNull();
+  for (const seed of [...runs.values()].flatMap((run) => findShortSeed(run) ?? []))
+    expect(simulate(drawShortScenario(seed)).violation, `short seed ${seed}`).toBeNull();
 });
 
 test.each(Object.entries(ruleSchedules))(

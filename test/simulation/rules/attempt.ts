@@ -5,7 +5,7 @@
  *
  * The core is not prepared for this: its source is changed as Node loads it. Prints a `Finding` as JSON.
  */
-import type { Rule, Run } from "./rule.ts";
+import { findShortSeed, type Rule, type Run } from "./rule.ts";
 import { findRule } from "./rules.ts";
 import { switchOff } from "./switchOff.ts";
 
@@ -29,6 +29,7 @@ async function find(rule: Rule, { known, isSearch }: AttemptTask): Promise<Findi
   const [
     { isLiveness, simulate },
     { drawScenario },
+    { drawShortScenario },
     { play, schedules: common },
     { ruleSchedules },
     { explore },
@@ -37,6 +38,7 @@ async function find(rule: Rule, { known, isSearch }: AttemptTask): Promise<Findi
   ] = await Promise.all([
     import("../simulate.ts"),
     import("../scenario.ts"),
+    import("../liveness/shortScenario.ts"),
     import("../schedules/schedules.ts"),
     import("./schedules.ts"),
     import("../explorer/explore.ts"),
@@ -47,6 +49,8 @@ async function find(rule: Rule, { known, isSearch }: AttemptTask): Promise<Findi
 
   function findBrokenInvariant(by: Run): string | undefined {
     if (typeof by === "number") return simulate(drawScenario(by)).violation?.invariant;
+    const shortSeed = findShortSeed(by);
+    if (shortSeed !== null) return simulate(drawShortScenario(shortSeed)).violation?.invariant;
     const [schedule, start] = [schedules[by], explored[by]];
     try {
       if (schedule !== undefined) return play(schedule).violation?.invariant;
@@ -60,8 +64,11 @@ async function find(rule: Rule, { known, isSearch }: AttemptTask): Promise<Findi
   }
 
   const seeds = Array.from({ length: seedCount }, (_, at) => at + 1);
+  const shortSeeds = seeds.map((seed) => `short seed ${seed}`);
   // Schedules come first, because seeds change their meaning with the core.
-  const others = isSearch ? [...Object.keys(schedules), ...Object.keys(explored), ...seeds] : [];
+  const others = isSearch
+    ? [...Object.keys(schedules), ...Object.keys(explored), ...shortSeeds, ...seeds]
+    : [];
   for (const by of [...(known === null ? [] : [known]), ...others]) {
     const invariant = findBrokenInvariant(by);
     // If the core throws, the edit broke it rather than removing a rule. And a cluster that only stops has lost

@@ -49,7 +49,7 @@ export const coldStartRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: 'cold && setup.coldStart === "all"',
+        find: 'leadership.cold && replica.setup.coldStart === "all"',
         replace: "false",
       },
     ],

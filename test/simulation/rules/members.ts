@@ -1,5 +1,6 @@
 /** Rules about changes of members and leaders (protocol.md, sections 8 and 11). */
 import type { Rule } from "./rule.ts";
+import { changesWithoutReaders } from "./standstills.ts";
 
 export const memberRules: readonly Rule[] = [
   {
@@ -23,6 +24,7 @@ export const memberRules: readonly Rule[] = [
         find: "if (!isLeaving(before, member.id)) return null;",
         replace: "",
       },
+      changesWithoutReaders,
     ],
     threatens: "safety",
   },
@@ -43,6 +45,7 @@ export const memberRules: readonly Rule[] = [
         find: "remaining.filter(({ id }) => live.has(id)).length >= quorumSize(remaining.length)",
         replace: "true",
       },
+      changesWithoutReaders,
     ],
     threatens: "liveness",
   },
@@ -77,6 +80,11 @@ export const memberRules: readonly Rule[] = [
         file: "leadership/stepDown.ts",
         find: "const timeoutsWithVotes = 3;",
         replace: "const timeoutsWithVotes = 1;",
+      },
+      {
+        file: "leadership/noConfidence.ts",
+        find: "isOverdue ? maybeHandOver",
+        replace: "true ? maybeHandOver",
       },
     ],
     threatens: "liveness",

@@ -9,8 +9,17 @@ export type Edit = {
   readonly replace: string;
 };
 
-/** A seed, or the name of a schedule. A schedule is played by hand, or is a starting point of the explorer. */
+/**
+ * A seed, `short seed N`, or the name of a schedule. A schedule is played by hand, or is a starting point of the
+ * explorer.
+ */
 export type Run = number | string;
+
+/** @returns null unless the run is a short one: see liveness/shortScenario.ts */
+export function findShortSeed(run: Run): number | null {
+  const seed = /^short seed (\d+)$/.exec(String(run))?.[1];
+  return seed === undefined ? null : Number(seed);
+}
 
 export type Rule = {
   /** The rule in the protocol's words. */

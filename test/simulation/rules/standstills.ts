@@ -1,5 +1,12 @@
 /** Rules without which a connected majority stops, although nothing is lost. */
-import type { Rule } from "./rule.ts";
+import type { Edit, Rule } from "./rule.ts";
+
+/** This check also backs up other rules about changes of members. */
+export const changesWithoutReaders: Edit = {
+  file: "leadership/membershipChanges.ts",
+  find: "isQuorumOfEach([roster, after], new Set(able))",
+  replace: "true",
+};
 
 export const standstillRules: readonly Rule[] = [
   {
@@ -12,7 +19,11 @@ export const standstillRules: readonly Rule[] = [
     name: "a leader that cannot lead is replaced without the chain",
     section: "8.13",
     edits: [
-      { file: "leadership/resignation.ts", find: "vote === undefined", replace: "true" },
+      {
+        file: "leadership/noConfidence.ts",
+        find: "vote === undefined",
+        replace: "vote === undefined || id === view.leader",
+      },
       { file: "leadership/splitVotes.ts", find: "isBySlot || ", replace: "true || " },
     ],
     threatens: "liveness",
@@ -32,13 +43,7 @@ export const standstillRules: readonly Rule[] = [
   {
     name: "members change only if enough of them can read the change",
     section: "11.6",
-    edits: [
-      {
-        file: "leadership/membershipChanges.ts",
-        find: "isQuorumOfEach([roster, after], new Set(able))",
-        replace: "true",
-      },
-    ],
+    edits: [changesWithoutReaders],
     threatens: "liveness",
   },
 ];
