@@ -8,7 +8,6 @@
 
 import { hash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, truncateSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -34,9 +33,10 @@ import {
   type Status,
   startLoad,
 } from "../support/clients.ts";
+import { outgrowLog } from "../support/cluster.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { readManifest } from "../support/manifests.ts";
-import { hasCommit, unpackRelease } from "../support/releasedSources.ts";
+import { hasCommit, loadLauncher, unpackRelease } from "../support/releasedSources.ts";
 import { type Build, send, tryNewFeatures } from "./newFeatures.ts";
 
 /** The versions that the releases report, by their commits. */
@@ -65,7 +65,9 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   };
   const builds: Build[] = [olderRelease, olderRelease, olderRelease];
   const adaptNode = createNodeAdapter(roots, builds);
-  const startReleased = loadLauncher(roots[olderRelease]);
+  const startReleased = loadLauncher(
+    join(roots[olderRelease], "scripts/testbed/cluster/launch.ts"),
+  );
   const dataDir = join(folder, "cluster");
   const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3), nodeEnvironment };
   const cluster = await startReleased({ ...options, adaptNode });
@@ -216,17 +218,6 @@ test("a cluster with value files is upgraded under load, although its leader's f
   }
 }, 600_000);
 
-/** Writes until the member's log begins after its present end. */
-async function outgrowLog(url: string): Promise<void> {
-  const { lastIndex } = await getJson<{ readonly lastIndex: number }>(`${url}/status`);
-  const readLog = () => getJson<{ readonly firstIndex: number }>(`${url}/log?limit=1`);
-  const body = JSON.stringify({ key: btoa("filler") });
-  const put = async () => (await fetch(`${url}/v3/kv/put`, { method: "POST", body })).text();
-  // The stopped member may have been a little ahead of this one.
-  while ((await readLog()).firstIndex < lastIndex + 100)
-    await Promise.all(Array.from({ length: 100 }, put));
-}
-
 /** Starts each node from the sources of the build that it has at that time. */
 function createNodeAdapter(roots: Record<Build, string>, builds: readonly Build[]): AdaptNode {
   return (number, command) => {
@@ -265,12 +256,6 @@ async function expectShopWaitsForOldVersion(cluster: Cluster): Promise<void> {
     body: { members: [`node${oldShopNode}`] },
   });
   expect((await send(url, "PUT", { price: 1 })).status).toBe(204);
-}
-
-/** Loaded by Node.js itself, as it was when it was released, and not by Vitest. */
-function loadLauncher(root: string): typeof startCluster {
-  const launcher = createRequire(import.meta.url)(join(root, "scripts/testbed/cluster/launch.ts"));
-  return (launcher as { readonly startCluster: typeof startCluster }).startCluster;
 }
 
 /** @returns the cluster version in the directory's snapshot; null unless that is a manifest */

@@ -56,3 +56,14 @@ export function leaderPosition({ nodes }: Cluster): Promise<number> {
     return terms.indexOf(term);
   }, patienceMs);
 }
+
+/** Writes until the member's log begins after its present end. */
+export async function outgrowLog(url: string): Promise<void> {
+  const { lastIndex } = await getJson<{ readonly lastIndex: number }>(`${url}/status`);
+  const readLog = () => getJson<{ readonly firstIndex: number }>(`${url}/log?limit=1`);
+  const body = JSON.stringify({ key: btoa("filler") });
+  const put = async () => (await fetch(`${url}/v3/kv/put`, { method: "POST", body })).text();
+  // The stopped member may have been a little ahead of this one.
+  while ((await readLog()).firstIndex < lastIndex + 100)
+    await Promise.all(Array.from({ length: 100 }, put));
+}
