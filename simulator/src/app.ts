@@ -21,6 +21,8 @@ export type AppSettings = {
   readonly seed: string;
   /** How often the KMS had rotated its root when the instances booted. It changes their keys, but not their ids. */
   readonly rootEpoch: number;
+  /** The same for rotations of the app's key, under an unchanged root. */
+  readonly appEpoch: number;
   /** 20 bytes. If `null`, the id is the start of the compose hash, as in dstack by default. */
   readonly appId: Uint8Array | null;
   /** The compose file as deployed, byte for byte: its hash is the compose hash. */
@@ -64,7 +66,7 @@ export async function createApp(settings: AppSettings): Promise<App> {
   const kms = developmentKms(settings.seed, settings.rootEpoch);
   const composeHash = sha256(settings.appCompose);
   const appId = settings.appId ?? composeHash.slice(0, appIdBytes);
-  const keys = issueAppKeys(kms, appId);
+  const keys = issueAppKeys(kms, appId, settings.appEpoch);
   const [authority, pki] = await Promise.all([
     createAppAuthority(kms, keys, appId),
     createPki(settings.seed, settings.device),

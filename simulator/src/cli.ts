@@ -18,13 +18,13 @@ import {
   noFaults,
   parseAppId,
   parseBodyType,
+  parseEpoch,
   parseInstanceCount,
   parseLimit,
   parseMode,
   parseMrtd,
   parseName,
   parseOsImageHash,
-  parseRootEpoch,
   parseTdxSvn,
   port,
   portMax,
@@ -51,6 +51,7 @@ type Options = {
   readonly tcpHost: string;
   readonly seed: string;
   readonly rootEpoch: number;
+  readonly appEpoch: number;
   readonly appId: Uint8Array | null;
   readonly appCompose: Uint8Array;
   readonly agentVersion: AgentVersion;
@@ -195,7 +196,10 @@ function appOptions(): readonly Option[] {
       "--root-epoch <count>",
       "how often the KMS has rotated its root, which changes all keys",
     )
-      .argParser(parseRootEpoch)
+      .argParser(parseEpoch)
+      .default(0),
+    new Option("--app-epoch <count>", "how often the app's key was rotated under that root")
+      .argParser(parseEpoch)
       .default(0),
     new Option("--app-id <hex>", "20 bytes, such as the address of the app's contract")
       .argParser(parseAppId)

@@ -31,7 +31,7 @@ export function parseInstanceCount(text: string): number {
   return wholeNumber(text, 0, instanceCountMax);
 }
 
-export function parseRootEpoch(text: string): number {
+export function parseEpoch(text: string): number {
   return wholeNumber(text, 0, 1_000);
 }
 

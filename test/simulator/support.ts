@@ -35,6 +35,7 @@ export function settings(overrides: Partial<SimulatorSettings> = {}): SimulatorS
   return {
     seed,
     rootEpoch: 0,
+    appEpoch: 0,
     appId,
     appCompose: defaultAppCompose,
     agentVersion: agentVersion("0.5.8"),

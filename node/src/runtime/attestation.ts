@@ -121,6 +121,9 @@ export type Appraisal = {
   readonly tcbGraceEndsMs?: number;
 };
 
+/** The app epochs whose keys the contract accepts, both included. dstack derives the app's keys anew for each epoch. */
+export type AppEpochs = { readonly oldest: number; readonly current: number };
+
 /** The contract's decisions about one quote. Hex is lower-case without 0x. */
 export type Admission = {
   /** 20 bytes. */
@@ -129,8 +132,10 @@ export type Admission = {
   readonly kmsRoot: MemberId;
   /** The other allowed roots, oldest first. */
   readonly laterKmsRoots: readonly MemberId[];
-  /** How often `kmsRoot` has been replaced since the cluster started. */
+  /** How often `kmsRoot` or the oldest app epoch has been replaced since the cluster started. */
   readonly kmsGeneration: number;
+  /** Absent if only epoch 0 is allowed. */
+  readonly appEpochs?: AppEpochs | undefined;
   readonly composeHashAllowed: boolean;
   /** The device is listed, or any device is allowed. */
   readonly deviceAllowed: boolean;

@@ -45,6 +45,8 @@ export type NodeStatus = {
     /** null until the guest agent has responded. */
     readonly wallet: MemberId | null;
     readonly instanceId: string | null;
+    /** The app epoch of the wallet. It is absent until the contract has been read, and in earlier releases. */
+    readonly appEpoch?: number;
     readonly bootKey: BootKey;
     /** Also null until the guest agent has responded, if the endpoint contains one of the node's ids. */
     readonly endpoint: string | null;

@@ -4,7 +4,7 @@ import type { Boot } from "../consensus/state/ids.ts";
 import type { Admission, ReadAdmission } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import { secretPath } from "../runtime/hosting/serviceSecrets.ts";
-import { createKeyring, type KmsRoots } from "../runtime/secrets/keyring.ts";
+import { createKeyring } from "../runtime/secrets/keyring.ts";
 import { createSecretExchange, type SecretExchange } from "../runtime/secrets/secretExchange.ts";
 import {
   createSharedSecrets,
@@ -12,9 +12,9 @@ import {
   type SharedSecrets,
 } from "../runtime/secrets/sharedSecrets.ts";
 import type { SealKeys } from "../runtime/state/storeFiles.ts";
-import { recoverKmsRoot } from "../tee/keyProof.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { savedKeysPath, writeSavedKeys } from "../tee/own/savedKeys.ts";
+import { findIssuer, identifyOwnIssuer, toKeyringRoot, toKmsRoots } from "./keyIssuers.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import type { Knowledge } from "./storedView.ts";
 
@@ -34,12 +34,20 @@ export async function openSecrets(
   chain: ClusterChain,
   { confirmed }: Knowledge,
 ): Promise<NodeSecrets> {
-  const { nodeState, signal } = context;
-  const keyring = openKeyring(context, enclave);
-  const { readAdmission, readRoots, lastRoots } = trackRoots(
-    chain,
-    confirmed?.admissions[0]?.admission,
-  );
+  const { nodeState, onWaiting, signal } = context;
+  const admissions = trackAdmissions(chain, confirmed?.admissions[0]?.admission);
+  const { readAdmission } = admissions;
+  const readRoots = async () => toKmsRoots(await admissions.readLatest());
+  function lastRoots() {
+    const admission = admissions.latest();
+    return admission === null ? null : toKmsRoots(admission);
+  }
+
+  const { waitingFor } = nodeState;
+  const ownIssuer = await identifyOwnIssuer(enclave, { ...admissions, onWaiting, signal });
+  onWaiting(waitingFor);
+  nodeState.appEpoch = ownIssuer.appEpoch;
+  const keyring = openKeyring(context, enclave, toKeyringRoot(ownIssuer));
   const sealKeys = await openSealKeys(keyring, lastRoots);
   const exchange = createSecretExchange({
     keyring,
@@ -55,9 +63,10 @@ export async function openSecrets(
         .filter((id) => id !== enclave.wallet.address) ?? null,
     findRoot({ bootKey }: Boot) {
       const verdict = context.attestation?.verdicts.get(bootKey);
-      return verdict?.kind === "verified"
-        ? recoverKmsRoot(verdict.proof.keyProof, enclave.appId)
-        : null;
+      const admission = admissions.latest();
+      if (verdict?.kind !== "verified" || admission === null) return null;
+      const issuer = findIssuer(verdict.proof.keyProof, enclave.appId, admission);
+      return issuer === null ? null : toKeyringRoot(issuer);
     },
     async request(...args) {
       const peers = nodeState.member?.peers() ?? null;
@@ -73,7 +82,7 @@ export async function openSecrets(
     const paths = context.services.flatMap(({ name }) =>
       ["env", "wallet"].map((secret) => secretPath(name, secret)),
     );
-    await Promise.allSettled(paths.map((path) => keyring.get(enclave.kmsRoot, path)));
+    await Promise.allSettled(paths.map((path) => keyring.get(keyring.ownRoot, path)));
   }
   const shared = createSharedSecrets({ keyring, readRoots, exchange });
   return { shared, sealKeys, handleRequest: exchange.handleRequest, readAdmission };
@@ -90,16 +99,20 @@ export async function readAppSecret(
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 
-function openKeyring({ config, files, log }: NodeContext, enclave: Enclave) {
+function openKeyring({ config, files, log }: NodeContext, enclave: Enclave, ownRoot: string) {
   const { kmsRoot, agentKmsRoot } = enclave;
   const wallet = enclave.exportWallet();
   const { walletSecret } = config;
   const { savedKeys } = files;
+  // The secrets of another wallet may belong to another app.
+  const saved = { ...(savedKeys?.wallet.key === wallet.key ? savedKeys.secrets : {}) };
+  // A boot that took its wallet for one of epoch 0 has saved its secrets under this name. They would count as former
+  // secrets, which members of older epochs may have.
+  if (ownRoot !== kmsRoot) delete saved[kmsRoot];
   return createKeyring({
-    ownRoot: kmsRoot,
+    ownRoot,
     derive: agentKmsRoot === kmsRoot ? enclave.secret : null,
-    // The secrets of another wallet may belong to another app.
-    saved: savedKeys?.wallet.key === wallet.key ? savedKeys.secrets : {},
+    saved,
     async save(secrets) {
       if (walletSecret === undefined) return;
       await writeSavedKeys(savedKeysPath(walletSecret), { format: 1, wallet, secrets });
@@ -108,38 +121,38 @@ function openKeyring({ config, files, log }: NodeContext, enclave: Enclave) {
   });
 }
 
-/** @param confirmed after a start without the chain, an admission that the members have confirmed */
-function trackRoots(chain: ClusterChain, confirmed: Admission | undefined) {
-  let roots = confirmed === undefined ? null : toKmsRoots(confirmed);
+/**
+ * Keeps the contract's latest response about any machine, because each has the KMS roots and the app epochs.
+ *
+ * @param confirmed after a start without the chain, an admission that the members have confirmed
+ */
+function trackAdmissions(chain: ClusterChain, confirmed: Admission | undefined) {
+  let latest = confirmed ?? null;
   let [startedCount, newestApplied] = [0, 0];
-  let firstRead: Promise<unknown> | null = null;
+  let reading: Promise<Admission> | null = null;
 
   const readAdmission: ReadAdmission = async (request) => {
     startedCount += 1;
     const nth = startedCount;
     const admission = await chain.readAdmission(request);
     if (nth > newestApplied) {
-      roots = toKmsRoots(admission);
+      latest = admission;
       newestApplied = nth;
     }
     return admission;
   };
 
-  async function readRoots(): Promise<KmsRoots> {
-    if (roots !== null) return roots;
+  async function readAgain(): Promise<Admission> {
     const zeros = "00".repeat(32);
-    firstRead ??= readAdmission({ composeHash: zeros, deviceId: zeros, osImageHash: null }).finally(
+    reading ??= readAdmission({ composeHash: zeros, deviceId: zeros, osImageHash: null }).finally(
       () => {
-        firstRead = null;
+        reading = null;
       },
     );
-    await firstRead;
-    return await readRoots();
+    const admission = await reading;
+    return latest ?? admission;
   }
 
-  return { readAdmission, readRoots, lastRoots: () => roots };
-}
-
-function toKmsRoots({ kmsRoot, laterKmsRoots, kmsGeneration }: Admission): KmsRoots {
-  return { allowed: [kmsRoot, ...laterKmsRoots], generation: kmsGeneration };
+  const readLatest = async () => latest ?? (await readAgain());
+  return { readAdmission, readAgain, readLatest, latest: () => latest };
 }

@@ -76,6 +76,7 @@ const admissionSchema = z.object({
     kmsRoot: walletSchema,
     laterKmsRoots: z.array(walletSchema),
     kmsGeneration: z.number(),
+    appEpochs: z.object({ oldest: z.number(), current: z.number() }).optional(),
     composeHashAllowed: z.boolean(),
     deviceAllowed: z.boolean(),
     osImageAllowed: z.boolean(),

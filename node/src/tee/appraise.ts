@@ -81,7 +81,7 @@ export function admissionChecks(
   reference: Reference,
 ): readonly Check[] {
   const { proof, log } = evidence;
-  const { appId, kmsRoot, laterKmsRoots } = reference.admission;
+  const { appId, kmsRoot, laterKmsRoots, appEpochs } = reference.admission;
   return [
     ...machineChecks(evidence, reference),
     ...keyChecks(proof.keyProof, {
@@ -90,6 +90,7 @@ export function admissionChecks(
       appId,
       kmsRoot,
       laterKmsRoots,
+      appEpochs,
       kind: reference.kind ?? "node",
     }),
   ];

@@ -9,11 +9,13 @@ import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import type { MemberId } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
-import type { EnclaveFault, KeyProof } from "../runtime/attestation.ts";
+import type { AppEpochs, EnclaveFault, KeyProof } from "../runtime/attestation.ts";
 import { type Check, check } from "./check.ts";
 import { compressPublicKey, publicKeyToAddress, recoverPublicKey } from "./own/wallet.ts";
 
 export class EnclaveError extends ClusterError<EnclaveFault> {}
+
+export const onlyEpochZero: AppEpochs = { oldest: 0, current: 0 };
 
 /**
  * Checks that dstack gave the wallet to this app and instance: KMS root → app key → derived key.
@@ -30,10 +32,11 @@ export function keyChecks(
     readonly kmsRoot: MemberId;
     /** Further roots that are accepted. */
     readonly laterKmsRoots?: readonly MemberId[];
+    readonly appEpochs?: AppEpochs | undefined;
     readonly kind?: KeyKind;
   },
 ): readonly Check[] {
-  const { wallet, instanceId, appId, kmsRoot, laterKmsRoots = [], kind } = expected;
+  const { wallet, instanceId, appId, kmsRoot, laterKmsRoots = [], appEpochs, kind } = expected;
   const purpose = formatKeyPurpose(instanceId, kind);
   const [derived, app] = [proof.derivedPublicKey, proof.appPublicKey].map(readPublicKey);
   const appSigner = recoverSigner(
@@ -41,24 +44,52 @@ export function keyChecks(
     (key) => derivedMessage(purpose, key),
     proof.appSignature,
   );
-  const kmsSigner = recoverKmsRoot(proof, appId);
   const roots: readonly string[] = [kmsRoot, ...laterKmsRoots];
+  const issuer = recoverKeyIssuer(proof, appId, { roots, appEpochs });
+  const epochs =
+    appEpochs === undefined ? "" : `, for app epoch ${listAppEpochs(appEpochs).join(" or ")}`;
   return [
     check("derived key", wallet, derived == null ? "no key" : publicKeyToAddress(derived)),
     check("app key", app == null ? "a key" : publicKeyToAddress(app), appSigner),
     {
       name: "KMS root",
-      ok: roots.includes(kmsSigner),
-      expected: roots.join(" or "),
-      actual: kmsSigner,
+      ok: roots.includes(issuer.kmsRoot),
+      expected: `${roots.join(" or ")}${epochs}`,
+      actual: issuer.kmsRoot,
     },
   ];
 }
 
-/** The address of the KMS root that signed the proof's app key; "nobody" if the signature is invalid. */
-export function recoverKmsRoot(proof: KeyProof, appId: string): string {
+/** The KMS root that signed an app key, and the app epoch for which it derived that key. */
+export type KeyIssuer = { readonly kmsRoot: string; readonly appEpoch: number };
+
+export type AllowedIssuers = {
+  readonly roots: readonly string[];
+  readonly appEpochs?: AppEpochs | undefined;
+};
+
+/**
+ * A proof does not name its epoch, so each allowed epoch is tried until the signature recovers to an allowed root.
+ *
+ * @returns if there is no such epoch, the signer for the current epoch, which is "nobody" if the signature is invalid
+ */
+export function recoverKeyIssuer(
+  proof: KeyProof,
+  appId: string,
+  { roots, appEpochs }: AllowedIssuers,
+): KeyIssuer {
   const app = readPublicKey(proof.appPublicKey);
-  return recoverSigner(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
+  const { oldest, current } = appEpochs ?? onlyEpochZero;
+  for (let appEpoch = oldest; ; appEpoch += 1) {
+    const toMessage = (key: Uint8Array) => issuedMessage(appId, key, appEpoch);
+    const kmsRoot = recoverSigner(app, toMessage, proof.kmsSignature);
+    if (appEpoch >= current || roots.includes(kmsRoot)) return { kmsRoot, appEpoch };
+  }
+}
+
+/** Oldest first. */
+export function listAppEpochs({ oldest, current }: AppEpochs = onlyEpochZero): readonly number[] {
+  return Array.from({ length: current - oldest + 1 }, (_, position) => oldest + position);
 }
 
 /** The key as 65 bytes; null when it is not a point on the curve. */
@@ -85,10 +116,11 @@ function derivedMessage(purpose: string, derived: Uint8Array): Uint8Array {
   return keccak_256(utf8ToBytes(`${purpose}:${bytesToHex(compressPublicKey(derived))}`));
 }
 
-/** The message that the KMS root signs for an app's key. */
-function issuedMessage(appId: string, app: Uint8Array): Uint8Array {
-  const prefix = utf8ToBytes("dstack-kms-issued:");
-  return keccak_256(concatBytes(prefix, hexToBytes(appId), compressPublicKey(app)));
+/** The message that the KMS root signs for an app's key. From epoch 1 on it has the epoch, as 4 big-endian bytes. */
+function issuedMessage(appId: string, app: Uint8Array, appEpoch: number): Uint8Array {
+  const prefix = utf8ToBytes(appEpoch === 0 ? "dstack-kms-issued:" : "dstack-kms-issued-v2:");
+  const epoch = appEpoch === 0 ? "" : appEpoch.toString(16).padStart(8, "0");
+  return keccak_256(concatBytes(prefix, hexToBytes(`${appId}${epoch}`), compressPublicKey(app)));
 }
 
 /**
@@ -114,7 +146,10 @@ export function formatKeyPurpose(instanceId: string, kind: KeyKind = "node"): st
 
 export type ProvenKey = {
   readonly proof: KeyProof;
-  /** Address of the KMS root that signed. */
+  /**
+   * Address of the KMS root that signed, if the key is of app epoch 0. The guest agent does not report the epoch, so for
+   * later epochs this is another address, which only tells app keys apart. `recoverKeyIssuer` finds the real root.
+   */
   readonly kmsRoot: MemberId;
 };
 
@@ -137,7 +172,7 @@ export function proveKey(
   const app = recoverPublicKey(derivedMessage(purpose, derived), appSignature);
   if (app === null) throw malformed("the first signature of its chain recovers to no key");
 
-  const kms = recoverPublicKey(issuedMessage(appId, app), kmsSignature);
+  const kms = recoverPublicKey(issuedMessage(appId, app, 0), kmsSignature);
   if (kms === null) throw malformed("the second signature of its chain recovers to no key");
 
   const hex = (bytes: Uint8Array) => `0x${bytesToHex(bytes)}`;

@@ -3,7 +3,8 @@
  * list of users determines which code may run. The members' own app has to run code that the contract allows for
  * members.
  *
- * Machines, OS images and the KMS must be those that the membership contract admits for members.
+ * Machines, OS images and the KMS must be those that the membership contract admits for members. Its app epochs do not
+ * apply to other apps, whose keys must be of epoch 0.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { VerifyWorkload, WorkloadProof } from "../runtime/attestation.ts";
@@ -53,7 +54,7 @@ export function createWorkloadVerification(
     await verifyEvidence(verifier, evidence, (admission) => ({
       admission: isOwnApp
         ? { ...admission, laterKmsRoots: [...admission.laterKmsRoots, ...laterKmsRoots] }
-        : { ...admission, appId: appId ?? "", composeHashAllowed: true },
+        : { ...admission, appId: appId ?? "", appEpochs: undefined, composeHashAllowed: true },
       record: { instanceId: instanceId ?? "" },
       kind: "workload",
     }));

@@ -18,6 +18,7 @@ export const gasLimits = {
   setKmsRoot: 60_000n,
   addKmsRoot: 80_000n,
   removeKmsRoot: 100_000n,
+  setAppEpochs: 80_000n,
   setGuardian: 60_000n,
   listing: 75_000n,
   mint: 140_000n,

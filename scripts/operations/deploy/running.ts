@@ -1,7 +1,10 @@
 /** The members of a running cluster, and what they run. */
 import { z } from "zod";
+import { readAppEpochs } from "../../../node/src/chain/contract/appEpochs.ts";
+import { readKmsRoots } from "../../../node/src/chain/contract/kmsRoots.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { recoverKmsRoot } from "../../../node/src/tee/keyProof.ts";
+import { type AllowedIssuers, recoverKeyIssuer } from "../../../node/src/tee/keyProof.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -20,6 +23,7 @@ export async function fetchRunningMembers(
   { contract, members: names, lost }: Deployment & { readonly contract: Address },
 ): Promise<readonly RunningMember[]> {
   const { members, pending } = await membershipReader(rpc, contract).membership();
+  const issuers = await readAllowedIssuers(rpc, contract);
   const staying = [...members, ...pending].filter(
     ({ wallet, departing, revoked }) =>
       !departing && !revoked && !lost.some((lostWallet) => lostWallet === wallet),
@@ -27,14 +31,22 @@ export async function fetchRunningMembers(
   return await Promise.all(
     staying.map(async (node) => ({
       name: memberName(names, node.wallet) ?? `token-${node.tokenId}`,
-      ...(await fetchAttestation(node)),
+      ...(await fetchAttestation(node, issuers)),
     })),
   );
 }
 
-export async function fetchAttestation({
-  endpoint,
-}: Pick<RegisteredNode, "endpoint">): Promise<Omit<RunningMember, "name">> {
+/** The roots are empty if the contract is too old to list them. */
+export async function readAllowedIssuers(rpc: Endpoint, contract: string): Promise<AllowedIssuers> {
+  const calls = createViewCalls(rpc, contract);
+  const roots = (await readKmsRoots(calls, "latest"))?.roots ?? [];
+  return { roots, appEpochs: await readAppEpochs(calls, "latest") };
+}
+
+export async function fetchAttestation(
+  { endpoint }: Pick<RegisteredNode, "endpoint">,
+  issuers: AllowedIssuers,
+): Promise<Omit<RunningMember, "name">> {
   const response = await createNodeClient(endpoint, responseTimeoutMs).fetchJson(
     z.unknown(),
     "/attestation",
@@ -49,7 +61,10 @@ export async function fetchAttestation({
       deviceId: `0x${pck.deviceId}`,
       osImageHash: osImageHash === null ? null : `0x${osImageHash}`,
     } satisfies Measurements;
-    return { measurements, kmsRoot: recoverKmsRoot(proof.keyProof, appId ?? "") };
+    return {
+      measurements,
+      kmsRoot: recoverKeyIssuer(proof.keyProof, appId ?? "", issuers).kmsRoot,
+    };
   } catch (error) {
     return { measurements: { unknown: `${endpoint} ${describeError(error)}` } };
   }

@@ -1,4 +1,6 @@
 /** Checks the membership contract, and that it is registered with dstack's KMS. */
+import { readAppEpochs } from "../../../node/src/chain/contract/appEpochs.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { readGuardian } from "../deploy/guardian.ts";
@@ -37,8 +39,17 @@ export async function checkContract(
         ),
     ...(composeHash === null ? [] : [checkComposeHash(composeHash, membership)]),
     ...(deployment === null ? [] : [checkDevices(listedDevices, membership)]),
+    ...(await checkAppEpochs(rpc, contract)),
     ...(kms === null ? [] : await checkKms(rpc, { kms, contract, osImages, membership })),
   ];
+}
+
+async function checkAppEpochs(rpc: Endpoint, contract: Address): Promise<readonly Diagnosis[]> {
+  const epochs = await readAppEpochs(createViewCalls(rpc, contract), "latest");
+  if (epochs === undefined) return [];
+  if (epochs.oldest === epochs.current) return [healthy("app key", `epoch ${epochs.current}`)];
+  const found = `the app has epoch ${epochs.current}, and the contract still accepts keys of epoch ${epochs.oldest}`;
+  return [doubtful("app key", found, "`dstack-cluster rotate-app-key` lists the remaining steps")];
 }
 
 function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): Diagnosis {

@@ -6,8 +6,6 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { z } from "zod";
-import { readKmsRoots } from "../../../node/src/chain/contract/kmsRoots.ts";
-import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
@@ -20,7 +18,7 @@ import { dailyGas } from "../deploy/gas.ts";
 import { earlyRemovalRemedy } from "../deploy/kmsRoots.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import { formatEther } from "../deploy/report.ts";
-import { fetchAttestation } from "../deploy/running.ts";
+import { fetchAttestation, readAllowedIssuers } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkSharedDevices } from "./devices.ts";
@@ -48,7 +46,7 @@ export async function checkMembers(
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
-  const kmsRoots = await readKmsRoots(createViewCalls(rpc, contract), "latest");
+  const issuers = await readAllowedIssuers(rpc, contract);
   const price = await createViemActions(rpc).getGasPrice();
   const dailyCost = price * dailyGas(anchorEveryMs);
   const namedMembers = [...members, ...pending].map((member) => ({
@@ -58,7 +56,7 @@ export async function checkMembers(
   const checks = namedMembers.map(async (namedMember) => {
     const { member } = namedMember;
     const { id: wallet } = member;
-    const { measurements, kmsRoot } = await fetchAttestation(member);
+    const { measurements, kmsRoot } = await fetchAttestation(member, issuers);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
     const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
     const diagnoses = [
@@ -70,7 +68,11 @@ export async function checkMembers(
       await checkClientEndpoint(namedMember, timeoutMs),
       await checkPeerEndpoint(namedMember, timeoutMs),
       ...(await Promise.all(reported.map((each) => checkAllowlists(rpc, contract, each)))),
-      ...checkMemberRoot(namedMember.name, kmsRoot, kmsRoots?.roots ?? null),
+      ...checkMemberRoot(
+        namedMember.name,
+        kmsRoot,
+        issuers.roots.length === 0 ? null : issuers.roots,
+      ),
     ];
     return { diagnoses, reported };
   });

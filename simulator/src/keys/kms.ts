@@ -4,7 +4,7 @@
  * It provides no security, because the root keys are derived from a seed that anyone may know. A verifier that accepts
  * keys of a development root accepts everyone.
  */
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { deriveSecret } from "./kdf.ts";
 import { p256Spki } from "./p256.ts";
 import { accountAddress, compressedPublicKey, signRecoverable } from "./secp256k1.ts";
@@ -36,18 +36,25 @@ export function developmentKms(seed: string, rootEpoch = 0): Kms {
   };
 }
 
-/** @param appId 20 bytes */
-export function issueAppKeys(kms: Kms, appId: Uint8Array): AppKeys {
-  const appKey = deriveSecret(kms.rootKey, appId, utf8ToBytes("app-key"));
+/**
+ * @param appId 20 bytes
+ * @param appEpoch how often the app's owner has rotated its key
+ */
+export function issueAppKeys(kms: Kms, appId: Uint8Array, appEpoch = 0): AppKeys {
+  const isRotated = appEpoch !== 0;
+  const epoch = hexToBytes(isRotated ? appEpoch.toString(16).padStart(8, "0") : "");
+  const context = isRotated ? [utf8ToBytes("app-epoch-v1:"), epoch] : [];
+  const appKey = deriveSecret(kms.rootKey, appId, utf8ToBytes("app-key"), ...context);
   const signedMessage = concatBytes(
-    utf8ToBytes("dstack-kms-issued:"),
+    utf8ToBytes(isRotated ? "dstack-kms-issued-v2:" : "dstack-kms-issued:"),
     appId,
+    epoch,
     compressedPublicKey(appKey),
   );
   return {
     appKey,
     kmsSignature: signRecoverable(signedMessage, kms.rootKey),
-    authorityKey: deriveSecret(kms.authorityKey, appId, utf8ToBytes("app-ca")),
+    authorityKey: deriveSecret(kms.authorityKey, appId, utf8ToBytes("app-ca"), ...context),
   };
 }
 

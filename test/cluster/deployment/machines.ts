@@ -19,12 +19,14 @@ export type Machines = {
   readonly environment: Readonly<Record<string, string>>;
   /** Restarts that member without its data and keys. */
   loseDisk(name: string): Promise<void>;
-  /** @param rootEpoch the epoch of the KMS at this boot; by default 0 */
-  restart(name: string, rootEpoch?: 0 | 1): Promise<void>;
+  /** @param epoch the epoch at this boot of the CVM; without it, only the node restarts */
+  restart(name: string, epoch?: 0 | 1): Promise<void>;
   /** Starts a new CVM, with a new instance id and disk, at the member's address. */
-  replace(name: string, rootEpoch: 0 | 1): Promise<void>;
+  replace(name: string, epoch: 0 | 1): Promise<void>;
   /** The socket of the member's guest agent. */
   agent(name: string): string;
+  /** The file in which the member saves its keys. */
+  savedKeys(name: string): string;
   stop(): Promise<void>;
 };
 
@@ -34,18 +36,24 @@ const composeSchema = z.object({
   services: z.record(z.string(), z.object({ environment: z.record(z.string(), z.string()) })),
 });
 
-/** @param contract the app id */
-export async function startMachines(deployment: string, contract: string): Promise<Machines> {
+/**
+ * @param contract the app id
+ * @param epochOption whether an epoch is that of the KMS root, or that of the app's key
+ */
+export async function startMachines(
+  deployment: string,
+  contract: string,
+  epochOption: "--root-epoch" | "--app-epoch" = "--root-epoch",
+): Promise<Machines> {
   const appCompose = join(deployment, "app-compose.json");
   const args = ["--app-id", contract, "--app-compose", appCompose];
   const instances = 2 * names.length;
   const simulator = await startSimulator({ args, instances });
   let rotated: Promise<Simulator> | null = null;
   const agents = new Map(names.map((name, at) => [name, simulator.sockets[at] ?? ""]));
-  const setAgent = async (name: string, instance: number, rootEpoch: 0 | 1) => {
-    if (rootEpoch === 1)
-      rotated ??= startSimulator({ args: [...args, "--root-epoch", "1"], instances });
-    const { sockets } = (rootEpoch === 1 ? await rotated : null) ?? simulator;
+  const setAgent = async (name: string, instance: number, epoch: 0 | 1) => {
+    if (epoch === 1) rotated ??= startSimulator({ args: [...args, epochOption, "1"], instances });
+    const { sockets } = (epoch === 1 ? await rotated : null) ?? simulator;
     agents.set(name, sockets[instance] ?? "");
   };
   const { docker_compose_file } = appComposeSchema.parse(
@@ -101,14 +109,17 @@ export async function startMachines(deployment: string, contract: string): Promi
     attestationRoot: simulator.attestationRoot,
     environment: nodes[0]?.environment ?? {},
     loseDisk: (name) => startAgain(name, () => rm(join(deployment, name), { recursive: true })),
-    restart: (name, rootEpoch = 0) =>
-      startAgain(name, () => setAgent(name, names.indexOf(name), rootEpoch)),
-    replace: (name, rootEpoch) =>
+    restart: (name, epoch) =>
+      startAgain(name, async () => {
+        if (epoch !== undefined) await setAgent(name, names.indexOf(name), epoch);
+      }),
+    replace: (name, epoch) =>
       startAgain(name, async () => {
         await rm(join(deployment, name), { recursive: true });
-        await setAgent(name, names.length + names.indexOf(name), rootEpoch);
+        await setAgent(name, names.length + names.indexOf(name), epoch);
       }),
     agent: (name) => agents.get(name) ?? "",
+    savedKeys: (name) => join(deployment, name, "keys", "wallet.keys"),
     async stop() {
       await Promise.all(nodes.map(({ running }) => running.stop()));
       await simulator.stop();

@@ -24,6 +24,7 @@ test.each([
   ["workload", [workload, "--remove"]],
   ["permit-cold-start", ["node3"]],
   ["guardian", []],
+  ["rotate-app-key", []],
 ])("%s looks for the project that --compose names", async (name, args) => {
   // This stand-in for Docker records its arguments, and lists no container.
   const folder = temporaryFolder();

@@ -12,6 +12,7 @@ import type { Block } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
+import { readAppEpochs } from "./appEpochs.ts";
 import { readNewestBlock } from "./contractReader.ts";
 import { readKmsRoots } from "./kmsRoots.ts";
 import { createViewCalls, type ViewCalls } from "./viewCalls.ts";
@@ -80,6 +81,7 @@ async function readAdmissionAt(
     imageListed,
     isTcbRequired,
     kmsRoots,
+    appEpochs,
   ] = await Promise.all([
     callView<string>(functions.appId, []),
     callView<string>(functions.kmsRoot, []),
@@ -90,6 +92,7 @@ async function readAdmissionAt(
     osImageHash !== null && callView<boolean>(functions.allowedOsImages, [`0x${osImageHash}`]),
     callView<boolean>(functions.requireTcbUpToDate, []),
     readKmsRoots(calls, { blockHash }),
+    readAppEpochs(calls, { blockHash }),
   ]);
   const osImagesRestricted = osImageCount > 0n;
   return {
@@ -97,6 +100,7 @@ async function readAdmissionAt(
     kmsRoot: memberId(kmsRoot.toLowerCase()),
     laterKmsRoots: kmsRoots?.roots.slice(1) ?? [],
     kmsGeneration: kmsRoots?.generation ?? 0,
+    ...(appEpochs === undefined ? {} : { appEpochs }),
     composeHashAllowed,
     deviceAllowed: anyDevice || deviceListed,
     // If the machine did not measure its image, the image cannot be listed.

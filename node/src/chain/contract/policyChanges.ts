@@ -23,6 +23,7 @@ const events = [
   "KmsRootAdded",
   "KmsRootRemoved",
   "AppIdSet",
+  "AppEpochsSet",
 ] as const;
 /** Beyond this many requests to one endpoint, it is cheaper to verify all boots again than to search on. */
 const requestsMax = 12;

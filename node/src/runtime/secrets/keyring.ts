@@ -7,6 +7,9 @@
  * allows. They change when the owner removes that root. If a secret is not available, the call fails: a member never
  * substitutes the secret of another root.
  *
+ * A rotation of the app's key works in the same way. For this folder, each app epoch under a root is a root of its own
+ * (see startup/keyIssuers.ts).
+ *
  * Safety assumes: a root may have leaked, together with the disks that were created under it. So a member derives
  * secrets only from the root of its own wallet, and never gets or supplies the secrets of a later root.
  */

@@ -37,8 +37,8 @@ export function createSharedSecrets({
         (await exchange.fetch({ root, path }).then(() => keyring.get(root, path)));
       if (secret !== null) return { secret, generation };
       throw new Error(
-        `the secret ${path} comes from the KMS root ${root}, which dstack has replaced, and no connected member has it: ` +
-          "`dstack-cluster deploy` lists the steps that move the cluster to the new root",
+        `the secret ${path} comes from the KMS root or app key ${root}, which dstack has replaced, and no connected member has it: ` +
+          "`dstack-cluster doctor` names the command that completes the rotation",
       );
     },
     async former(path) {

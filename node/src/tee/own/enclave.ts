@@ -28,7 +28,7 @@ export type Enclave = {
   readonly composeFile: string;
   readonly wallet: Wallet;
   readonly keyProof: KeyProof;
-  /** Address of the KMS root behind `keyProof`. */
+  /** Address of the KMS root behind `keyProof`; see `ProvenKey` for app epochs after 0. */
   readonly kmsRoot: MemberId;
   /** The root from which the guest agent derives keys. It differs from `kmsRoot` if the CVM has booted after a rotation. */
   readonly agentKmsRoot: MemberId;
@@ -83,7 +83,7 @@ export async function openEnclave(options: {
   if (agentKmsRoot !== kmsRoot) {
     log.warn(
       { kmsRoot, agentKmsRoot },
-      "dstack's KMS has a new root, and this node continues with its saved keys: `dstack-cluster deploy` lists what to do",
+      "dstack's KMS has a new root or the app a new key, and this node continues with its saved keys: `dstack-cluster doctor` says what to do",
     );
   }
   return enclave;

@@ -2,6 +2,9 @@ import fc from "fast-check";
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { readAppEpochs } from "../../../../node/src/chain/contract/appEpochs.ts";
+import { createViewCalls } from "../../../../node/src/chain/contract/viewCalls.ts";
+import { transact } from "../../../support/membership.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
 import { startWorld, type World } from "../nodes.ts";
 
@@ -269,4 +272,24 @@ test("a policy change is found by an endpoint that allows 5 blocks a query, unle
   await expect(policyChanged(changed, changed + 100n)).rejects.toMatchObject({
     fault: { code: "chain.tooLarge" },
   });
+});
+
+test("a node reads the app epochs once there are several, and sees that as a change of the policy", async () => {
+  const { anvil, membership } = world;
+  const chain = await open();
+  expect(await chain.readAdmission(query)).not.toHaveProperty("appEpochs");
+
+  const [from] = await anvil.rpc<readonly string[]>("eth_accounts");
+  const data = AbiFunction.encodeData(membershipAbi, "setAppEpochs", [1, 2]);
+  await transact(anvil, { from, to: membership.contract, data });
+  expect((await chain.readAdmission(query)).appEpochs).toEqual({ oldest: 1, current: 2 });
+  const block = BigInt(await anvil.rpc<string>("eth_blockNumber"));
+  expect(await chain.policyChanged(block, block)).toBe(true);
+});
+
+test("a node refuses an endpoint that names more app epochs than the contract can allow", async () => {
+  const epochs = AbiFunction.encodeResult(AbiFunction.fromAbi(membershipAbi, "appEpochs"), [0, 8]);
+  const endpoint = { name: "rpc 1", call: async () => epochs };
+  const calls = createViewCalls(endpoint, world.membership.contract);
+  await expect(readAppEpochs(calls, "latest")).rejects.toThrow("cannot be decoded");
 });

@@ -1,0 +1,71 @@
+/** `rotate-app-key`: moves a cluster to new keys under the same KMS root. The contract's owner signs. */
+import { Argument, type Command } from "commander";
+import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { printLine } from "../lib/terminal.ts";
+import {
+  listObstacles,
+  planRotation,
+  type Rotation,
+  type RotationAction,
+  readRotation,
+  rotationActions,
+} from "../operations/deploy/appKeyRotation.ts";
+import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
+
+const warnings: Readonly<Record<RotationAction, string>> = {
+  start:
+    "From now on, a CVM boots only if the KMS and its OS image support app epochs. Running members are not affected. " +
+    "Boot a new CVM first, and run `rotate-app-key cancel` if it gets no keys.",
+  finish: "This replaces the members' shared secrets, and the wallets of services.",
+  cancel:
+    "A CVM that has booted since the start cannot open its disk again. Replace it before it reboots.",
+};
+
+export function command(): Command {
+  const baseCommand = newCommand({
+    name: "rotate-app-key",
+    description:
+      "Has dstack's KMS derive new keys for the cluster, after its keys may have leaked. Run `start`, replace each " +
+      "member with a new CVM, and run `finish`. Without a step, it shows what remains to be done.",
+    notes:
+      "Read docs/kms-rotation.md first. Remove the code, OS image or device that leaked before you start.",
+    examples: [
+      ["rotate-app-key start --contract 0x… --account me", "starts the next app epoch"],
+      ["rotate-app-key --contract 0x…", "lists the members that have old keys"],
+      ["rotate-app-key finish --contract 0x… --account me", "stops accepting the old keys"],
+    ],
+  }).addArgument(new Argument("[step]", "the transaction to send").choices(rotationActions));
+  return withOwnerOptions(baseCommand);
+}
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const parsed = command().parse(args, { from: "user" });
+  const action = parsed.processedArgs[0] as RotationAction | undefined;
+  const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
+  const rotation = await readRotation(rpc, contract);
+  const document = { contract, ...rotation };
+  if (action === undefined)
+    return { exitCode: exitCodes.success, document, text: describeRotation(rotation) };
+  const plan = planRotation(action, rotation);
+  if ("refusals" in plan) {
+    const text = formatList("Nothing was sent:", plan.refusals);
+    return { exitCode: exitCodes.failure, document: { ...document, ...plan }, text };
+  }
+  printLine(warnings[action]);
+  const step = { ...plan.call, by: owner, to: contract, value: 0n };
+  return confirmAndSend(rpc, [step], sendOptions, document);
+}
+
+function describeRotation(rotation: Rotation): string {
+  const { oldest, current } = rotation;
+  if (oldest === current) return `The app has epoch ${current}. No rotation is in progress.`;
+  const obstacles = listObstacles("finish", rotation);
+  return obstacles.length === 0
+    ? `All members have keys of app epoch ${current}. Run this with \`finish\`.`
+    : formatList(`The rotation to app epoch ${current} waits for these members:`, obstacles);
+}
+
+function formatList(heading: string, lines: readonly string[]): string {
+  return [heading, ...lines.map((line) => `  ${line}`)].join("\n");
+}
