@@ -38,7 +38,8 @@ contract SetGuardianTest is ClusterTest {
         ];
         for (uint256 i = 0; i < calls.length; ++i) {
             vm.prank(GUARDIAN);
-            (, bytes memory reason) = address(nft).call(calls[i]);
+            (bool done, bytes memory reason) = address(nft).call(calls[i]);
+            assertFalse(done);
             assertEq(reason, unauthorized());
         }
     }
