@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { ChainError } from "../chain/errors.ts";
 import type { Admission, KeyProof } from "../runtime/attestation.ts";
 import { retry } from "../runtime/lib/retry.ts";
-import type { KmsRoots } from "../runtime/secrets/keyring.ts";
+import type { KmsRoots, SecretsByRoot } from "../runtime/secrets/keyring.ts";
 import { type KeyIssuer, listAppEpochs, recoverKeyIssuer } from "../tee/keyProof.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 
@@ -69,6 +69,19 @@ export function identifyOwnIssuer(
       else throw error;
     },
   });
+}
+
+/**
+ * A boot that took its wallet for one of epoch 0 has saved its secrets under `assumedRoot`. If that was wrong, they would
+ * count as former secrets, which members of older epochs may have.
+ */
+export function withoutMisnamedSecrets(
+  saved: SecretsByRoot,
+  assumedRoot: string,
+  ownRoot: string,
+): SecretsByRoot {
+  if (assumedRoot === ownRoot) return saved;
+  return Object.fromEntries(Object.entries(saved).filter(([root]) => root !== assumedRoot));
 }
 
 function listRoots({ kmsRoot, laterKmsRoots }: Admission): readonly string[] {

@@ -14,7 +14,13 @@ import {
 import type { SealKeys } from "../runtime/state/storeFiles.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { savedKeysPath, writeSavedKeys } from "../tee/own/savedKeys.ts";
-import { findIssuer, identifyOwnIssuer, toKeyringRoot, toKmsRoots } from "./keyIssuers.ts";
+import {
+  findIssuer,
+  identifyOwnIssuer,
+  toKeyringRoot,
+  toKmsRoots,
+  withoutMisnamedSecrets,
+} from "./keyIssuers.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import type { Knowledge } from "./storedView.ts";
 
@@ -105,14 +111,11 @@ function openKeyring({ config, files, log }: NodeContext, enclave: Enclave, ownR
   const { walletSecret } = config;
   const { savedKeys } = files;
   // The secrets of another wallet may belong to another app.
-  const saved = { ...(savedKeys?.wallet.key === wallet.key ? savedKeys.secrets : {}) };
-  // A boot that took its wallet for one of epoch 0 has saved its secrets under this name. They would count as former
-  // secrets, which members of older epochs may have.
-  if (ownRoot !== kmsRoot) delete saved[kmsRoot];
+  const saved = savedKeys?.wallet.key === wallet.key ? savedKeys.secrets : {};
   return createKeyring({
     ownRoot,
     derive: agentKmsRoot === kmsRoot ? enclave.secret : null,
-    saved,
+    saved: withoutMisnamedSecrets(saved, kmsRoot, ownRoot),
     async save(secrets) {
       if (walletSecret === undefined) return;
       await writeSavedKeys(savedKeysPath(walletSecret), { format: 1, wallet, secrets });

@@ -9,6 +9,7 @@ import {
   identifyOwnIssuer,
   toKeyringRoot,
   toKmsRoots,
+  withoutMisnamedSecrets,
 } from "../../../node/src/startup/keyIssuers.ts";
 import { keyChecks } from "../../../node/src/tee/keyProof.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
@@ -75,6 +76,14 @@ test("the name under which saved keys list an app epoch stays the same", () => {
   expect(toKeyringRoot({ kmsRoot: otherRoot, appEpoch: 1 })).toBe(
     "0xc24b4b0546918a9a5b066e1ce948305a419326b9",
   );
+});
+
+test("secrets that a node of a later epoch saved under the wrong root are dropped", () => {
+  const old = { [before.kmsRoot]: { path: "01" } };
+  const saved = { ...old, [after.kmsRoot]: { path: "02" } };
+  const ownRoot = toKeyringRoot({ kmsRoot: before.kmsRoot, appEpoch: 258 });
+  expect(withoutMisnamedSecrets(saved, after.kmsRoot, ownRoot)).toEqual(old);
+  expect(withoutMisnamedSecrets(old, before.kmsRoot, before.kmsRoot)).toEqual(old);
 });
 
 test("a node waits until it can read a contract that allows its root and its epoch", async () => {

@@ -41,6 +41,15 @@ test("14.1 a new block causes no write, but a new admission does", async () => {
   expect(await file.read()).toEqual(changed);
 });
 
+test("a stored view keeps the app epochs", async () => {
+  const { file } = open();
+  const { machine, admission } = createEntry(1);
+  const appEpochs = { oldest: 1, current: 2 };
+  const rotated = { ...stored, admissions: [{ machine, admission: { ...admission, appEpochs } }] };
+  await file.save(rotated);
+  expect(await file.read()).toEqual(rotated);
+});
+
 const purpose = "dstack-cluster/stored-view";
 const damaged = "is damaged, or belongs to another wallet";
 
