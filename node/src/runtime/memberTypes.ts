@@ -133,8 +133,10 @@ export type Member = {
   /**
    * If this member leads, hands over leadership to `successor`, or else to the member that lacks the fewest entries.
    * Resolves when the successor is elected and the chain has accepted or refused that, or after `msMax`.
+   *
+   * @returns false if this member does not lead, or no such successor can lead
    */
-  stepDown(msMax: number, successor?: MemberId | null): Promise<void>;
+  stepDown(msMax: number, successor?: MemberId | null): Promise<boolean>;
   stop(): Promise<void>;
 };
 

@@ -159,7 +159,11 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
         );
       }
       handedOverMs = nowMs();
-      await member.stepDown(options.callMsMax, to);
+      if (await member.stepDown(options.callMsMax, to)) return;
+      handedOverMs = Number.NEGATIVE_INFINITY;
+      const reason =
+        "that member cannot lead now: it must have rejoined, and be connected to the leader. Check its /health, and try again";
+      throw new CallError({ code: "node.unavailable", reason }, reason);
     },
     attestation: options.attest,
     admit: options.admit,

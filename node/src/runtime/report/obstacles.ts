@@ -90,7 +90,7 @@ function describeRestarts(
     return /^[\w-]+$/.test(name) ? name : id;
   });
   return (
-    `${reason}; if that is permanent, the contract's owner can run \`dstack-cluster permit-cold-start ${words.join(" ")}\` ` +
+    `${reason}; if that is permanent, the contract's owner or guardian can run \`dstack-cluster permit-cold-start ${words.join(" ")}\` ` +
     "(this loses acknowledged writes if a remaining disk was emptied or replaced by an older copy)"
   );
 }

@@ -66,7 +66,7 @@ function createApi(
   request: Peers["request"],
   forwarded = createForwardedCalls(nowMs),
   replica = followerOfA(),
-  stepDown: Member["stepDown"] = async () => undefined,
+  stepDown: Member["stepDown"] = async () => true,
   overrides: Partial<Member> = {},
 ): NodeApi {
   const limits = { commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 };
@@ -281,7 +281,7 @@ test("a restarted node serves only uncommitted reads until it has caught up", as
 test("a client can request a leadership handover only once in ten minutes, because each costs gas", async () => {
   const requests: unknown[] = [];
   const never = () => Promise.reject(new Error("not asked for here"));
-  const stepDown = async (_msMax: number, successor?: unknown) => void requests.push(successor);
+  const stepDown = async (_msMax: number, successor?: unknown) => requests.push(successor) > 0;
   const follower = createApi(never, undefined, undefined, stepDown);
   await expect(follower.handOver(c.member)).rejects.toMatchObject({
     fault: { code: "leader.elsewhere" },
@@ -300,7 +300,7 @@ test("a leader that the contract has not recorded hands over too", async () => {
   const unrecorded = { ...replica, elections: { ...replica.elections, chainView } };
   const never = () => expect.unreachable();
   const requests: unknown[] = [];
-  const stepDown = async (_msMax: number, successor?: unknown) => void requests.push(successor);
+  const stepDown = async (_msMax: number, successor?: unknown) => requests.push(successor) > 0;
   await createApi(never, undefined, unrecorded, stepDown).handOver(c.member);
   expect(requests).toEqual([c.member]);
 });
@@ -345,4 +345,12 @@ test("a leader refuses to hand over once half of the possible elections are unre
   const never = () => expect.unreachable();
   const leader = createApi(never, undefined, behind, never);
   await expect(leader.handOver(c.member)).rejects.toThrow("has not recorded the last 50 elections");
+});
+
+test("a handover to a member that cannot lead is refused, and can be requested again at once", async () => {
+  const outcomes = [false, true];
+  const stepDown = async () => outcomes.shift() === true;
+  const leader = createApi(() => expect.unreachable(), undefined, activeLeader(), stepDown);
+  await expect(leader.handOver(c.member)).rejects.toThrow("that member cannot lead now");
+  await expect(leader.handOver(c.member)).resolves.toBeUndefined();
 });
