@@ -72,7 +72,6 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
    */
   const readUncommitted = <Value>(query: Query<Value>) =>
     throttle(() => queryUncommitted(options, query));
-  let handedOverMs = Number.NEGATIVE_INFINITY;
   return {
     store: {
       executeRequest(request, signal) {
@@ -142,29 +141,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     getServiceContext: (definition) => requireMemberServices(nodeState).getContext(definition),
     health: () => getHealth(nodeState, nowMs()),
     dependencyStatuses: nodeState.dependencies.all,
-    async handOver(to) {
-      const member = requireMember(nodeState);
-      if (!leads(member.runner.replica())) throw notLeaderError(member);
-      // Requests must not use up the elections that a failed leader needs.
-      const { length } = listUnrecorded(member.runner.replica().elections);
-      if (length >= unrecordedMax / 2) {
-        const reason = `the contract has not recorded the last ${length} elections: restore access to the chain, and try again`;
-        throw new CallError({ code: "node.unavailable", reason }, reason);
-      }
-      const retryAfterMs = handedOverMs + handOverEveryMs - nowMs();
-      if (retryAfterMs > 0) {
-        throw new CallError(
-          { code: "overloaded", retryAfterMs },
-          "this node handed over leadership recently",
-        );
-      }
-      handedOverMs = nowMs();
-      if (await member.stepDown(options.callMsMax, to)) return;
-      handedOverMs = Number.NEGATIVE_INFINITY;
-      const reason =
-        "that member cannot lead now: it must have rejoined, and be connected to the leader. Check its /health, and try again";
-      throw new CallError({ code: "node.unavailable", reason }, reason);
-    },
+    handOver: createHandOver(options),
     attestation: options.attest,
     admit: options.admit,
     appSecret: options.appSecret,
@@ -184,6 +161,33 @@ function createMachineReports(
 
 /** Minimum time between hand-overs: anyone may request one, and this node's wallet pays. */
 const handOverEveryMs = 600_000;
+
+function createHandOver({ nodeState, nowMs, callMsMax }: NodeApiOptions): NodeApi["handOver"] {
+  let handedOverMs = Number.NEGATIVE_INFINITY;
+  return async (to) => {
+    const member = requireMember(nodeState);
+    if (!leads(member.runner.replica())) throw notLeaderError(member);
+    // Requests must not use up the elections that a failed leader needs.
+    const { length } = listUnrecorded(member.runner.replica().elections);
+    if (length >= unrecordedMax / 2) {
+      const reason = `the contract has not recorded the last ${length} elections: restore access to the chain, and try again`;
+      throw new CallError({ code: "node.unavailable", reason }, reason);
+    }
+    const retryAfterMs = handedOverMs + handOverEveryMs - nowMs();
+    if (retryAfterMs > 0) {
+      throw new CallError(
+        { code: "overloaded", retryAfterMs },
+        "this node handed over leadership recently",
+      );
+    }
+    handedOverMs = nowMs();
+    if (await member.stepDown(callMsMax, to)) return;
+    handedOverMs = Number.NEGATIVE_INFINITY;
+    const reason =
+      "that member cannot lead now: it must have rejoined, and be connected to the leader. Check its /health, and try again";
+    throw new CallError({ code: "node.unavailable", reason }, reason);
+  };
+}
 
 type ForwardOptions = {
   readonly forward: boolean;

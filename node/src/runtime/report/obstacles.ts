@@ -74,12 +74,13 @@ function describeRestarts(
   const { replica, read, names, chain } = situation;
   const isMajority = replica.setup.coldStart === "majority";
   if (!canRejoin && isMajority) return null;
-  const cause = canRejoin
-    ? "too many of the others have restarted"
-    : "a majority has restarted, so all members must be running again";
+  const hasFormer = missing.some((id) => isFormer(situation, id));
+  const cause =
+    canRejoin || hasFormer
+      ? "too many of the others have restarted"
+      : "a majority has restarted, so all members must be running again";
   const reason = `${describeMembers(situation, missing)}: ${cause}`;
   if (isMajority || !missing.some((id) => seemsLost(situation, id))) return reason;
-  const hasFormer = missing.some((id) => isFormer(situation, id));
   const canPermit = hasFormer ? chain?.canExcuseFormerMembers?.() : chain?.hasPermits?.();
   if (canPermit !== true) {
     return `${reason}; if one is permanently lost, restart the others with COLD_START=majority (this may lose acknowledged writes)`;
