@@ -1,8 +1,8 @@
 /** protocol.md, 8.13: a leader votes against itself. */
 import { expect, test } from "vitest";
-import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
+import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c, d, e } from "../boots.ts";
-import { findEffects, propose } from "../support.ts";
+import { findEffects, findResignations, propose, receive } from "../support.ts";
 import { createElectingCluster, electWithoutChain } from "./electingCluster.ts";
 
 const stepDownFor = ({ member }: Boot) => ({ kind: "step-down", successor: member }) as const;
@@ -81,4 +81,14 @@ test("8.13 members do not vote for a successor that they cannot reach", () => {
   cluster.run(1_000);
   expect(findEffects(cluster.effects(b), "sign-vote")).toEqual([]);
   expect(cluster.findActive([a, b, c, d, e])).toEqual([a]);
+});
+
+test("8.10 a leader that has served does not resign while it waits for promises in a higher term", () => {
+  const cluster = createCluster([a, b, c]);
+  const reason = "higher-term-promised";
+  cluster.take(a, receive(c, { kind: "refusal", term: term(1), reason, promisedTerm: term(2) }));
+  cluster.holdDisk(a);
+  cluster.run(10_500);
+  expect(cluster.replica(a).leadership).toMatchObject({ stage: "gathering", term: 3 });
+  expect(findResignations(cluster.effects(a), a)).toEqual([]);
 });
