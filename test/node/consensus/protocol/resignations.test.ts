@@ -87,8 +87,9 @@ test("8.10 a leader that has served does not resign while it waits for promises 
   const cluster = createCluster([a, b, c]);
   const reason = "higher-term-promised";
   cluster.take(a, receive(c, { kind: "refusal", term: term(1), reason, promisedTerm: term(2) }));
+  cluster.run(9_900);
   cluster.holdDisk(a);
-  cluster.run(10_500);
+  cluster.run(600);
   expect(cluster.replica(a).leadership).toMatchObject({ stage: "gathering", term: 3 });
   expect(findResignations(cluster.effects(a), a)).toEqual([]);
 });
