@@ -208,6 +208,12 @@ async function handOver({ to }: ActionOfKind<"handover">, context: FaultContext)
   if (successor === undefined || successor.number === leader.number) {
     throw new ChangeError(`${name} is already the leader; expected a follower`);
   }
+  if (before.head === null) {
+    throw new ChangeError(
+      "the chain is down, and `fault handover` calls the contract in the leader's name: run `fault chain start`, " +
+        "or use `etcdctl move-leader`, which needs no chain",
+    );
+  }
   await cluster.handOver(leader.number, successor.number);
   log(`${name} has named ${nodeName(successor.number)} the next leader`);
   return successor.number;

@@ -85,9 +85,6 @@ export function expectAfterCuts(ends: readonly number[], before: Observation): E
   return expectOthersRegardless([...new Set([...ends, ...impaired])], before);
 }
 
-const noStartWithoutChain =
-  "the chain is down, and a node needs it to start; `fault chain start` starts it";
-
 /**
  * @param sides groups of running nodes that reach each other
  * @returns `null` if one of them is a quorum
@@ -106,7 +103,8 @@ type RecoveryAction = Extract<NodeFault, "resume" | "restart" | "wipe" | "rollba
 
 /**
  * A restarted node counts towards a quorum only once a quorum that stayed up lets it rejoin. If no quorum stayed up,
- * the cluster needs a cold start, which requires every member (protocol, section 8).
+ * the cluster needs a cold start, which requires every member (protocol, section 10). While the chain is down, a node
+ * starts only from the view on its disk, which that quorum has to confirm (section 14).
  */
 export function expectAfterReturn(
   act: RecoveryAction,
@@ -114,10 +112,6 @@ export function expectAfterReturn(
   before: Observation,
 ): ExpectedState {
   const { nodes, head } = before;
-  if (head === null && act !== "resume") {
-    const expected = expectWithout(affected, before);
-    return { ...expected, note: expected.note ?? noStartWithoutChain };
-  }
   const impaired = findImpaired(before, affected);
   const isAvailable = ({ number, process }: ObservedNode) =>
     (process === "runs" || affected.includes(number)) && !impaired.includes(number);
@@ -126,6 +120,11 @@ export function expectAfterReturn(
   const stayedUp = ({ number, status }: ObservedNode) =>
     affected.includes(number) ? act === "resume" : isLive(status);
   const quorumStayedUp = isQuorum(availableNodes.filter(stayedUp), nodes);
+  if (head === null && act !== "resume" && (act === "wipe" || !quorumStayedUp)) {
+    const reason = quorumStayedUp ? "from an empty disk" : "unless a quorum has stayed up";
+    const note = `the chain is down, and a node does not start without it ${reason}; \`fault chain start\` starts the chain`;
+    return { ...expectOthers(affected, before), note };
+  }
   const availableNumbers = availableNodes.map(({ number }) => number);
   if (absent.length === 0 || quorumStayedUp || !isQuorum(availableNodes, nodes)) {
     const served = servingNodes(before);

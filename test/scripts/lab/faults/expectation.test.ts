@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import type { FaultInjector } from "../../../../scripts/lab/faultInjector.ts";
+import { executeFault } from "../../../../scripts/lab/faults/executeFault.ts";
 import {
   expectAfterCuts,
   expectAfterPartition,
@@ -131,15 +133,33 @@ test("a majority that loses the leader while the chain is down is expected to se
   });
 });
 
-test("a node that restarts while the chain is down is not expected to serve, unlike one that resumes", () => {
+test("while the chain is down, a node is expected to rejoin if it has its disk and a quorum has stayed up", () => {
   const chainless = { ...healthyObservation, head: null };
-  expect(expectAfterReturn("restart", [1], chainless)).toMatchObject({
+  for (const act of ["restart", "rollback"] as const) {
+    expect(expectAfterReturn(act, [1], chainless)).toMatchObject({
+      sides: [[2, 3, 1]],
+      note: null,
+    });
+  }
+  expect(expectAfterReturn("wipe", [1], chainless)).toMatchObject({
     sides: [[2, 3]],
-    note: expect.stringContaining("a node needs it to start"),
+    note: expect.stringContaining("from an empty disk"),
+  });
+  expect(expectAfterReturn("restart", [1, 2], chainless)).toMatchObject({
+    sides: [[3]],
+    note: expect.stringContaining("unless a quorum has stayed up"),
   });
   expect(expectAfterReturn("resume", [3], withNode(chainless, 3, paused)).sides).toEqual([
     [1, 2, 3],
   ]);
+});
+
+test("a handover is refused while the chain is down, and the error names the alternative", async () => {
+  const before = { ...healthyObservation, head: null };
+  const context = { cluster: {} as FaultInjector, before, log: () => undefined };
+  await expect(executeFault({ kind: "handover", to: "follower" }, context)).rejects.toThrow(
+    "etcdctl move-leader",
+  );
 });
 
 test("the contract is expected to name the leader, unless the chain is down or the node has a fault", () => {
