@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 import { address } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
+import { printError } from "../lib/terminal.ts";
+import { createViemActions } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import { planGuardian, readGuardian } from "../operations/deploy/guardian.ts";
@@ -14,7 +16,7 @@ export function command(): Command {
       "Shows the cluster's guardian, or names one by a transaction. The guardian may run `permit-cold-start`, and " +
       "nothing else. Name one if the owner is slow, such as a governance whose votes take days.",
     notes:
-      "There is at most one guardian. It stays when the contract gets another owner.\n" +
+      "There is at most one guardian. It needs ether for gas, and stays when the contract gets another owner.\n" +
       "Without --contract it uses the local cluster, whose owner is an unlocked account.",
     examples: [
       ["guardian", "shows the local cluster's owner and guardian"],
@@ -39,5 +41,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     return { exitCode: exitCodes.success, document: { contract, owner, guardian }, text };
   }
   const steps = await planGuardian(rpc, { contract, owner, guardian: named });
+  if (named !== null && (await createViemActions(rpc).getBalance({ address: named })) === 0n)
+    printError(`warning: ${named} has no ether, so it cannot pay for a permit: send it some`);
   return confirmAndSend(rpc, steps, sendOptions, { contract, guardian: named });
 }

@@ -10,10 +10,11 @@ import { contractRevision } from "../../../node/src/chain/contract/version.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { AppEpochs } from "../../../node/src/runtime/attestation.ts";
-import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { onlyEpochZero } from "../../../node/src/tee/keyProof.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { UsageError } from "../../lib/command.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
+import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import type { Address } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
@@ -36,7 +37,7 @@ export type RotationPlan =
 
 const responseTimeoutMs = 5_000;
 const statusSchema = z.object({
-  node: z.object({ name: z.string().max(64).nullish(), appEpoch: z.int().optional() }),
+  node: z.object({ appEpoch: z.int().optional() }),
 });
 
 /** @throws UsageError if the contract is too old; ChainError, RpcRefusal */
@@ -48,7 +49,11 @@ export async function readRotation(rpc: Endpoint, contract: Address): Promise<Ro
   }
   const epochs = (await readAppEpochs(createViewCalls(rpc, contract), "latest")) ?? onlyEpochZero;
   const { members, pending } = await membershipReader(rpc, contract).membership();
-  return { ...epochs, members: await Promise.all([...members, ...pending].map(fetchMemberEpoch)) };
+  const names = await readMemberNames(rpc, contract, await openContract([rpc], contract).read());
+  const memberEpochs = [...members, ...pending].map((node) =>
+    fetchMemberEpoch(node, names.get(node.wallet) ?? `token-${node.tokenId}`),
+  );
+  return { ...epochs, members: await Promise.all(memberEpochs) };
 }
 
 export function planRotation(action: RotationAction, rotation: Rotation): RotationPlan {
@@ -90,20 +95,18 @@ function toPlan(what: string, oldest: number, current: number): RotationPlan {
   return { call: { what, data, gas: gasLimits.setAppEpochs } };
 }
 
-async function fetchMemberEpoch(node: RegisteredNode): Promise<MemberEpoch> {
-  const { endpoint, tokenId, departing, revoked } = node;
-  const tokenName = `token-${tokenId}`;
+async function fetchMemberEpoch(node: RegisteredNode, name: string): Promise<MemberEpoch> {
+  const { endpoint, departing, revoked } = node;
   // It still counts towards the size of a quorum, and may hold secrets that the others have not got yet.
   if (departing || revoked)
-    return { name: tokenName, problem: "is leaving: wait until the leader has removed it" };
+    return { name, problem: "is leaving: wait until the leader has removed it" };
   const client = createNodeClient(endpoint, responseTimeoutMs);
   const response = await client.fetchJson(statusSchema, "/status");
   if (response.kind === "none") {
     const problem = `does not report its app epoch (${endpoint} ${response.reason}): start it, or replace it`;
-    return { name: tokenName, problem };
+    return { name, problem };
   }
   const { appEpoch } = response.value.node;
-  const name = printable(response.value.node.name ?? tokenName);
   if (appEpoch !== undefined) return { name, appEpoch };
   return {
     name,

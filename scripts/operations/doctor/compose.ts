@@ -7,6 +7,7 @@ import {
   findContainers,
   labels,
 } from "../../clusterAccess/docker/clusterContainers.ts";
+import { checkChainAccess } from "./chainAccess.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkFiles } from "./files.ts";
 import { checkLocalContract } from "./local.ts";
@@ -19,9 +20,8 @@ export async function checkCompose(
 ): Promise<readonly Diagnosis[]> {
   const containers = await findContainers(project);
   const logsHint = (service: string) => `see \`docker compose logs ${service}\``;
-  const contract = readContract().then((address) =>
-    checkLocalContract(openChain(timeoutMs), address),
-  );
+  const rpc = openChain(timeoutMs);
+  const contract = readContract().then((address) => checkLocalContract(rpc, address));
   const members = containers.nodes.map(({ number, environment }) => ({
     name: nodeName(number),
     member: { endpoint: environment.get("ENDPOINT") ?? "" },
@@ -29,6 +29,7 @@ export async function checkCompose(
   const checks = [
     catchAsFailure(contract, "contract", logsHint("chain set-up")),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, logsHint(node.name))),
+    checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
   ];

@@ -26,8 +26,7 @@ export async function checkContract(
     wallets: Object.values(members).filter((wallet) => wallet !== null),
   });
   const { mandate, appId, owner } = membership;
-  const guardian = await readGuardian(rpc, contract);
-  const accounts = `owner ${owner}${guardian === null ? "" : `, guardian ${guardian}`}`;
+  const accounts = await describeAccounts(rpc, contract, owner);
   const progress = mandate === 0 ? "the cluster has not started" : `mandate ${mandate}`;
   return [
     appId === contract
@@ -42,6 +41,15 @@ export async function checkContract(
     ...(await checkAppEpochs(rpc, contract)),
     ...(kms === null ? [] : await checkKms(rpc, { kms, contract, osImages, membership })),
   ];
+}
+
+export async function describeAccounts(
+  rpc: Endpoint,
+  contract: Address,
+  owner: string,
+): Promise<string> {
+  const guardian = await readGuardian(rpc, contract);
+  return `owner ${owner}${guardian === null ? "" : `, guardian ${guardian}`}`;
 }
 
 async function checkAppEpochs(rpc: Endpoint, contract: Address): Promise<readonly Diagnosis[]> {

@@ -19,7 +19,8 @@ type Files = z.infer<typeof filesSchema>;
 type Report = { readonly name: string; readonly isHealthy: boolean; readonly files: Files | null };
 
 const rescueRemedy =
-  "keep the running members and all disks; if most members are lost for good, `dstack-cluster backup FILE --last-signed` backs up one that is left";
+  "keep the running members and all disks; if they are a quorum and wait for a member that is lost for good, run `dstack-cluster permit-cold-start NAME`; " +
+  "if most members are lost for good, `dstack-cluster backup FILE --last-signed` backs up one that is left";
 
 export async function checkFiles(
   members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],

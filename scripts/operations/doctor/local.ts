@@ -6,11 +6,18 @@ import type { ClusterRecord } from "../../clusterAccess/record.ts";
 import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { describeError } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import type { Address } from "../deploy/deployment.ts";
+import { dailyGas } from "../deploy/gas.ts";
+import { readMembership } from "../deploy/membership.ts";
 import { openContract } from "../verify/contract.ts";
+import { checkChainAccess } from "./chainAccess.ts";
+import { describeAccounts } from "./contract.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkFiles } from "./files.ts";
 import { checkEngine } from "./machine.ts";
-import { checkClientEndpoint } from "./members.ts";
+import { checkClientEndpoint, checkGas } from "./members.ts";
 import { checkSpeed } from "./speed.ts";
 
 export async function checkLocalCluster(
@@ -41,6 +48,7 @@ export async function checkLocalCluster(
         ]
       : catchAsFailure(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`)),
+    checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),
@@ -48,12 +56,30 @@ export async function checkLocalCluster(
   return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];
 }
 
+/** Ether is free on a development chain, so a wallet is listed only if it is empty. */
 export async function checkLocalContract(
   rpc: Endpoint,
   contract: string,
 ): Promise<readonly Diagnosis[]> {
-  const { members } = await openContract([rpc], contract).read();
-  return [healthy("contract", `${contract} lists ${members.length} members`)];
+  const address = contract as Address;
+  const cluster = await openContract([rpc], contract).read();
+  const noEntries = { composeHashes: [], devices: [], osImages: [], wallets: [] };
+  const { owner } = await readMembership(rpc, address, noEntries);
+  const accounts = await describeAccounts(rpc, address, owner);
+  const names = await readMemberNames(rpc, contract, cluster);
+  const actions = createViemActions(rpc);
+  const dailyCost = (await actions.getGasPrice()) * dailyGas(null);
+  const wallets = await Promise.all(
+    [...cluster.members, ...cluster.pending].map(async (member) => {
+      const balance = await actions.getBalance({ address: member.id as Address });
+      const name = names.get(member.id) ?? member.id;
+      return checkGas({ name, member }, balance, dailyCost, "send it ether");
+    }),
+  );
+  return [
+    healthy("contract", `${contract} lists ${cluster.members.length} members, ${accounts}`),
+    ...wallets.filter(({ result }) => result === "ill"),
+  ];
 }
 
 /** The cluster record drops processes that have exited, so the expected names are derived from what a cluster needs. */

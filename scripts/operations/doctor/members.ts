@@ -21,6 +21,7 @@ import { formatEther } from "../deploy/report.ts";
 import { fetchAttestation, readAllowedIssuers } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
+import { checkChainAccess } from "./chainAccess.ts";
 import { checkSharedDevices } from "./devices.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkFiles } from "./files.ts";
@@ -76,29 +77,32 @@ export async function checkMembers(
     ];
     return { diagnoses, reported };
   });
-  const [results, speed, files] = await Promise.all([
+  const [results, chainAccess, speed, files] = await Promise.all([
     Promise.all(checks),
+    checkChainAccess(rpc, namedMembers, timeoutMs),
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
   ]);
   return [
     ...results.flatMap(({ diagnoses }) => diagnoses),
+    ...chainAccess,
     ...speed,
     ...files,
     ...checkSharedDevices(results.flatMap(({ reported }) => reported)),
   ];
 }
 
-function checkGas(
+export function checkGas(
   { name, member: { id } }: NamedMember,
   balance: bigint,
   dailyCost: bigint,
+  remedy = fundRemedy,
 ): Diagnosis {
   const check = `${name}: gas`;
   const days = dailyCost === 0n ? Number.POSITIVE_INFINITY : Number(balance / dailyCost);
   const summary = `${formatEther(balance)} in ${id}, for ${days} days at today's price`;
   if (days >= fundedDaysMin) return healthy(check, summary);
-  return days < 1 ? failure(check, summary, fundRemedy) : doubtful(check, summary, fundRemedy);
+  return days < 1 ? failure(check, summary, remedy) : doubtful(check, summary, remedy);
 }
 
 const statusSchema = z.object({

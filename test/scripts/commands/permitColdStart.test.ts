@@ -1,6 +1,6 @@
 /** `permit-cold-start` and `guardian` on a real chain, and what nodes then read. */
 import * as AbiFunction from "ox/AbiFunction";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { ClusterChain } from "../../../node/src/chain/chain.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -117,6 +117,17 @@ describe("today's contract", () => {
   test("guardian refuses the zero address, and an address together with --remove", async () => {
     await expect(guardian([`0x${"00".repeat(20)}`])).rejects.toThrow("is not an account");
     await expect(guardian([account(1), "--remove"])).rejects.toThrow("not both");
+  });
+
+  test("guardian warns about an account without ether", async () => {
+    const write = vi.spyOn(process.stderr, "write");
+    const empty = `0x${"e0".repeat(20)}`;
+    await guardian([account(1)]);
+    await guardian([empty]);
+    await guardian(["--remove"]);
+    const warnings = write.mock.calls.filter(([text]) => String(text).includes("has no ether"));
+    write.mockRestore();
+    expect(warnings).toEqual([[expect.stringContaining(empty)]]);
   });
 
   test("an account gives and withdraws permits only while the owner names it guardian", async () => {

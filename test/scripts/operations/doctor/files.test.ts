@@ -75,10 +75,10 @@ test.each([
   },
 );
 
-test("doctor names the survivor's backup when no member serves", async () => {
+test("doctor names the permit and the survivor's backup when no member serves", async () => {
   const endpoint = await serveHttp((_request, response) => response.writeHead(503).end("{}"));
   const diagnoses = await checkFiles([{ name: "node1", member: { endpoint } }], patienceMs);
   expect(diagnoses).toMatchObject([
-    { check: "restart", remedy: expect.stringContaining("--last-signed") },
+    { check: "restart", remedy: expect.stringMatching(/permit-cold-start.*--last-signed/) },
   ]);
 });
