@@ -222,7 +222,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
-          description: Writes go on, but it sees no changes of members, and cannot restart. Check its RPC endpoints.
+          description: Writes go on, but it sees no changes of members or revocations. Check its RPC endpoints.
       - alert: LeaderNotRecorded
         expr: dstack_cluster_leader_unrecorded_seconds > 300
         labels: { severity: warning }
