@@ -8,7 +8,7 @@ import type { Schedule, Stage } from "../stage.ts";
 import { join } from "../world/operators.ts";
 import { setElectingStage } from "./elections.ts";
 
-const [a, b, c, d] = [0, 1, 2, 3];
+const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 
 function expectServes(
   { world }: Stage,
@@ -72,10 +72,21 @@ const restartsWithoutChain: Schedule = (set) => {
   expectServes(stage, [a, b], ["repair the chain", "permit"]);
 };
 
+/** After a power cut, the leader A reaches only C, and B stays down. C must join the votes of D and E. */
+const leaderReachesOneMember: Schedule = (set) => {
+  const stage = setElectingStage(set, 5);
+  stage.part([a], [d, e]);
+  const disks = [a, b, c, d, e].map((site) => stage.crash(site));
+  for (const [site, disk] of disks.entries()) if (site !== b) stage.start(site, disk);
+  stage.until("A is voted out", () => stage.world.chain.head().leader !== memberAt(a), 200);
+  expectServes(stage, [c, d, e], ["permit"]);
+};
+
 export const standstillSchedules: Readonly<Record<string, Schedule>> = {
   "a member restarts while a lost one is being removed": restartDuringRemoval,
   "a member that is a snapshot behind stands while the chain is halted": laggardStands,
   "a leader hands over while a member's endpoint is stuck": endpointIsStuck,
   "a node joins while one member is down and another's endpoint is": admissionWithoutEndpoint,
   "one member is down and another restarts while the chain is halted": restartsWithoutChain,
+  "the leader of restarted members reaches only one of them": leaderReachesOneMember,
 };
