@@ -349,7 +349,7 @@ export type NodeApi = {
   getServiceContext(definition: AnyService): AtMember;
   /**
    * On the leader: resigns in favour of another member. This costs a transaction, so it cannot be
-   * repeated for some time. Resolves once that member is elected, or after a timeout. A member that is not
+   * repeated for some time. Resolves before that member is elected. A member that is not
    * fit to lead is not made leader.
    */
   handOver(to: MemberId): Promise<void>;

@@ -65,7 +65,7 @@ function repairChain(
   frozenMs: number,
 ): Remedy | null {
   const { chain, hosts } = world;
-  if (!obstacles.some(({ kind }) => kind === "chain" || kind === "other-roster")) return null;
+  if (!obstacles.some(({ kind }) => kind !== "no-quorum" && kind !== "restarts")) return null;
   if (!chain.isWorking()) {
     checkChangeWasSafe(world, replicas, frozenMs);
     chain.repair();

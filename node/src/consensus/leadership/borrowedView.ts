@@ -2,8 +2,8 @@
  * Members whose endpoints show different mandates agree on one (protocol.md, 13.8). An endpoint may be down, or stuck at
  * an old block, and its member would otherwise follow only the changes of leader whose certificates it has seen.
  *
- * Members that are a quorum with the same read keep it, and elect a leader by themselves. So one lying endpoint cannot
- * lead them astray. All others go on from the latest mandate that any of them has read. They borrow only the mandate and
+ * If a quorum has the same read, all go by that, even those that have read a later mandate. So one lying endpoint cannot
+ * lead them astray. Otherwise they go by the latest mandate that any of them has read. They borrow only the mandate and
  * the leader, and only from members with the same roster. Safety depends on neither.
  */
 import type { ElectionReport, RecordedLeader } from "../message.ts";
@@ -19,7 +19,7 @@ import {
 import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
-import { listNormal } from "./peers.ts";
+import { listNormal, listResponding } from "./peers.ts";
 
 /** A peer's read is forgotten unless the peer repeats it within this many suspicion times. */
 const peerReadTimeouts = 3;
@@ -111,28 +111,43 @@ export function onPeerRead(replica: Replica, peer: MemberId, report: ElectionRep
 export function maybeBorrow(replica: Replica): Replica {
   const { elections, view } = replica;
   if (view === null || !hasWaitedForView(replica, 1)) return replica;
-  const recorded = findRecordedLeader(elections);
-  const latest = findLatestRead(replica, view);
-  if (recorded === null || latest === null || !isLater(latest, recorded)) return replica;
-  // If the read shows only that an election was recorded, the view stays the same. No other read deposes a leader.
-  const isRecord = leadsThrough(elections.accepted, latest);
-  if (!isRecord && !lacksLeader(replica, view)) return replica;
-  const canFindOut = !isRecord || !cannotReadChain(replica);
-  if (canFindOut && isSharedByQuorum(replica, view, recorded)) return replica;
-  return { ...replica, elections: dropObsolete({ ...elections, borrowed: latest }) };
+  const read = chooseRead(replica, view);
+  if (read === null) return replica;
+  const own = findOwnRead(elections.chainView);
+  const borrowed = own !== null && isSameLeader(read, own) ? null : read;
+  return { ...replica, elections: dropObsolete({ ...elections, borrowed }) };
 }
 
-/** Call this after each read of the contract. It replaces what the replica has borrowed, unless it is still behind. */
+/** @returns null if the replica keeps the read that it goes by */
+function chooseRead(replica: Replica, view: ContractView): RecordedLeader | null {
+  const { elections } = replica;
+  const recorded = findRecordedLeader(elections);
+  if (recorded === null) return null;
+  const read = findReadOfOthers(replica, view) ?? findLatestRead(replica, view, recorded);
+  if (read === null || isSameLeader(read, recorded)) return null;
+  // If the read shows only that an election was recorded, the view stays the same. No other read deposes a leader.
+  const isRecord = isLater(read, recorded) && leadsThrough(elections.accepted, read);
+  if (isRecord && cannotReadChain(replica)) return read;
+  if (!isRecord && !lacksLeader(replica, view)) return null;
+  return isSharedByQuorum(replica, view, recorded) ? null : read;
+}
+
+/** Call this after each read of the contract. It replaces a borrowed view, unless the replica would borrow it again. */
 export function withChainView(replica: Replica, chainView: ContractView): Replica {
   const { elections, nowMs } = replica;
   const hasSameRoster = elections.chainView?.roster.hash === chainView.roster.hash;
-  const isEndpointBehind = hasSameRoster && isBehindBorrowed(replica, chainView);
+  const own = findOwnRead(chainView);
+  const latest = hasSameRoster && own !== null ? findLatestRead(replica, chainView, own) : null;
+  const sinceMs = elections.behind?.sinceMs ?? nowMs;
   const updated = dropObsolete({
     ...elections,
     chainView,
     readMs: nowMs,
-    borrowed: isEndpointBehind ? elections.borrowed : null,
-    isEndpointBehind,
+    borrowed: hasSameRoster && needsBorrowed(replica, chainView) ? elections.borrowed : null,
+    behind:
+      latest !== null && latest.mandate > chainView.mandate
+        ? { mandate: latest.mandate, sinceMs }
+        : null,
     accepted: hasSameRoster ? elections.accepted : [],
     unreadSinceMs: null,
     peerReads: hasSameRoster ? elections.peerReads : noElections.peerReads,
@@ -140,37 +155,64 @@ export function withChainView(replica: Replica, chainView: ContractView): Replic
   return { ...replica, elections: updated };
 }
 
-/** True while a peer still vouches for the borrowed view, and too few agree with this replica's own read. */
-function isBehindBorrowed(replica: Replica, chainView: ContractView): boolean {
+/** True while peers still vouch for the borrowed view, and too few agree with this replica's own read. */
+function needsBorrowed(replica: Replica, chainView: ContractView): boolean {
   const { borrowed } = replica.elections;
   const own = findOwnRead(chainView);
-  if (borrowed === null || own === null || !isLater(borrowed, own)) return false;
-  const latest = findLatestRead(replica, chainView);
-  return (
-    latest !== null && !isLater(borrowed, latest) && !isSharedByQuorum(replica, chainView, own)
-  );
+  if (borrowed === null || own === null || isSameLeader(borrowed, own)) return false;
+  if (isSharedByQuorum(replica, chainView, own)) return false;
+  if (countPeersSharing(replica, chainView, borrowed) >= quorumOf(chainView)) return true;
+  const latest = findLatestRead(replica, chainView, own);
+  return latest !== null && isLater(borrowed, own) && !isLater(borrowed, latest);
 }
 
-/** Null without a quorum of normal members: a cold start needs the mandate that the contract really shows. */
-function findLatestRead(replica: Replica, view: ContractView): RecordedLeader | null {
-  if (listNormal(replica, view.roster).length < quorumSize(view.roster.members.length)) return null;
-  const reads = view.roster.members
-    .filter(({ id }) => !view.revoked.includes(id))
-    .flatMap(({ id }) => findPeerRead(replica, id) ?? []);
-  return reads.reduce<RecordedLeader | null>(
-    (latest, read) => (latest === null || isLater(read, latest) ? read : latest),
-    null,
-  );
+/** The read that a quorum shares without this replica, if there is one. */
+function findReadOfOthers(replica: Replica, view: ContractView): RecordedLeader | null {
+  const isShared = (read: RecordedLeader) =>
+    countPeersSharing(replica, view, read) >= quorumOf(view);
+  return listPeerReads(replica, view).find(isShared) ?? null;
+}
+
+/** The latest read that a peer reports, if it is later than `known`. */
+function findLatestRead(
+  replica: Replica,
+  view: ContractView,
+  known: RecordedLeader,
+): RecordedLeader | null {
+  const later = (a: RecordedLeader, b: RecordedLeader) => (isLater(b, a) ? b : a);
+  const latest = listPeerReads(replica, view).reduce(later, known);
+  return latest === known ? null : latest;
 }
 
 /** True if this replica and the peers that report `read` can elect a leader. */
 function isSharedByQuorum(replica: Replica, view: ContractView, read: RecordedLeader): boolean {
-  const sharing = listNormal(replica, view.roster).filter(({ boot: { member }, isConnected }) => {
-    const theirs = member === replica.setup.self.member ? read : findPeerRead(replica, member);
-    const mayVote = isConnected && !view.revoked.includes(member);
-    return mayVote && theirs !== null && isSameLeader(theirs, read);
-  });
-  return sharing.length >= quorumSize(view.roster.members.length);
+  const { member } = replica.setup.self;
+  const ownCount = listVoters(replica, view).includes(member) ? 1 : 0;
+  return ownCount + countPeersSharing(replica, view, read) >= quorumOf(view);
+}
+
+function countPeersSharing(replica: Replica, view: ContractView, read: RecordedLeader): number {
+  return listVoters(replica, view)
+    .flatMap((member) => findPeerRead(replica, member) ?? [])
+    .filter((theirs) => isSameLeader(theirs, read)).length;
+}
+
+/** The members that a leader could use: the normal ones, or all if they are so few that a cold start is needed. */
+function listVoters(replica: Replica, view: ContractView): readonly MemberId[] {
+  const normal = listNormal(replica, view.roster).filter(({ isConnected }) => isConnected);
+  return (normal.length >= quorumOf(view) ? normal : listResponding(replica, view.roster))
+    .map(({ boot }) => boot.member)
+    .filter((member) => !view.revoked.includes(member));
+}
+
+function quorumOf({ roster }: ContractView): number {
+  return quorumSize(roster.members.length);
+}
+
+function listPeerReads(replica: Replica, view: ContractView): readonly RecordedLeader[] {
+  return view.roster.members
+    .filter(({ id }) => !view.revoked.includes(id))
+    .flatMap(({ id }) => findPeerRead(replica, id) ?? []);
 }
 
 function findPeerRead(

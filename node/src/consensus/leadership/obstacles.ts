@@ -25,8 +25,8 @@ export type Obstacle =
       readonly missing: readonly MemberId[];
       readonly canRejoin: boolean;
     }
-  /** These members have read another roster than this replica. */
-  | { readonly kind: "other-roster"; readonly members: readonly MemberId[] }
+  /** These members have read another roster than this replica, or go by another mandate. */
+  | { readonly kind: "other-roster" | "other-mandate"; readonly members: readonly MemberId[] }
   /** The next step must be recorded on the chain, and read from it. */
   | { readonly kind: "chain"; readonly step: "genesis" | "cold-start" | "election" };
 
@@ -34,7 +34,7 @@ export type Obstacle =
 export function listObstacles(replica: Replica, view: ContractView): readonly Obstacle[] {
   if (view.mandate === 0) return [{ kind: "chain", step: "genesis" }];
   const rosters = listRostersInPlay(replica, view);
-  const obstacles = [findMissingMembers(replica, view, rosters), findOtherRosters(replica, view)];
+  const obstacles = [findMissingMembers(replica, view, rosters), findOtherViews(replica, view)];
   const step = findStepOnChain(replica, view, rosters);
   return [...obstacles, step === null ? null : ({ kind: "chain", step } as const)].filter(
     (obstacle) => obstacle !== null,
@@ -59,11 +59,18 @@ function findMissingMembers(
   return { kind: "restarts", missing, canRejoin };
 }
 
-function findOtherRosters(replica: Replica, { roster }: ContractView): Obstacle | null {
-  const members = listResponding(replica, roster)
-    .filter(({ rosterHash }) => rosterHash !== null && rosterHash !== roster.hash)
-    .map(({ boot }) => boot.member);
-  return members.length === 0 ? null : { kind: "other-roster", members };
+function findOtherViews(replica: Replica, view: ContractView): Obstacle | null {
+  const responding = listResponding(replica, view.roster);
+  const withOtherRoster = responding.filter(
+    ({ rosterHash }) => rosterHash !== null && rosterHash !== view.roster.hash,
+  );
+  const hasOtherRoster = withOtherRoster.length > 0;
+  const others = hasOtherRoster
+    ? withOtherRoster
+    : responding.filter(({ mandate }) => mandate !== view.mandate);
+  if (others.length === 0) return null;
+  const members = others.map(({ boot }) => boot.member);
+  return { kind: hasOtherRoster ? "other-roster" : "other-mandate", members };
 }
 
 /** See 4.15, 10.9, 13.1 and 13.2. */

@@ -29,6 +29,8 @@ export function recordingTick(replica: Replica): Step {
   const { elections, view, setup, nowMs } = replica;
   const [election] = listUnrecorded(elections);
   if (election === undefined || view === null || cannotReadChain(replica)) return stay(replica);
+  // The members may go by an earlier mandate than this one has read (13.8). The contract would refuse their elections.
+  if (election.mandate < (elections.chainView?.mandate ?? 0)) return stay(replica);
   const turn = view.roster.members.findIndex(({ id }) => id === setup.self.member);
   if (turn < 0) return stay(replica);
   const { mandate, successor, deadline, signatures } = election;

@@ -27,8 +27,8 @@ export type Elections = {
   readonly readMs: number;
   /** What another member read from the contract, while this replica cannot read it or its endpoint is behind. */
   readonly borrowed: RecordedLeader | null;
-  /** The replica has read the contract since it borrowed, and its endpoint showed less. */
-  readonly isEndpointBehind: boolean;
+  /** Set while this replica's reads show an earlier mandate than a peer's: that mandate, and the first such read. */
+  readonly behind: { readonly mandate: Mandate; readonly sinceMs: number } | null;
   /**
    * Consecutive elections, oldest first. Invariant: they lead through the recorded leader. An election that is recorded
    * stays here until the chain has confirmed it.
@@ -59,7 +59,7 @@ export const noElections: Elections = {
   chainView: null,
   readMs: Number.NEGATIVE_INFINITY,
   borrowed: null,
-  isEndpointBehind: false,
+  behind: null,
   accepted: [],
   renewals: new Map(),
   attempt: null,

@@ -162,7 +162,7 @@ function createMachineReports(
 /** Minimum time between hand-overs: anyone may request one, and this node's wallet pays. */
 const handOverEveryMs = 600_000;
 
-function createHandOver({ nodeState, nowMs, callMsMax }: NodeApiOptions): NodeApi["handOver"] {
+function createHandOver({ nodeState, nowMs }: NodeApiOptions): NodeApi["handOver"] {
   let handedOverMs = Number.NEGATIVE_INFINITY;
   return async (to) => {
     const member = requireMember(nodeState);
@@ -181,7 +181,8 @@ function createHandOver({ nodeState, nowMs, callMsMax }: NodeApiOptions): NodeAp
       );
     }
     handedOverMs = nowMs();
-    if (await member.stepDown(callMsMax, to)) return;
+    // The successor serves long before a slow chain has recorded it, so this does not wait.
+    if (await member.stepDown(0, to)) return;
     handedOverMs = Number.NEGATIVE_INFINITY;
     const reason =
       "that member cannot lead now: it must have rejoined, and be connected to the leader. Check its /health, and try again";

@@ -51,20 +51,37 @@ function describeObstacle(
       const { length } = obstacle.roster.members;
       const isCurrent = obstacle.roster.hash === situation.read.view.roster.hash;
       const members = isCurrent ? "members" : "members from before the last change";
-      return `${describeMembers(situation, obstacle.missing)}: a quorum (${quorumSize(length)} of ${length} ${members}) must be connected`;
+      const hint =
+        situation.chainProblem !== null && situation.replica.status === "normal"
+          ? ", and if they have restarted, they cannot start until the chain is reachable"
+          : "";
+      return `${describeMembers(situation, obstacle.missing)}: a quorum (${quorumSize(length)} of ${length} ${members}) must be connected${hint}`;
     }
     case "restarts":
       return describeRestarts(situation, obstacle);
     case "other-roster":
-      return (
-        `${describeMembers(situation, obstacle.members)} and this node to read the same list of members from the ` +
-        `chain. If this lasts, repair the RPC endpoint that is behind: ${checkChain}`
-      );
+      return describeOtherReads(situation, obstacle.members, "list of members");
+    case "other-mandate":
+      // That is normal during an election.
+      return hasWaitedLong(situation.replica)
+        ? describeOtherReads(situation, obstacle.members, "leader")
+        : null;
     case "chain":
       return describeChain(situation, obstacle.step, lacksMembers);
     default:
       return obstacle satisfies never;
   }
+}
+
+function describeOtherReads(
+  situation: Situation,
+  members: readonly MemberId[],
+  subject: string,
+): string {
+  return (
+    `${describeMembers(situation, members)} and this node to read the same ${subject} from the chain. ` +
+    `If this lasts, repair the RPC endpoint that is behind: ${checkChain}`
+  );
 }
 
 function describeRestarts(
@@ -167,12 +184,15 @@ function describeUnconfirmed({ log }: Replica, view: ContractView): string | nul
   return null;
 }
 
-/** @returns null unless this node's endpoints respond, but show an earlier mandate than a member has read */
+/** Endpoints learn of a block at different times. */
+const behindMsMin = 2_000;
+
+/** @returns null unless this node's endpoints respond, but keep showing an earlier mandate than a member has read */
 export function describeEndpointBehind({ elections }: Replica): string | null {
-  const { chainView, borrowed, isEndpointBehind } = elections;
-  if (!isEndpointBehind || chainView === null || borrowed === null) return null;
+  const { chainView, behind, readMs } = elections;
+  if (behind === null || chainView === null || readMs - behind.sinceMs < behindMsMin) return null;
   return (
     `this node's RPC endpoint is behind: it shows mandate ${chainView.mandate}, and another member has read ` +
-    `mandate ${borrowed.mandate}`
+    `mandate ${behind.mandate}`
   );
 }

@@ -1,7 +1,7 @@
 /** protocol.md, 13.8: members whose endpoints show different mandates. */
 import { expect, test } from "vitest";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
-import { a, b, b2, c, d, e } from "../boots.ts";
+import { a, a2, b, c, c2, d, e } from "../boots.ts";
 import { makeView } from "../support.ts";
 import { createElectingCluster } from "./electingCluster.ts";
 
@@ -28,11 +28,11 @@ test.each([
   expect(cluster.replica(b).leadership).toMatchObject({ stage: "active", term });
   expect(cluster.replica(c).elections).toMatchObject({
     borrowed: { mandate: 2, leader: b.member },
-    isEndpointBehind: stuck.length > 0,
+    behind: stuck.length > 0 ? { mandate: 2 } : null,
   });
   cluster.show(cluster.chain.view, c);
   expect(cluster.replica(c).view).toEqual(cluster.chain.view);
-  expect(cluster.replica(c).elections.isEndpointBehind).toBe(false);
+  expect(cluster.replica(c).elections.behind).toBeNull();
 });
 
 test("13.8 members agree on a handover that only one of them read before all endpoints failed", () => {
@@ -62,7 +62,7 @@ test("13.8 a member whose endpoint is stuck learns that an election was recorded
   cluster.chain.readers = [b];
   cluster.run(2_000);
   expect(cluster.unrecordedAt(c)).toEqual([]);
-  expect(cluster.replica(c).elections.isEndpointBehind).toBe(true);
+  expect(cluster.replica(c).elections.behind).toMatchObject({ mandate: 2 });
 });
 
 test("13.8 a borrowed view ends when no member reads it any more", () => {
@@ -96,13 +96,33 @@ test("13.8 a quorum with the same read elects its own leader, whatever another m
   for (const member of [c, d, e]) expect(cluster.replica(member).elections.borrowed).toBeNull();
 });
 
-test("13.8 nothing is borrowed while a cold start is needed", () => {
+test("13.8 a quorum of restarted members keeps the read that their cold start needs", () => {
   const cluster = createElectingCluster([a, b, c]);
   cluster.enable();
-  cluster.crash(a);
-  cluster.start(b2, cluster.crash(b));
+  cluster.start(a2, cluster.crash(a));
+  cluster.start(c2, cluster.crash(c));
   cluster.record(9, b);
-  cluster.chain.readers = [b2];
+  cluster.chain.readers = [b];
+  cluster.chain.stuck = [a2, c2];
   cluster.run(5_000);
-  expect(cluster.replica(c).view?.mandate).toBe(1);
+  for (const member of [a2, c2]) expect(cluster.replica(member).view?.mandate).toBe(1);
+});
+
+test("13.8 a member follows a quorum whose endpoints are stuck, and they notice that they are behind", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.record(3, a);
+  cluster.chain.stuck = [b, c];
+  cluster.start(a2, cluster.crash(a));
+  cluster.chain.readers = [a2];
+  cluster.run(15_000);
+  expect(cluster.findActive([a2, b, c])).toHaveLength(1);
+  expect(cluster.replica(a2)).toMatchObject({ status: "normal", elections: { behind: null } });
+  expect(cluster.listSubmitted(a2)).toEqual([]);
+  for (const member of [b, c]) expect(cluster.replica(member).elections.behind?.mandate).toBe(3);
+
+  cluster.chain.stuck = [];
+  cluster.chain.readers = [a2, b, c];
+  cluster.run(15_000);
+  expect(cluster.findActive([a2, b, c])).toEqual([a2]);
 });

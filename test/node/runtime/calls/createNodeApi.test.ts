@@ -347,6 +347,15 @@ test("a leader refuses to hand over once half of the possible elections are unre
   await expect(leader.handOver(c.member)).rejects.toThrow("has not recorded the last 50 elections");
 });
 
+test("a handover does not wait for the chain", async () => {
+  const waits: number[] = [];
+  const stepDown = async (msMax: number) => waits.push(msMax) > 0;
+  await createApi(() => expect.unreachable(), undefined, activeLeader(), stepDown).handOver(
+    c.member,
+  );
+  expect(waits).toEqual([0]);
+});
+
 test("a handover to a member that cannot lead is refused, and can be requested again at once", async () => {
   const outcomes = [false, true];
   const stepDown = async () => outcomes.shift() === true;
