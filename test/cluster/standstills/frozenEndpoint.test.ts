@@ -2,9 +2,15 @@
 import { afterAll, expect, test } from "vitest";
 import { localRpcUrl } from "../../../scripts/clusterAccess/addresses.ts";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
-import { useCluster } from "../../support/cluster.ts";
+import { leaderPosition, useCluster } from "../../support/cluster.ts";
 import { startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
-import { expectWrites, fetchHealth, rankMembers, waitForNewestVersion } from "./support.ts";
+import {
+  expectWrites,
+  fetchHealth,
+  fetchStatus,
+  rankMembers,
+  waitForNewestVersion,
+} from "./support.ts";
 
 const basePort = await findBasePort(3);
 const endpoints = await Promise.all([1, 2, 3].map(() => startRpcProxy(localRpcUrl(basePort))));
@@ -32,6 +38,31 @@ test("a follower whose endpoint stays at an old block follows a handover, and re
   await expect.poll(() => fetchHealth(cluster, frozen)).toMatch(behind);
   endpoints[frozen]?.tamper((_call, forward) => forward());
   await expect.poll(() => fetchHealth(cluster, frozen)).not.toMatch(behind);
+  await cluster.restart(leader);
+  await expectWrites(cluster, [leader]);
+});
+
+test("a member that reads the chain rejoins two members whose endpoints stay at an old block", async () => {
+  const [reader, ...frozen] = await rankMembers(cluster);
+  const { result: block } = JSON.parse(await callChain("eth_blockNumber", [])) as {
+    result: string;
+  };
+  for (const position of frozen) endpoints[position]?.tamper(stayAt(block));
+  const restart = async (position: number, signal: "SIGTERM" | "SIGKILL") => {
+    await cluster.kill(position, signal);
+    await cluster.restart(position);
+    await expectWrites(cluster, cluster.positions());
+    await expect
+      .poll(() => fetchStatus(cluster, position))
+      .toHaveProperty("commitIndex", expect.any(Number));
+  };
+
+  await restart(reader, "SIGTERM");
+  await restart(await leaderPosition(cluster), "SIGKILL");
+  await restart(reader, "SIGKILL");
+
+  for (const position of frozen)
+    await expect.poll(() => fetchHealth(cluster, position)).toMatch(behind);
 });
 
 const behind = /endpoint[^"]* behind/;

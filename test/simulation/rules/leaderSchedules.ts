@@ -63,8 +63,24 @@ const entriesOfAnEarlierTerm: Schedule = (set) => {
   stage.expectValue(4, [a, b, c]);
 };
 
+/** The chain takes a cold start back before it is confirmed. A log that began with it would count for nobody. */
+const coldStartTakenBack: Schedule = (set) => {
+  const stage = set(3, { blockMs: 200, confirmations: 15 });
+  const { chain } = stage.world;
+  assert.equal(stage.increment(a, 1), 1);
+  for (const site of [a, b, c]) stage.start(site, stage.crash(site));
+  stage.until("a cold start", () => chain.head().coldMandate > 0);
+  stage.run(15);
+  chain.reorganise(12, 1);
+  assert.equal(chain.head().coldMandate, 0);
+  stage.start(c, stage.crash(c));
+  stage.untilWell();
+  stage.expectValue(1, [a, b, c]);
+};
+
 export const leaderSchedules: Readonly<Record<string, Schedule>> = {
   "a member has promised a term that nobody leads": promiseToNobody,
   "a leader is told that all the others leave": madeUpDepartures,
   "a new leader brings what its predecessor could not commit": entriesOfAnEarlierTerm,
+  "the chain takes back a cold start that is not confirmed": coldStartTakenBack,
 };
