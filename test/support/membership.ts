@@ -16,6 +16,7 @@ export type Membership = {
 
 type Receipt = {
   readonly status: string;
+  readonly blockNumber: string;
   readonly contractAddress: `0x${string}` | null;
   readonly transactionHash: string;
   readonly gasUsed: string;

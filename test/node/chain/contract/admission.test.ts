@@ -281,9 +281,9 @@ test("a node reads the app epochs once there are several, and sees that as a cha
 
   const [from] = await anvil.rpc<readonly string[]>("eth_accounts");
   const data = AbiFunction.encodeData(membershipAbi, "setAppEpochs", [1, 2]);
-  await transact(anvil, { from, to: membership.contract, data });
+  const { blockNumber } = await transact(anvil, { from, to: membership.contract, data });
   expect((await chain.readAdmission(query)).appEpochs).toEqual({ oldest: 1, current: 2 });
-  const block = BigInt(await anvil.rpc<string>("eth_blockNumber"));
+  const block = BigInt(blockNumber);
   expect(await chain.policyChanged(block, block)).toBe(true);
 });
 
