@@ -32,8 +32,9 @@ export function resolveSplitVote(
 
   const reachesQuorum = reachable.length >= quorum;
   const isSplit = choices.some((choice) => choice !== preferred);
+  const areAllLeaving = reachable.every(({ boot }) => view.departing.includes(boot.member));
   const isStanding = ({ boot: { member }, status }: Candidate) => {
-    if (status !== "normal" || view.departing.includes(member)) return false;
+    if (status !== "normal" || (view.departing.includes(member) && !areAllLeaving)) return false;
     if (member === self) return reachesQuorum;
     return suspicion.votes.get(member)?.message.successor === member;
   };

@@ -289,6 +289,19 @@ test("8.11 a leader that was elected without the chain, and cannot fetch the log
   expect(cluster.findActive([b, c])).toEqual([c]);
 });
 
+test("13.10 a split vote is resolved although all voters are leaving", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  const departing = [b.member, c.member];
+  // Each remembers the other as a leader that failed, and so prefers itself.
+  cluster.show(makeView(cluster.roster, 2, c), b);
+  cluster.show(makeView(cluster.roster, 2, b), c);
+  cluster.show({ ...makeView(cluster.roster, 3, a), departing });
+  cluster.run(8_000);
+  expect(cluster.findActive([b, c])).toHaveLength(1);
+});
+
 test("13.10 members that remember different failed leaders vote for the same successor at once", () => {
   const cluster = createElectingCluster([a, b, c]);
   cluster.enable();
