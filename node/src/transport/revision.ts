@@ -7,7 +7,7 @@
  *
  * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
  * `confirmedTerm` in a request for a read index. Revision 3 adds `cannotPay` in a report, and the message
- * `elections`. Revision 4 adds `rosterHash`, `changingSlots` and `excused` in a report.
+ * `elections`. Revision 4 adds `rosterHash`, `changingSlots` and `excused` in a report, and `isOutvoted` in `elections`.
  */
 import type { Message } from "../consensus/message.ts";
 
@@ -39,6 +39,10 @@ export function forRevision(message: Message, revision: number): Message {
 }
 
 function withoutRevision4(message: Message): Message {
+  if (message.kind === "elections") {
+    const { isOutvoted: _, ...supportedFields } = message;
+    return supportedFields;
+  }
   if (message.kind !== "report") return message;
   const { rosterHash: _, changingSlots: __, excused: ___, ...supportedFields } = message;
   return supportedFields;

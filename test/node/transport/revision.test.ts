@@ -4,7 +4,9 @@ import type { Message } from "../../../node/src/consensus/message.ts";
 import { hash, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { createFrameReader, splitFrame, writeFrame } from "../../../node/src/transport/frame.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
+import { forRevision } from "../../../node/src/transport/revision.ts";
 import { listenLocally } from "../../support/servers.ts";
+import { makeElectionReport } from "../consensus/protocol/electingCluster.ts";
 import { makeTree, membership } from "../storage/sample.ts";
 import { encodeHello } from "./fakePeers.ts";
 import { alice, bob, cluster, connectPeers, eventually, makeProof, startPeer } from "./support.ts";
@@ -107,6 +109,12 @@ test.each([
     expect(addedFields.filter((field) => received.includes(field))).toEqual(fields);
   },
 );
+
+test("a member of protocol revision 3 is not told that the sender is outvoted", () => {
+  const report = makeElectionReport([], {});
+  const outvoted = { ...report, isOutvoted: true } as const;
+  expect([3, 4].map((revision) => forRevision(outvoted, revision))).toEqual([report, outvoted]);
+});
 
 test("members of this release send each other compact headers, in both directions of a channel", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];

@@ -1,4 +1,5 @@
 /** The operator of a majority that does not serve. It does only what a member's `/health` would suggest. */
+import { isWaitingForFunds } from "../../../node/src/consensus/leadership/emptyWallets.ts";
 import { listObstacles, type Obstacle } from "../../../node/src/consensus/leadership/obstacles.ts";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { isGreater } from "../../../node/src/consensus/state/log.ts";
@@ -71,9 +72,13 @@ function repairChain(
     chain.repair();
     return "repair the chain";
   }
-  if (!replicas.some(({ cannotPay }) => cannotPay)) return null;
+  if (!replicas.some(reportsEmptyWallet)) return null;
   for (const host of hosts) host.isWalletEmpty = false;
   return "fund the wallets";
+}
+
+function reportsEmptyWallet(replica: Replica): boolean {
+  return replica.cannotPay || (replica.view !== null && isWaitingForFunds(replica, replica.view));
 }
 
 /** An endpoint may fail during a change of members. But a leader must not ask for one that it can see will fail. */

@@ -1,10 +1,12 @@
 /** Schedules in which a connected majority must serve, with or without an operator: see liveness/check.ts. */
 import assert from "node:assert/strict";
+import { handOver } from "../contract/mandates.ts";
 import { leave } from "../contract/roster.ts";
 import { checkLiveness } from "../liveness/check.ts";
 import type { Remedy } from "../liveness/remedies.ts";
 import { memberAt } from "../names.ts";
 import type { Schedule, Stage } from "../stage.ts";
+import { blankDisk } from "../world/disk.ts";
 import { join } from "../world/operators.ts";
 import { setElectingStage } from "./elections.ts";
 
@@ -50,6 +52,18 @@ const endpointIsStuck: Schedule = (set) => {
   expectServes(stage, [b, c]);
 };
 
+/** Only B reads its mandate. D hears no quorum with the old read and borrows B's, while C also hears E, and does. */
+const oneMemberHearsMore: Schedule = (set) => {
+  const stage = setElectingStage(set, 5);
+  for (const site of [c, d, e]) stage.world.chain.freezeEndpoint(site);
+  stage.part([e], [b, d]);
+  stage.crash(a);
+  const { mandate } = stage.world.chain.head();
+  const call = handOver({ sender: memberAt(a), mandate, successor: memberAt(b) });
+  stage.mine({ name: "hand-over to B", call });
+  expectServes(stage, [b, c, d]);
+};
+
 const admissionWithoutEndpoint: Schedule = (set) => {
   const stage = setElectingStage(set, 3, { siteCount: 4 });
   const { chain, hosts } = stage.world;
@@ -82,11 +96,29 @@ const leaderReachesOneMember: Schedule = (set) => {
   expectServes(stage, [c, d, e], ["permit"]);
 };
 
+/** A has compacted the log, and the others have lost theirs. They would pay for cold starts that they cannot complete. */
+const onlyLogHasEmptyWallet: Schedule = (set) => {
+  const stage = setElectingStage(set, 3, { snapshotEvery: 3, retainedEntries: 0 });
+  const { chain, hosts } = stage.world;
+  for (let count = 0; count < 10; count += 1) stage.increment(a, 1);
+  const [disk] = [a, b, c].map((site) => stage.crash(site));
+  assert(disk !== undefined && hosts[a] !== undefined);
+  hosts[a].isWalletEmpty = true;
+  stage.start(a, disk);
+  for (const site of [b, c]) stage.start(site, blankDisk());
+  const { mandate } = chain.head();
+  stage.run(300);
+  assert.equal(chain.head().mandate, mandate);
+  expectServes(stage, [b, c], ["fund the wallets"]);
+};
+
 export const standstillSchedules: Readonly<Record<string, Schedule>> = {
   "a member restarts while a lost one is being removed": restartDuringRemoval,
   "a member that is a snapshot behind stands while the chain is halted": laggardStands,
   "a leader hands over while a member's endpoint is stuck": endpointIsStuck,
+  "of two members with the same stuck endpoint, only one hears a third": oneMemberHearsMore,
   "a node joins while one member is down and another's endpoint is": admissionWithoutEndpoint,
   "one member is down and another restarts while the chain is halted": restartsWithoutChain,
+  "the only member that has kept the log cannot pay for the cold start": onlyLogHasEmptyWallet,
   "the leader of restarted members reaches only one of them": leaderReachesOneMember,
 };

@@ -90,6 +90,17 @@ export function findReadToShare(replica: Replica): RecordedLeader | null {
   return chainView?.coldMandate === chainView?.mandate ? null : findOwnRead(chainView);
 }
 
+/**
+ * True if the replica reports its own read, but will not return to it. Peers that hear more members must not count on
+ * it. This ignores whether the peers are outvoted themselves, or two members that meet again would wait for each other.
+ */
+export function isOutvoted(replica: Replica, view: ContractView): boolean {
+  const { borrowed } = replica.elections;
+  const read = findReadToShare(replica);
+  if (borrowed === null || read === null || isSameLeader(read, borrowed)) return false;
+  return !isQuorumWithSelf(replica, view, listPeersSharing(replica, view, read));
+}
+
 function findOwnRead(chainView: ContractView | null): RecordedLeader | null {
   if (chainView === null || chainView.leader === null) return null;
   return { mandate: chainView.mandate, leader: chainView.leader };
@@ -103,7 +114,8 @@ export function onPeerRead(replica: Replica, peer: MemberId, report: ElectionRep
   const isCold = chainView?.coldMandate === chainView?.mandate;
   const read = report.recorded ?? (isCold ? findOwnRead(chainView) : null);
   if (read === null) return replica;
-  const peerReads = new Map(elections.peerReads).set(peer, { ...read, heardAwakeMs: awakeMs });
+  const heard = { ...read, isOutvoted: report.isOutvoted === true, heardAwakeMs: awakeMs };
+  const peerReads = new Map(elections.peerReads).set(peer, heard);
   return { ...replica, elections: { ...elections, peerReads } };
 }
 
@@ -161,7 +173,7 @@ function needsBorrowed(replica: Replica, chainView: ContractView): boolean {
   const own = findOwnRead(chainView);
   if (borrowed === null || own === null || isSameLeader(borrowed, own)) return false;
   if (isSharedByQuorum(replica, chainView, own)) return false;
-  if (countPeersSharing(replica, chainView, borrowed) >= quorumOf(chainView)) return true;
+  if (listPeersSharing(replica, chainView, borrowed).length >= quorumOf(chainView)) return true;
   const latest = findLatestRead(replica, chainView, own);
   return latest !== null && isLater(borrowed, own) && !isLater(borrowed, latest);
 }
@@ -169,7 +181,7 @@ function needsBorrowed(replica: Replica, chainView: ContractView): boolean {
 /** The read that a quorum shares without this replica, if there is one. */
 function findReadOfOthers(replica: Replica, view: ContractView): RecordedLeader | null {
   const isShared = (read: RecordedLeader) =>
-    countPeersSharing(replica, view, read) >= quorumOf(view);
+    listPeersSharing(replica, view, read).length >= quorumOf(view);
   return listPeerReads(replica, view).find(isShared) ?? null;
 }
 
@@ -184,17 +196,28 @@ function findLatestRead(
   return latest === known ? null : latest;
 }
 
-/** True if this replica and the peers that report `read` can elect a leader. */
+/** True if this replica and the peers that would go by `read` can elect a leader. */
 function isSharedByQuorum(replica: Replica, view: ContractView, read: RecordedLeader): boolean {
-  const { member } = replica.setup.self;
-  const ownCount = listVoters(replica, view).includes(member) ? 1 : 0;
-  return ownCount + countPeersSharing(replica, view, read) >= quorumOf(view);
+  const willing = listPeersSharing(replica, view, read).filter(
+    (peer) => replica.elections.peerReads.get(peer)?.isOutvoted === false,
+  );
+  return isQuorumWithSelf(replica, view, willing);
 }
 
-function countPeersSharing(replica: Replica, view: ContractView, read: RecordedLeader): number {
-  return listVoters(replica, view)
-    .flatMap((member) => findPeerRead(replica, member) ?? [])
-    .filter((theirs) => isSameLeader(theirs, read)).length;
+function isQuorumWithSelf(replica: Replica, view: ContractView, peers: readonly MemberId[]) {
+  const ownCount = listVoters(replica, view).includes(replica.setup.self.member) ? 1 : 0;
+  return ownCount + peers.length >= quorumOf(view);
+}
+
+function listPeersSharing(
+  replica: Replica,
+  view: ContractView,
+  read: RecordedLeader,
+): readonly MemberId[] {
+  return listVoters(replica, view).filter((member) => {
+    const theirs = findPeerRead(replica, member);
+    return theirs !== null && isSameLeader(theirs, read);
+  });
 }
 
 /** The members that a leader could use: the normal ones, or all if they are so few that a cold start is needed. */

@@ -15,22 +15,27 @@ import { listResponding } from "./peers.ts";
 
 /**
  * What to do about a leader that responds, but cannot pay for a cold start that is needed: `replace` it, or `wait`
- * because no other member can pay either. Null if the leader's wallet is not what the cluster waits for.
+ * because no other member could lead it instead. Null if the leader's wallet is not what the cluster waits for.
  */
 export function checkLeaderWallet(replica: Replica, view: ContractView): "replace" | "wait" | null {
   const emptyWallets = findEmptyWallets(replica, view);
   if (view.leader === null || !emptyWallets.includes(view.leader)) return null;
-  const voters = listResponding(replica, view.roster)
-    .map(({ boot }) => boot.member)
-    .filter((id) => id !== view.leader && !view.revoked.includes(id));
-  if (voters.every((id) => emptyWallets.includes(id))) return "wait";
+  const responding = listResponding(replica, view.roster);
+  const voters = responding.filter(
+    ({ boot: { member } }) => member !== view.leader && !view.revoked.includes(member),
+  );
+  // Committed entries may be compacted, and a leader fetches no snapshot. It would pay, and then hand over again.
+  const committed = Math.max(...responding.map(({ commitIndex }) => commitIndex));
+  if (voters.every(({ cannotPay, last }) => cannotPay || last.index < committed)) return "wait";
   const canElect = view.confirmed && voters.length >= quorumSize(view.roster.members.length);
   return canElect ? "replace" : null;
 }
 
 export function isWaitingForFunds(replica: Replica, view: ContractView): boolean {
-  // Each tick calls this, and this member's own wallet nearly always settles it.
-  return replica.cannotPay && checkLeaderWallet(replica, view) === "wait";
+  // Each tick calls this, and there is hardly ever an empty wallet.
+  const hasEmptyWallet =
+    replica.cannotPay || [...replica.peers.values()].some(({ report }) => report?.cannotPay);
+  return hasEmptyWallet && checkLeaderWallet(replica, view) === "wait";
 }
 
 /** The members that report that they cannot pay for a cold start. Empty unless one is needed. */

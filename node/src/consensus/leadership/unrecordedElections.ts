@@ -18,7 +18,13 @@ import type { Boot } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import { andThen, emit, type Peer, type Replica, type Step, stay } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
-import { cannotReadChain, findReadToShare, needsPeerReads, onPeerRead } from "./borrowedView.ts";
+import {
+  cannotReadChain,
+  findReadToShare,
+  isOutvoted,
+  needsPeerReads,
+  onPeerRead,
+} from "./borrowedView.ts";
 import { findVoteQuorum, resubmitMs } from "./noConfidence.ts";
 import { listNormal } from "./peers.ts";
 
@@ -128,6 +134,7 @@ function sendElections(
     kind: "elections",
     rosterHash: view.roster.hash,
     recorded: findReadToShare(replica),
+    ...(isOutvoted(replica, view) ? { isOutvoted: true } : {}),
     ...fields,
   };
   return [{ kind: "send", to, message, after: "durable" }];

@@ -18,6 +18,8 @@ export type Renewal = {
   readonly signatures: ReadonlyMap<MemberId, string>;
 };
 
+type PeerRead = RecordedLeader & { readonly isOutvoted: boolean; readonly heardAwakeMs: number };
+
 export type Elections = {
   /** The cluster version shows that every member knows section 13. */
   readonly isEnabled: boolean;
@@ -47,7 +49,7 @@ export type Elections = {
   /** Like `waitingSinceMs`, but each read of the contract resets it, whatever it shows. */
   readonly unreadSinceMs: number | null;
   /** What each peer last read from the contract, and when it reported that. */
-  readonly peerReads: ReadonlyMap<MemberId, RecordedLeader & { readonly heardAwakeMs: number }>;
+  readonly peerReads: ReadonlyMap<MemberId, PeerRead>;
   /** When the unrecorded elections were last sent to all peers, including those that seem to know them. */
   readonly repeatedMs: number;
   /** When this replica last took a higher term at once, so that a deposed leader could follow it. */
