@@ -1,6 +1,7 @@
 /** The operator of a majority that does not serve. It does only what a member's `/health` would suggest. */
 import { isWaitingForFunds } from "../../../node/src/consensus/leadership/emptyWallets.ts";
 import { listObstacles, type Obstacle } from "../../../node/src/consensus/leadership/obstacles.ts";
+import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { isGreater } from "../../../node/src/consensus/state/log.ts";
 import { isValidVoter } from "../../../node/src/consensus/state/membership.ts";
@@ -38,12 +39,13 @@ export function applyRemedy(world: World, majority: Host[], frozenMs: number): R
 
 /**
  * The exceptions, as the simulation knows them: true if none applies. Then the members that are normal, have a log,
- * may elect without the chain, and have read the present roster, are a quorum of each roster in play.
+ * may elect without the chain, have read the present roster, and go by no election that a revocation has undone, are a
+ * quorum of each roster in play.
  */
 function needsNoOperator(world: World, replicas: readonly Replica[]): boolean {
   const [first] = replicas;
   if (first === undefined || world.scenario.chainWaitMs === null) return false;
-  const { roster } = world.chain.head();
+  const { roster, revoked } = world.chain.head();
   const { membership } = replicas.reduce((a, b) => (isGreater(b.log.last, a.log.last) ? b : a));
   const committed = Math.max(...replicas.map(({ commitIndex }) => commitIndex));
   const able = replicas.filter(
@@ -52,6 +54,7 @@ function needsNoOperator(world: World, replicas: readonly Replica[]): boolean {
       isValidVoter(membership, roster, setup.self, committed) &&
       log.last.index > 0 &&
       elections.isEnabled &&
+      !listUnrecorded(elections).some(({ successor }) => revoked.has(successor)) &&
       view?.roster.hash === roster.hash &&
       view.beginnings.length === world.chain.head().beginnings.length,
   );
