@@ -1,6 +1,7 @@
 /** The operator of a majority that does not serve. It does only what a member's `/health` would suggest. */
 import { isWaitingForFunds } from "../../../node/src/consensus/leadership/emptyWallets.ts";
 import { listObstacles, type Obstacle } from "../../../node/src/consensus/leadership/obstacles.ts";
+import { listResponding } from "../../../node/src/consensus/leadership/peers.ts";
 import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { isGreater } from "../../../node/src/consensus/state/log.ts";
@@ -122,19 +123,32 @@ function helpWithMembers(
   ];
   const absent =
     scenario.coldStart === "all" ? (askLeader(world, majority) ?? listMissing("restarts")) : [];
-  const instead = mayLoseWrites(world, absent) ? [...absent, chain.head().leader] : [];
+  const isPermitted = absent.every((id) => chain.head().permitted.includes(id));
+  const isPermitUnused = isPermitted && !isWaitingForPermit(world);
+  const instead = mayLoseWrites(world, absent)
+    ? [...absent, chain.head().leader]
+    : absent.filter((id) => isPermitUnused && isHeardBy(majority, id));
   const needed = [...listMissing("no-quorum"), ...instead];
   const returning = hosts.filter(
     (host) => needed.includes(host.member) && isOutside(host.member) && canTakePart(host),
   );
   for (const host of returning) addToMajority(world, majority, host);
   if (returning.length > 0) return "bring members back";
-  const isPermitted = absent.every((id) => chain.head().permitted.includes(id));
   if (isPermitted || mayLoseWrites(world, absent) || isWaitingForPermit(world)) return null;
   oracle.permitted(absent);
   permits.set(world, world.queue.nowMs());
   chain.send(null, { name: "the owner's permit", call: permitColdStart(absent) });
   return "permit";
+}
+
+/** A permit excuses only a member that the leader does not hear (10.13). */
+function isHeardBy(majority: readonly Host[], member: MemberId): boolean {
+  return majority
+    .flatMap(({ processes }) => processes.map(({ replica }) => replica()))
+    .flatMap((replica) =>
+      replica.view === null ? [] : listResponding(replica, replica.view.roster),
+    )
+    .some(({ boot }) => boot.member === member);
 }
 
 /**
