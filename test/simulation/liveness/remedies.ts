@@ -1,7 +1,6 @@
 /** The operator of a majority that does not serve. It does only what a member's `/health` would suggest. */
 import { isWaitingForFunds } from "../../../node/src/consensus/leadership/emptyWallets.ts";
 import { listObstacles, type Obstacle } from "../../../node/src/consensus/leadership/obstacles.ts";
-import { listResponding } from "../../../node/src/consensus/leadership/peers.ts";
 import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { isGreater } from "../../../node/src/consensus/state/log.ts";
@@ -128,7 +127,11 @@ function helpWithMembers(
   const instead = mayLoseWrites(world, absent)
     ? [...absent, chain.head().leader]
     : absent.filter((id) => isPermitUnused && isHeardBy(majority, id));
-  const needed = [...listMissing("no-quorum"), ...instead];
+  const halfConnected =
+    scenario.coldStart === "all"
+      ? []
+      : listMissing("restarts").filter((id) => isHeardBy(majority, id));
+  const needed = [...listMissing("no-quorum"), ...instead, ...halfConnected];
   const returning = hosts.filter(
     (host) => needed.includes(host.member) && isOutside(host.member) && canTakePart(host),
   );
@@ -141,14 +144,16 @@ function helpWithMembers(
   return "permit";
 }
 
-/** A permit excuses only a member that the leader does not hear (10.13). */
+/** A member that is still heard keeps a cold start from leaving it out, with a permit and with `COLD_START=majority`. */
 function isHeardBy(majority: readonly Host[], member: MemberId): boolean {
   return majority
     .flatMap(({ processes }) => processes.map(({ replica }) => replica()))
-    .flatMap((replica) =>
-      replica.view === null ? [] : listResponding(replica, replica.view.roster),
-    )
-    .some(({ boot }) => boot.member === member);
+    .some(({ peers, awakeMs, setup }) =>
+      [...peers.values()].some(
+        ({ boot, heardAwakeMs }) =>
+          boot.member === member && awakeMs - heardAwakeMs < setup.suspectAfterMs,
+      ),
+    );
 }
 
 /**
