@@ -96,7 +96,7 @@ async function locateContract(
   if (!(await hasCode(rpc, factory))) {
     throw new Error(`this chain has no contract at ${factory}: expected the CREATE2 factory there`);
   }
-  const newCreation = { salt: creation?.salt ?? Hex.random(32), owner };
+  const newCreation = { salt: creation?.salt ?? options.salt ?? Hex.random(32), owner };
   const [kmsRoot, genesisSize] = [await kmsReader(rpc, kms).root(), Object.keys(members).length];
   const predictedAddress = encodeMembershipCreation({
     ...newCreation,

@@ -21,6 +21,7 @@ export function chooseDeployment(
   }
   const isSameContract = options.contract === undefined || options.contract === previous?.contract;
   const publicLogs = options.publicLogs ?? previous?.publicLogs;
+  const hosting = options.hosting ?? previous?.hosting;
   return {
     chainId,
     kms: options.kms ?? previous?.kms ?? throwMissing("--kms, dstack's KMS contract"),
@@ -42,6 +43,7 @@ export function chooseDeployment(
     founder: chooseFounder(previous?.founder ?? null, options),
     contracts: isSameContract ? (previous?.contracts ?? {}) : {},
     lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
+    ...(hosting === undefined ? {} : { hosting }),
   };
 }
 

@@ -10,6 +10,7 @@ import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { furtherServicesSchema } from "../release/furtherServices.ts";
+import { providerFormSchema } from "../release/providerFile.ts";
 
 export const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);
 const bytes32 = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{64}$/)]);
@@ -18,6 +19,16 @@ const creation = z.strictObject({
   /** Random, so that no other deployment gets the same contract address. */
   salt: bytes32,
   owner: address,
+});
+
+/** Where `deploy --phala` or `deploy --vmm` runs the members. */
+const hosting = z.strictObject({
+  provider: z.enum(["phala", "vmm"]),
+  /** By the members' names: the name of a machine of Phala Cloud, or the URL of a VMM. */
+  machines: z.record(z.string(), z.string()),
+  /** Absent if the provider boots the release's file byte for byte. */
+  form: providerFormSchema.optional(),
+  hasFirstKey: z.boolean(),
 });
 
 const schema = z.strictObject({
@@ -65,14 +76,22 @@ const schema = z.strictObject({
     .default({}),
   /** Former wallets of members. Their machines, or their disks, are gone. */
   lost: z.array(address),
+  /** Absent if the operator starts the CVMs. */
+  hosting: hosting.optional(),
 });
 
 export type Address = z.infer<typeof address>;
 export type Bytes32 = z.infer<typeof bytes32>;
 export type Creation = Readonly<z.infer<typeof creation>>;
+export type Hosting = Readonly<z.infer<typeof hosting>>;
 export type Deployment = Readonly<z.infer<typeof schema>>;
 
-export const fileNames = { deployment: "deployment.json", appCompose: "app-compose.json" } as const;
+export const fileNames = {
+  deployment: "deployment.json",
+  appCompose: "app-compose.json",
+  rootPassword: "root-password",
+  backupKey: "backup-key.txt",
+} as const;
 
 /**
  * The name under which the deployment lists a member and has minted its token, or `null` if the wallet is not listed.

@@ -10,6 +10,7 @@ import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readEnvironmentText } from "../../../node/src/lib/textFile.ts";
 import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
 import { renderReleaseAppCompose } from "../release/machine.ts";
+import { toProviderFile } from "../release/providerFile.ts";
 import { type Address, type Bytes32, type Deployment, fileNames } from "./deployment.ts";
 import { hostFiles } from "./hosts.ts";
 
@@ -22,11 +23,12 @@ type Deployed = Deployment & { readonly contract: Address };
  */
 export async function buildAppCompose(
   record: string,
-  { release, values, contract, furtherServices, gateway, publicLogs }: Deployed,
+  { release, values, contract, furtherServices, gateway, publicLogs, hosting }: Deployed,
 ): Promise<AppCompose> {
   const allValues = { ...values, CONTRACT_ADDRESS: contract };
   const source = { record, release, gateway: gateway !== null, publicLogs };
-  const text = await renderReleaseAppCompose(source, allValues, furtherServices);
+  const rendered = await renderReleaseAppCompose(source, allValues, furtherServices);
+  const text = hosting?.form === undefined ? rendered : toProviderFile(rendered, hosting.form);
   return { text, hash: `0x${computeComposeHash(Buffer.from(text))}` };
 }
 
@@ -38,8 +40,7 @@ export async function writeFiles(
   before: Pick<Deployment, "gateway"> | null,
 ): Promise<void> {
   await makeFolder(folder);
-  // The members' environment files hold API keys. The other files are worth keeping in a repository.
-  await writeFile(join(folder, ".gitignore"), "*.env\n");
+  await ignoreSecrets(folder, deployment.hosting !== undefined);
   await writeFile(join(folder, fileNames.appCompose), text);
   for (const [name, content] of hostFiles(deployment, text)) {
     await writeFile(join(folder, name), content);
@@ -50,6 +51,12 @@ export async function writeFiles(
     const lines = withAllowedVariables(readEnvironmentText(path) ?? "", text);
     await writeFile(path, fillEnvironment(lines, values, previousGateway), { mode: 0o600 });
   }
+}
+
+/** The members' environment files hold API keys. The files without secrets are worth keeping in a repository. */
+export async function ignoreSecrets(folder: string, hasKeys: boolean): Promise<void> {
+  const patterns = ["*.env", ...(hasKeys ? [fileNames.rootPassword, fileNames.backupKey] : [])];
+  await writeFile(join(folder, ".gitignore"), `${patterns.join("\n")}\n`);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The options of a deployment. */
 import type { ClusterValues } from "../release/appCompose.ts";
-import type { Address, Bytes32 } from "./deployment.ts";
+import type { Address, Bytes32, Hosting } from "./deployment.ts";
 import type { SignerOptions } from "./signer.ts";
 import type { MemberIdentifiers } from "./wallets.ts";
 
@@ -44,4 +44,20 @@ export type DeployOptions = SignerOptions & {
   readonly jobBook: boolean;
   /** The account that gets the tokens for voting. */
   readonly governed?: Address;
+  /** Whether to run the CVMs on Phala Cloud. */
+  readonly phala?: boolean;
+  /** The VMMs of the hosts on which to run the CVMs. */
+  readonly vmm?: readonly string[];
+  /** With a provider: whether `release` means the full image; absent: as before, or else the core. */
+  readonly full?: boolean;
+  /** With a provider: whether the loss of one machine may stop the cluster. */
+  readonly shareMachines?: boolean;
+  /** With a provider: the root certificate of the members' quotes, as for `verify`. */
+  readonly root?: string;
+  /** Whether a rehearsal with a provider keeps running until it is stopped. */
+  readonly keep?: boolean;
+  /** Not from the command line. It replaces what the folder records. */
+  readonly hosting?: Hosting;
+  /** Not from the command line. Runs with the same salt plan the same new contract, even if they save nothing. */
+  readonly salt?: Bytes32;
 };

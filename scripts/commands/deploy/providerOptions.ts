@@ -1,0 +1,48 @@
+/** The options with which `deploy` also runs the CVMs. */
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { isHttpUrl } from "../../lib/arguments.ts";
+import { UsageError } from "../../lib/command.ts";
+
+export function withProviderOptions(deploy: Command): Command {
+  return deploy
+    .option("--phala", "run the CVMs on Phala Cloud, with the key in PHALA_CLOUD_API_KEY")
+    .addOption(
+      new Option("--vmm <url...>", "run the CVMs on your own hosts, by the URLs of their VMMs")
+        .argParser(collectVmmUrls)
+        .conflicts("phala"),
+    )
+    .option("--full", "with --phala or --vmm: run the release's full image")
+    .option("--no-full", "run its core image (default)")
+    .option(
+      "--share-machines",
+      "with --phala or --vmm: accept that one machine can stop the cluster",
+    )
+    .option(
+      "--root <file>",
+      "with --phala or --vmm: the root certificate of quotes (default: Intel's)",
+    )
+    .option("--keep", "with --rehearse and --phala or --vmm: keep it all running until Ctrl-C");
+}
+
+/** Commander gives `--vmm` all arguments up to the next option, including those of the form NAME=value. */
+export function splitVmmArguments(args: readonly string[] | undefined) {
+  const urls = args?.filter((text) => !isValue(text));
+  if (urls?.length === 0) throw new UsageError("--vmm: expected the URL of at least one VMM");
+  return { vmm: urls === undefined ? {} : { vmm: urls }, values: args?.filter(isValue) ?? [] };
+}
+
+function isValue(text: string): boolean {
+  return /^\w+=/.test(text);
+}
+
+function collectVmmUrls(text: string, previous: readonly string[] = []): readonly string[] {
+  if (isValue(text)) return [...previous, text];
+  const url = isHttpUrl(text) ? new URL(text) : null;
+  if (url === null || url.href !== `${url.origin}/`) {
+    throw new InvalidArgumentError(
+      "Expected a URL such as http://host:9080, without a path. Credentials belong in DSTACK_VMM_TOKEN.",
+    );
+  }
+  if (previous.includes(url.origin)) throw new InvalidArgumentError("Expected different URLs.");
+  return [...previous, url.origin];
+}
