@@ -70,7 +70,8 @@ export async function deployWithLock(options: DeployOptions): Promise<Result> {
   }
 }
 
-async function deploy(options: DeployOptions): Promise<Result> {
+/** The caller holds the lock of the folder, unless this is a dry run. */
+export async function deploy(options: DeployOptions): Promise<Result> {
   const { dir, dryRun, rpc: rpcUrl, prune, despiteSilence } = options;
   const rpc = createRetryingEndpoint(rpcUrl, callTimeoutMs);
   const gasPrice = await createViemActions(rpc).getGasPrice();
