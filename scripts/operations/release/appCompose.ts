@@ -7,6 +7,7 @@
  *
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
+import { isDeepStrictEqual } from "node:util";
 import { type ReadConfigResult, readConfig } from "../../../node/src/config/config.ts";
 import {
   containerVariables,
@@ -14,6 +15,7 @@ import {
 } from "../../../node/src/config/hostVariables.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { coreNames, findSelectionProblem } from "../../../node/src/services/catalog.ts";
+import { UsageError } from "../../lib/command.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { buildGatewaySettings, findGatewayProblems, withHealthMount } from "./gatewaySettings.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
@@ -103,12 +105,43 @@ export function findCoreProblem(values: ClusterValues): string | null {
 }
 
 /** Reads the values as a node does, with placeholders for the variables that each member sets. */
-function readAsMember({ NODE_MEMORY_LIMIT: _, ...variables }: ClusterValues): ReadConfigResult {
+function readAsMember(values: ClusterValues): ReadConfigResult {
+  const variables = toNodeVariables(values);
   const { RPC_URLS: urls = "", REPUTATION_RPC_URLS: others = "" } = variables;
   const keys = Array.from({ length: countKeysNeeded([urls, others]) }, () => "key");
   const member = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
   return readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
 }
+
+/** A node has no permissions if ROOT_PASSWORD is empty. An operator has to ask for that with the word `off`. */
+function toNodeVariables({ NODE_MEMORY_LIMIT: _, ...variables }: ClusterValues): ClusterValues {
+  const { ROOT_PASSWORD: password } = variables;
+  return password === "off" ? { ...variables, ROOT_PASSWORD: "" } : variables;
+}
+
+/**
+ * A shell passes an empty value when a command or a variable in it fails, and a node takes an empty value as unset. So
+ * it would silently replace the template's default by the node's.
+ *
+ * @returns one sentence for each empty value that has such an effect
+ */
+function findEmptyValueProblems(composeFile: string, values: ClusterValues): readonly string[] {
+  return Object.entries(values).flatMap(([name, value]) => {
+    const [, , preset = ""] = matchLine(name).exec(composeFile) ?? [];
+    if (value !== "" || preset === "") return [];
+    if (isDeepStrictEqual(readAsMember(values), readAsMember({ ...values, [name]: preset })))
+      return [];
+    const choices = emptyValueRemedies[name] ?? `${name}=${preset}, or another value`;
+    return `${name} is empty, here or in deployment.json, which would drop the release's default: pass ${choices}`;
+  });
+}
+
+const emptyValueRemedies: Readonly<Record<string, string>> = {
+  ROOT_PASSWORD:
+    "ROOT_PASSWORD= with the output of `dstack-cluster password`, ROOT_PASSWORD=none for no password, " +
+    "or ROOT_PASSWORD=off to let anyone read and write",
+  TLS: "TLS=attested, or TLS=off to let hosts read and change the clients' requests",
+};
 
 const secretRemedies: Readonly<Record<string, string>> = {
   RPC_URLS: "; write {key} in the URL, and put the key in RPC_KEYS",
@@ -137,13 +170,16 @@ export function findSecrets(values: ClusterValues): readonly string[] {
 
 /**
  * @param values must have passed `findValueProblems`
- * @throws Error if the template has no line for one of the values
+ * @throws UsageError for an empty value that would drop a default; Error if the template has no line for a value
  */
 export function renderAppCompose(template: Uint8Array, values: ClusterValues): string {
   const content = parseAppCompose(template);
   const { docker_compose_file: before } = content;
-  const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
-  const text = Object.entries(variables).reduce(withValue, withMemoryLimit(String(before), limit));
+  const problems = findEmptyValueProblems(String(before), values);
+  if (problems.length > 0) throw new UsageError(problems.join("\nerror: "));
+  const { NODE_MEMORY_LIMIT: limit = "" } = values;
+  const variables = Object.entries(toNodeVariables(values));
+  const text = variables.reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
   const textWithPorts = fronts === "" ? text : withPorts(text, fronts);
   const textWithEngine = socket === "" ? textWithPorts : withEngine(textWithPorts);
@@ -182,12 +218,17 @@ function withPorts(composeFile: string, range: string): string {
 }
 
 function withValue(composeFile: string, [name, value]: readonly [string, string]): string {
-  const line = new RegExp(`^( +${name}: )"[^"]*"$`, "m");
+  const line = matchLine(name);
   if (!line.test(composeFile)) throw new Error(`the release's compose file has no ${name}`);
   // Quote the value as the template does, so that giving a default value changes nothing. In a compose file, `$$` is a
   // literal `$`.
   const literal = JSON.stringify(value).replaceAll("$", "$$$$");
   return composeFile.replace(line, (_, before: string) => `${before}${literal}`);
+}
+
+/** The groups are the text before the variable's value, and that value. */
+function matchLine(name: string): RegExp {
+  return new RegExp(`^( +${name}: )"([^"]*)"$`, "m");
 }
 
 function serialize(content: Readonly<Record<string, unknown>>): string {

@@ -167,3 +167,28 @@ test.each([
 ])("memory settings with which no node would run are refused: %j", (values, problem) => {
   expect(findValueProblems({ ...cluster, ...values })).toEqual([expect.stringContaining(problem)]);
 });
+
+const render = (values: Readonly<Record<string, string>>, from = template) =>
+  read(renderAppCompose(bytes(from), { ...cluster, ...values })).docker_compose_file;
+
+test.each([
+  ["ROOT_PASSWORD", /^ROOT_PASSWORD is empty, .* ROOT_PASSWORD=off/],
+  ["TLS", /^TLS is empty, .* TLS=attested, or TLS=off/],
+])("an empty %s is refused, with the ways out", (name, message) => {
+  expect(() => render({ [name]: "" })).toThrow(message);
+});
+
+test("an empty value is refused only where the release's default is not the node's", () => {
+  expect(render({ SNAPSHOT_EVERY: "", ANCHOR_EVERY_MS: "" })).toContain('SNAPSHOT_EVERY: ""');
+  const other = buildTemplate(composeFile.replace('EVERY: "20000"', 'EVERY: "300"'), image);
+  expect(() => render({ SNAPSHOT_EVERY: "" }, other)).toThrow(
+    "pass SNAPSHOT_EVERY=300, or another",
+  );
+});
+
+test("ROOT_PASSWORD=off gives the file that an empty value gave", () => {
+  expect(findValueProblems({ ...cluster, ROOT_PASSWORD: "off" })).toEqual([]);
+  expect(render({ ROOT_PASSWORD: "off" })).toBe(
+    render({}).replace('ROOT_PASSWORD: "none"', 'ROOT_PASSWORD: ""'),
+  );
+});
