@@ -1,8 +1,10 @@
 /** `rotate-app-key`: moves a cluster to new keys under the same KMS root. The contract's owner signs. */
 import { Argument, type Command } from "commander";
+import { wholeNumber } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { printLine } from "../lib/terminal.ts";
 import {
+  findEpochProblem,
   listObstacles,
   planRotation,
   type Rotation,
@@ -11,7 +13,18 @@ import {
   rotationActions,
 } from "../operations/deploy/appKeyRotation.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { type Address, readDeployment } from "../operations/deploy/deployment.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
+
+type Options = {
+  readonly dir: string;
+  readonly epoch?: number;
+  readonly rpc?: string;
+  readonly contract?: Address;
+  readonly unlocked?: Address;
+};
+
+const epochMax = 999_999;
 
 const warnings: Readonly<Record<RotationAction, string>> = {
   start:
@@ -36,7 +49,11 @@ export function command(): Command {
       ["rotate-app-key finish --contract 0x… --account me", "stops accepting the old keys"],
     ],
   }).addArgument(new Argument("[step]", "the transaction to send").choices(rotationActions));
-  return withOwnerOptions(baseCommand);
+  return withOwnerOptions(baseCommand)
+    .option("--dir <folder>", "the deployment, whose RPC_URLS confirm the epochs", "deployment")
+    .option("--epoch <n>", "the app epoch before this step, if they cannot confirm it", (text) =>
+      wholeNumber(text, 0, epochMax),
+    );
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
@@ -47,7 +64,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const document = { contract, ...rotation };
   if (action === undefined)
     return { exitCode: exitCodes.success, document, text: describeRotation(rotation) };
-  const plan = planRotation(action, rotation);
+  const problem = await confirmEpochs(parsed.opts<Options>(), rotation);
+  const plan = problem === null ? planRotation(action, rotation) : { refusals: [problem] };
   if ("refusals" in plan) {
     const text = formatList("Nothing was sent:", plan.refusals);
     return { exitCode: exitCodes.failure, document: { ...document, ...plan }, text };
@@ -55,6 +73,16 @@ export async function main(args: readonly string[]): Promise<Result> {
   printLine(warnings[action]);
   const step = { ...plan.call, by: owner, to: contract, value: 0n };
   return confirmAndSend(rpc, [step], sendOptions, document);
+}
+
+/** @returns why the epochs are not confirmed; null if they are, or if this is the local cluster */
+async function confirmEpochs(options: Options, rotation: Rotation): Promise<string | null> {
+  const { dir, epoch, rpc: rpcUrl, contract, unlocked } = options;
+  if (contract === undefined || rpcUrl === undefined) return null;
+  const saved = await readDeployment(dir);
+  const deployment = saved?.contract === contract ? saved : null;
+  const endpoints = { rpcUrl, dir, deployment, isUnlocked: unlocked !== undefined };
+  return await findEpochProblem(endpoints, contract, rotation, epoch);
 }
 
 function describeRotation(rotation: Rotation): string {

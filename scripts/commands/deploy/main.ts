@@ -12,6 +12,7 @@ import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
+import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
 import { beginsToLackRecipients, writeFiles } from "../../operations/deploy/files.ts";
@@ -97,7 +98,9 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   if (options.owner !== undefined && options.owner !== owner) {
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
   }
-  const { refusals, later, ...planned } = planDeployment(desiredState, chainState);
+  const { later, ...planned } = planDeployment(desiredState, chainState);
+  const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
+  const refusals = [...rootRefusals, ...planned.refusals];
   const steps = adjustGas(planned.steps, costs);
   const unreachableMembers = Object.keys(deployment.instances).map(
     (name) => `${name}: ${unknown[name]}`,

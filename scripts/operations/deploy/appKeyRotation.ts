@@ -17,6 +17,7 @@ import { readMemberNames } from "../../lib/memberNames.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import type { Address } from "./deployment.ts";
+import { type Endpoints, findQuorumProblem } from "./endpointQuorum.ts";
 import { gasLimits } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
 
@@ -47,13 +48,41 @@ export async function readRotation(rpc: Endpoint, contract: Address): Promise<Ro
       `${contract} was deployed before contracts could rotate the app's key: deploy a new one, and copy the data with \`dstack-cluster move\``,
     );
   }
-  const epochs = (await readAppEpochs(createViewCalls(rpc, contract), "latest")) ?? onlyEpochZero;
+  const epochs = await readEpochs(rpc, contract);
   const { members, pending } = await membershipReader(rpc, contract).membership();
   const names = await readMemberNames(rpc, contract, await openContract([rpc], contract).read());
   const memberEpochs = [...members, ...pending].map((node) =>
     fetchMemberEpoch(node, names.get(node.wallet) ?? `token-${node.tokenId}`),
   );
   return { ...epochs, members: await Promise.all(memberEpochs) };
+}
+
+async function readEpochs(rpc: Endpoint, contract: Address): Promise<AppEpochs> {
+  return (await readAppEpochs(createViewCalls(rpc, contract), "latest")) ?? onlyEpochZero;
+}
+
+/**
+ * Each step names its epochs by number, so an endpoint that reports earlier ones could have a leaked key accepted again.
+ *
+ * @param knownEpoch the current epoch according to the owner, in place of a quorum of endpoints
+ * @returns why the epochs are not confirmed; null if they are
+ */
+export async function findEpochProblem(
+  endpoints: Endpoints,
+  contract: Address,
+  epochs: AppEpochs,
+  knownEpoch: number | undefined,
+): Promise<string | null> {
+  const format = ({ oldest, current }: AppEpochs) => `${oldest} to ${current}`;
+  const claim = `--rpc reports the app epochs ${format(epochs)}`;
+  if (knownEpoch !== undefined) {
+    const isKnown = epochs.current === knownEpoch && epochs.oldest >= knownEpoch - 1;
+    return isKnown ? null : `${claim}, but --epoch is ${knownEpoch}: check both`;
+  }
+  const read = async (rpc: Endpoint) => format(await readEpochs(rpc, contract));
+  const problem = await findQuorumProblem(endpoints, format(epochs), read);
+  const remedy = "expected the deployment's --dir and endpoints that agree, or --epoch";
+  return problem === null ? null : `${claim}, ${problem}: ${remedy}`;
 }
 
 export function planRotation(action: RotationAction, rotation: Rotation): RotationPlan {

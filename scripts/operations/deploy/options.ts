@@ -24,6 +24,8 @@ export type DeployOptions = SignerOptions & {
   /** A compose file with further services. `false` removes them. If absent, they stay as they were. */
   readonly with?: string | false;
   readonly kms?: Address;
+  /** The root that the KMS is known to have. It takes the place of a quorum of endpoints. */
+  readonly kmsRoot?: Address;
   readonly contract?: Address;
   readonly owner?: Address;
   readonly members?: number;

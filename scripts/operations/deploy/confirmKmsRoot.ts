@@ -1,0 +1,46 @@
+/** Whoever has an allowed KMS root can derive the cluster's secrets, so one endpoint's word for a root is not enough. */
+import { encodeMembershipCreation } from "./creation.ts";
+import { findQuorumProblem } from "./endpointQuorum.ts";
+import { kmsReader } from "./kms.ts";
+import { planKmsRoots } from "./kmsRoots.ts";
+import type { DeployOptions } from "./options.ts";
+import type { ChainState } from "./plan.ts";
+import type { DesiredState } from "./planTypes.ts";
+
+/** @returns the reasons not to send a plan that relies on the root in `chainState`; one sentence each */
+export async function confirmKmsRoot(
+  desired: DesiredState,
+  chainState: ChainState,
+  options: Pick<DeployOptions, "rpc" | "dir" | "kmsRoot" | "unlocked">,
+): Promise<readonly string[]> {
+  const { deployment } = desired;
+  const { kmsRoot, isDeployed } = chainState;
+  const claim = `--rpc reports the KMS root ${kmsRoot}`;
+  if (!isDeployed && !isDerivedFrom(kmsRoot, deployment)) {
+    return [`${claim}, but has just reported another one: expected an endpoint that you trust`];
+  }
+  if (options.kmsRoot === kmsRoot) return [];
+  if (options.kmsRoot !== undefined) {
+    return [`${claim}, but --kms-root is ${options.kmsRoot}: check both with the KMS's operator`];
+  }
+  if (isDeployed && planKmsRoots(desired, chainState).calls.length === 0) return [];
+  const { rpc: rpcUrl, dir, unlocked } = options;
+  const problem = await findQuorumProblem(
+    { rpcUrl, dir, deployment, isUnlocked: unlocked !== undefined },
+    kmsRoot,
+    (rpc) => kmsReader(rpc, deployment.kms).root(),
+  );
+  const remedy =
+    "expected endpoints that agree, or --kms-root with the root that the KMS's operator names";
+  return problem === null ? [] : [`${claim}, ${problem}: ${remedy}`];
+}
+
+/** The address of a new contract was computed from an earlier response. */
+function isDerivedFrom(
+  kmsRoot: ChainState["kmsRoot"],
+  { contract, creation, members }: DesiredState["deployment"],
+): boolean {
+  if (creation === undefined) return false;
+  const genesisSize = Object.keys(members).length;
+  return encodeMembershipCreation({ ...creation, kmsRoot, genesisSize }).contract === contract;
+}
