@@ -131,6 +131,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   const mismatch = describeMeasuredMismatch(context, enclave);
   if (mismatch !== null) return context.onHalt(exitBadConfiguration, mismatch);
   nodeState.identity = { wallet: enclave.wallet.address, instanceId: enclave.instanceId };
+  nodeState.appCompose = enclave.publicAppCompose;
   nodeState.endpoint = fillPlaceholders(config.endpoint, enclave);
   if (isControlledByHost(context, enclave)) return;
 

@@ -118,7 +118,10 @@ test("deploying a release starts three members that serve requests and pass veri
   const speedLine = /^\w+ +node\d: (speed|disk|links|event loop|elections) .*\n/gm;
   expect(diagnosis.stdout).toMatch(speedLine);
   expect(diagnosis.stdout.replaceAll(speedLine, "")).toMatch(
-    /^(?:ok {2}.*\n)+warning +machines +node1, node2, node3 run on the same device, .*\n\nAll checks passed, \d+ with a warning\.\n$/,
+    /^(?:ok {2}.*\n)+(?:warning .*\n)+\nAll checks passed, \d+ with a warning\.\n$/,
+  );
+  expect(diagnosis.stdout).toMatch(
+    /^warning +machines +node1, node2, node3 run on the same device, /m,
   );
 });
 

@@ -99,7 +99,7 @@ test("the command prints one line per member, and exits with 0", async () => {
   ]);
   expect(output).toMatch(/^root +"Simulated SGX Root CA": not Intel's, /m);
   expect(output.match(/^node\d(, leader)?: 0x[0-9a-f]{40} at http:.*: ok$/gm)).toHaveLength(3);
-  expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
+  expect(output).toMatch(/\nVerified: all 3 members pass\.\nwarning: simulator: .*\n$/);
 });
 
 test("simulated quotes fail against Intel's root certificate, the default, and the output names the root that they chain to", async () => {

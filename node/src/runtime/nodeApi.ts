@@ -358,6 +358,12 @@ export type NodeApi = {
    */
   attestation(nonce: string | null): Promise<Attestation>;
   /**
+   * The text of the app-compose.json that this node's CVM has measured.
+   *
+   * @throws CallError node.unavailable until the guest agent has responded; command.denied if the file is private
+   */
+  appCompose(): string;
+  /**
    * Verifies a workload's proof, and that `isUser` accepts the workload.
    *
    * Rejects with CallError command.denied and the reason.

@@ -22,6 +22,8 @@ export type NodeState = {
   readonly version: string;
   readonly startedMs: number;
   identity: { readonly wallet: MemberId; readonly instanceId: string } | null;
+  /** The measured app-compose.json, once the guest agent has responded; null if it is private. */
+  appCompose?: string | null;
   /** The app epoch of the wallet, once it is known. */
   appEpoch?: number;
   chain: {

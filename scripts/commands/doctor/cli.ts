@@ -5,6 +5,7 @@ import { withLocalOptions } from "../../clusterAccess/options.ts";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { DoctorOptions } from "../../operations/doctor/target.ts";
+import { existingRecord } from "../shared/verifyOptions.ts";
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDoctorOptions(args: readonly string[]): DoctorOptions {
@@ -23,6 +24,7 @@ export function command(): Command {
     description:
       "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
       "It warns of slow disks, slow links, stalled event loops, and leaders that were voted out while they were running. " +
+      "On dstack, it also warns of each weakness that `verify` lists. " +
       "With a node's environment, as inside a CVM, it also checks the guest agent and the container engine.",
     notes:
       "If a local cluster has a database, name it in DATABASE_URL.\n" +
@@ -36,6 +38,11 @@ export function command(): Command {
   });
   return withLocalOptions(doctor)
     .option("--dir <folder>", "the folder written by `deploy`", folder, "deployment")
+    .option(
+      "--record <file>",
+      "the file that lists the releases (default: releases.json in --dir, or else in compose/)",
+      existingRecord,
+    )
     .option("--wait", "first wait until changes on the chain are final, about 20 minutes", false)
     .option(
       "--timeout <seconds>",

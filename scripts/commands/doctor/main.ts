@@ -1,4 +1,5 @@
 /** Checks everything that a cluster depends on, and reports each failure and how to fix it. */
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -73,7 +74,7 @@ async function checkLocalTarget(
 
 async function checkDstackCluster(
   { config, deployment }: OnDstack,
-  { dir, timeout, wait }: DoctorOptions,
+  { dir, timeout, wait, record = findRecord(dir) }: DoctorOptions,
 ): Promise<readonly Diagnosis[]> {
   const { rpcUrls, rpcQuorum, anchorEveryMs, dstackEndpoint, databaseUrl, dockerSocket } = config;
   const timeoutMs = timeout * 1_000;
@@ -116,7 +117,16 @@ async function checkDstackCluster(
       "check PCCS_URL, and that the network allows access to it",
     ),
     catchAsFailure(
-      checkMembers(rpc, { contract, names: deployment?.members ?? {}, anchorEveryMs, timeoutMs }),
+      checkMembers(rpc, {
+        contract,
+        names: deployment?.members ?? {},
+        composeHash,
+        composeHashes: deployment?.composeHashes ?? [],
+        record,
+        kms: deployment?.kms,
+        anchorEveryMs,
+        timeoutMs,
+      }),
       "members",
       "see the result of the contract check",
     ),
@@ -136,6 +146,12 @@ async function findResponsiveEndpoint(endpoints: readonly Endpoint[]): Promise<E
   const [first] = endpoints;
   if (first === undefined) throw new Error("a cluster has at least one endpoint");
   return await Promise.any(responses).catch(() => first);
+}
+
+/** A rehearsal records its made-up releases in its own folder. */
+function findRecord(folder: string): string {
+  const ownRecord = join(folder, "releases.json");
+  return existsSync(ownRecord) ? ownRecord : "compose/releases.json";
 }
 
 /** @returns null if the folder has no app-compose.json yet */

@@ -1,4 +1,5 @@
 /** The options of commands that verify a cluster: which cluster to verify, and which quotes to accept. */
+import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import {
@@ -108,6 +109,12 @@ function parseTarget(command: Command, text: string | undefined): string | undef
   return command.error(
     `error: expected a node's http URL or a contract's address (0x and 40 hex digits), got ${text}`,
   );
+}
+
+/** Parses `--record`. A missing file would otherwise count as a record without releases. */
+export function existingRecord(path: string): string {
+  if (existsSync(path)) return path;
+  throw new InvalidArgumentError("Expected a file that exists, such as compose/releases.json.");
 }
 
 function collectHttpUrls(text: string, previous: readonly string[]): readonly string[] {

@@ -1,19 +1,27 @@
 /** Defines and checks the options of `verify`. */
 
 import type { Command } from "commander";
+import { address } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { AuditSources } from "../../operations/verify/audit/audit.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
-import { readVerifyOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
+import { existingRecord, readVerifyOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
 
-export function parseVerifyOptions(args: readonly string[]): VerifyOptions {
-  return readVerifyOptions(command().parse(args, { from: "user" }));
+export function parseVerifyOptions(args: readonly string[]): {
+  readonly options: VerifyOptions;
+  readonly sources: AuditSources;
+} {
+  const verify = command().parse(args, { from: "user" });
+  const { record, kms } = verify.opts<AuditSources>();
+  return { options: readVerifyOptions(verify), sources: { record, kms } };
 }
 
 export function command(): Command {
   const verify = newCommand({
     name: "verify",
     description:
-      "Checks every member of a cluster against the contract, without trusting any node.",
+      "Checks every member of a cluster against the contract, without trusting any node. " +
+      "Then it lists what you still trust, and warns of each weakness.",
     examples: [
       ["verify --root dev", "the cluster on this machine, with simulated quotes"],
       ["verify 0x… --rpc https://eth.example", "another cluster, by its contract"],
@@ -21,10 +29,26 @@ export function command(): Command {
         "verify https://node.example --contract 0x… --rpc …",
         "another cluster, through one of its nodes",
       ],
+      ["verify 0x… --rpc … --strict", "also fails on any weakness"],
     ],
-    exitMeanings: ["every member passes", "a member failed, or the chain is unreachable"],
+    exitMeanings: [
+      "every member passes",
+      "a member failed, --strict found a weakness, or the chain is unreachable",
+    ],
   });
   return withVerifyOptions(verify)
+    .option(
+      "--record <file>",
+      "the file that lists the releases that you trust",
+      existingRecord,
+      "compose/releases.json",
+    )
+    .option(
+      "--kms <address>",
+      "the contract of the KMS that you trust (default: Phala Cloud's, on Ethereum and Base)",
+      address,
+    )
+    .option("--strict", "fail if there is a warning", false)
     .option("--quorum", "succeed if a quorum of members passes", false)
     .option("--verbose", "show every check, not only those that fail", false);
 }

@@ -1,15 +1,16 @@
-/** Verifies a cluster from outside: reads the options, checks the members, and prints the verdict. */
+/** Verifies a cluster from outside: reads the options, checks the members, and prints the verdict and the audit. */
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { auditCluster } from "../../operations/verify/auditCluster.ts";
 import { formatReport, isAccepted, reportToJson } from "../../operations/verify/report.ts";
-import { examineCluster, withMemberNames } from "../../operations/verify/verifyTarget.ts";
 import { parseVerifyOptions } from "./cli.ts";
 
 /**
  * The exit code is 0 if every member (with `--quorum`, a quorum of members) passes every check. It is 1 if verification
- * fails or the chain is unreachable, and 2 for wrong usage.
+ * fails, `--strict` finds a warning, or the chain is unreachable, and 2 for wrong usage.
  */
 export async function main(args: readonly string[]): Promise<Result> {
-  const report = await withMemberNames(await examineCluster(parseVerifyOptions(args)));
+  const { options, sources } = parseVerifyOptions(args);
+  const report = await auditCluster(options, sources);
   const exitCode = isAccepted(report) ? exitCodes.success : exitCodes.failure;
   return { exitCode, document: reportToJson(report), text: formatReport(report) };
 }

@@ -36,8 +36,8 @@ export async function checkContract(
           `it accepts keys of the app ${appId}`,
           "expected the contract's own address, which its owner can set before the cluster starts",
         ),
-    ...(composeHash === null ? [] : [checkComposeHash(composeHash, membership)]),
-    ...(deployment === null ? [] : [checkDevices(listedDevices, membership)]),
+    ...(composeHash === null ? [] : checkComposeHash(composeHash, membership)),
+    ...(deployment === null ? [] : checkDevices(listedDevices, membership)),
     ...(await checkAppEpochs(rpc, contract)),
     ...(kms === null ? [] : await checkKms(rpc, { kms, contract, osImages, membership })),
   ];
@@ -60,24 +60,23 @@ async function checkAppEpochs(rpc: Endpoint, contract: Address): Promise<readonl
   return [doubtful("app key", found, "`dstack-cluster rotate-app-key` lists the remaining steps")];
 }
 
-function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): Diagnosis {
-  return composeHashes.includes(hash)
-    ? healthy("compose hash", `${hash} is allowed`)
-    : failure("compose hash", `${hash} is not allowed: its nodes get no keys`, deployRemedy);
+/** An allowed hash is fine only if a member runs it, which `checkWeaknesses` reports. */
+function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): readonly Diagnosis[] {
+  if (composeHashes.includes(hash)) return [];
+  return [failure("compose hash", `${hash} is not allowed: its nodes get no keys`, deployRemedy)];
 }
 
-function checkDevices(wanted: readonly Bytes32[], membership: Membership): Diagnosis {
+function checkDevices(wanted: readonly Bytes32[], membership: Membership): readonly Diagnosis[] {
   const { allowAnyDevice, devices } = membership;
-  if (allowAnyDevice) return healthy("devices", "any device is allowed");
+  // `checkWeaknesses` warns of this.
+  if (allowAnyDevice) return [];
   const missingCount = wanted.length - devices.length;
   if (missingCount === 0 && devices.length > 0)
-    return healthy("devices", `${devices.length} allowed`);
+    return [healthy("devices", `${devices.length} allowed`)];
   const summary = devices.length === 0 ? "none is allowed" : `${missingCount} are not allowed`;
-  return failure(
-    "devices",
-    summary,
-    "`dstack-cluster deploy` with --device or --any-device fixes it",
-  );
+  return [
+    failure("devices", summary, "`dstack-cluster deploy` with --device or --any-device fixes it"),
+  ];
 }
 
 type KmsCheckOptions = {
@@ -130,7 +129,7 @@ export function checkKmsRoot(
   }
   const oldRoots = allowed.filter((each) => each !== root);
   if (oldRoots.length > 0) {
-    const found = `the contract still accepts keys of ${oldRoots.join(" and ")}, which the KMS no longer uses`;
+    const found = `the contract still accepts keys of ${oldRoots.join(" and ")}, which the KMS does not use`;
     return doubtful("KMS root", found, "`dstack-cluster deploy` lists the remaining steps");
   }
   if (latest === current) return healthy("KMS root", root);

@@ -13,16 +13,17 @@ import { describeError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { findMissingEntries, type Measurements } from "../deploy/allowlists.ts";
-import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
+import { type Address, type Bytes32, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
 import { earlyRemovalRemedy } from "../deploy/kmsRoots.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import { formatEther } from "../deploy/report.ts";
 import { fetchAttestation, readAllowedIssuers } from "../deploy/running.ts";
+import type { AuditSources } from "../verify/audit/audit.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
+import { checkWeaknesses } from "./audit.ts";
 import { checkChainAccess } from "./chainAccess.ts";
-import { checkSharedDevices } from "./devices.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkFiles } from "./files.ts";
 import { checkSpeed } from "./speed.ts";
@@ -30,10 +31,14 @@ import { checkSpeed } from "./speed.ts";
 const fundedDaysMin = 30;
 const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
 
-export type MembersOptions = {
+export type MembersOptions = AuditSources & {
   readonly contract: Address;
   /** Wallets by the members' names, if a deployment lists them. */
   readonly names: Deployment["members"];
+  /** The hash of the deployment's app-compose.json; null if there is none. */
+  readonly composeHash: Bytes32 | null;
+  /** All hashes that the deployment has allowed. */
+  readonly composeHashes: readonly Bytes32[];
   readonly anchorEveryMs: number | null;
   readonly timeoutMs: number;
 };
@@ -42,8 +47,9 @@ type NamedMember = { readonly name: string; readonly member: MemberRecord };
 
 export async function checkMembers(
   rpc: Endpoint,
-  { contract, names, anchorEveryMs, timeoutMs }: MembersOptions,
+  { contract, names, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
+  const { timeoutMs } = auditOptions;
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
@@ -56,7 +62,7 @@ export async function checkMembers(
   }));
   const checks = namedMembers.map(async (namedMember) => {
     const { member } = namedMember;
-    const { id: wallet } = member;
+    const { id: wallet, endpoint } = member;
     const { measurements, kmsRoot } = await fetchAttestation(member, issuers);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
     const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
@@ -75,7 +81,8 @@ export async function checkMembers(
         issuers.roots.length === 0 ? null : issuers.roots,
       ),
     ];
-    return { diagnoses, reported };
+    const measured = reported.map((each) => ({ ...each, endpoint, kmsRoot: kmsRoot ?? "" }));
+    return { diagnoses, measured };
   });
   const [results, chainAccess, speed, files] = await Promise.all([
     Promise.all(checks),
@@ -83,12 +90,20 @@ export async function checkMembers(
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
   ]);
+  const measured = results.flatMap((result) => result.measured);
+  const otherMembers = namedMembers.flatMap(({ name }, index) =>
+    results[index]?.measured.length === 0 ? name : [],
+  );
+  const weaknesses = await checkWeaknesses(
+    { ...auditOptions, endpoints: [rpc], cluster, members: measured, otherMembers },
+    composeHash,
+  );
   return [
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...chainAccess,
     ...speed,
     ...files,
-    ...checkSharedDevices(results.flatMap(({ reported }) => reported)),
+    ...weaknesses,
   ];
 }
 

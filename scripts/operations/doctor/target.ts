@@ -73,6 +73,8 @@ export type DoctorOptions = LocalOptions & {
   readonly dir: string;
   /** The option that selects the cluster; null if none was given. */
   readonly selectedBy: "dir" | "dataDir" | "compose" | null;
+  /** The file that lists the releases; absent if none was named. */
+  readonly record?: string;
   /** Whether to wait until changes on the chain are final. */
   readonly wait: boolean;
   /** Seconds. */

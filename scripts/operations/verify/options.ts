@@ -5,7 +5,7 @@ import type { LocalOptions } from "../../clusterAccess/options.ts";
 /** The options that `withAttestationOptions` defines. */
 export type AttestationPolicy = Omit<
   VerifyOptions,
-  "target" | "rpc" | "contract" | "quorum" | "verbose" | "cluster" | keyof LocalOptions
+  "target" | "rpc" | "contract" | "quorum" | "verbose" | "strict" | "cluster" | keyof LocalOptions
 >;
 export type VerifyOptions = LocalOptions & {
   /** A node's URL, or the contract's address in lower case; absent: the local cluster's. */
@@ -27,4 +27,6 @@ export type VerifyOptions = LocalOptions & {
   readonly timeoutMs: number;
   readonly quorum: boolean;
   readonly verbose: boolean;
+  /** Whether a warning of the audit fails the verification. */
+  readonly strict?: boolean;
 };

@@ -3,6 +3,7 @@
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import { columns } from "../../lib/columns.ts";
+import type { Audit } from "./audit/facts.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
 import { type Finding, groups } from "./finding.ts";
 import type { Trust, VerifyTarget } from "./findTarget.ts";
@@ -18,12 +19,20 @@ export type Report = {
   readonly quorumIsEnough: boolean;
   /** Shows every check, not only those that failed. */
   readonly isVerbose: boolean;
+  /** Absent if the cluster was only verified, or has failed verification. */
+  readonly audit?: Audit;
+  /** Whether the caller refuses a cluster with a warning. */
+  readonly isStrict?: boolean;
 };
 
 /** Whether the cluster passes verification, and is the cluster that the caller means. */
 export function isAccepted(report: Report): boolean {
   // The caller must name the contract, because any cluster would pass against a contract that it names itself.
-  return report.target.pinned && isSound(report);
+  return report.target.pinned && isSound(report) && countRefusedWarnings(report) === 0;
+}
+
+function countRefusedWarnings({ audit, isStrict }: Report): number {
+  return isStrict === true ? (audit?.warnings.length ?? 0) : 0;
 }
 
 /** Whether the cluster matches its contract: all members pass, or a quorum does if that is enough for the caller. */
@@ -46,9 +55,25 @@ export function formatReport(report: Report): string {
     "",
     ...formatHints(report),
     formatSummary(report),
+    ...(report.audit === undefined ? [] : formatAudit(report.audit)),
   ]
     .map(printable)
     .join("\n");
+}
+
+function formatAudit({ summary, warnings }: Audit): readonly string[] {
+  const facts = columns(summary).map((line) => `  ${line}`);
+  const lines = warnings.map(
+    ({ topic, found, remedy }) => `warning: ${topic}: ${found}; ${remedy}`,
+  );
+  if (facts.length === 0) return lines;
+  return [
+    "",
+    "What you still trust:",
+    ...facts,
+    "",
+    ...(lines.length === 0 ? ["No warnings."] : lines),
+  ];
 }
 
 function formatHeader(report: Report): readonly string[] {
@@ -97,7 +122,7 @@ function formatMember(member: MemberVerdict, report: Report): readonly string[] 
 }
 
 /** The name of the member's token, or the token's id if the name is not known. */
-function memberName(wallet: string, { verdict, target }: Report): string {
+export function memberName(wallet: string, { verdict, target }: Report): string {
   const tokenId = verdict.cluster.members.find(({ id }) => id === wallet)?.tokenId;
   return target.nodeNames.get(wallet) ?? (tokenId === undefined ? wallet : `token-${tokenId}`);
 }
@@ -235,6 +260,10 @@ export function formatSummary(report: Report): string {
       const pin = `--contract ${cluster.contract}`;
       return `NOT verified: ${passText}, for the contract that ${nodeUrl} names. To verify against that contract: ${pin}`;
     }
+    const warningCount = countRefusedWarnings(report);
+    if (warningCount > 0) {
+      return `NOT verified: ${passText}, but --strict refuses ${warningCount} ${warningCount === 1 ? "warning" : "warnings"}.`;
+    }
     return passing === memberCount
       ? `Verified: ${passText}.`
       : `Verified by a quorum of ${quorum}: ${passText}.`;
@@ -291,5 +320,7 @@ export function reportToJson(report: Report): object {
     commonCheckpoint: logs.common,
     behind: logs.laggards,
     forks: logs.forks,
+    facts: report.audit?.facts ?? null,
+    warnings: report.audit?.warnings ?? null,
   };
 }

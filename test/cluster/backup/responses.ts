@@ -9,6 +9,7 @@ const differentRoutes = {
     ...["/status", "/members", "/peers*", "/transactions", "/health", "/attestation", "/metrics"],
     ...["/summary", "/ws/metrics", "/@cluster/tokens/*", "/api/v1/machines", "/api/v1/privacy*"],
     ...[
+      "/@cluster/app-compose",
       "/wallet-info",
       "/api/dashboard/stats",
       "/api/p2p/stats",

@@ -39,11 +39,13 @@ const composeSchema = z.object({
 /**
  * @param contract the app id
  * @param epochOption whether an epoch is that of the KMS root, or that of the app's key
+ * @param ownArgs by name, the simulator's options for members that have another image or device than the rest
  */
 export async function startMachines(
   deployment: string,
   contract: string,
   epochOption: "--root-epoch" | "--app-epoch" = "--root-epoch",
+  ownArgs: Readonly<Record<string, readonly string[]>> = {},
 ): Promise<Machines> {
   const appCompose = join(deployment, "app-compose.json");
   const args = ["--app-id", contract, "--app-compose", appCompose];
@@ -51,6 +53,13 @@ export async function startMachines(
   const simulator = await startSimulator({ args, instances });
   let rotated: Promise<Simulator> | null = null;
   const agents = new Map(names.map((name, at) => [name, simulator.sockets[at] ?? ""]));
+  const ownSimulators = await Promise.all(
+    Object.entries(ownArgs).map(async ([name, own]) => {
+      const started = await startSimulator({ args: [...args, ...own], instances });
+      agents.set(name, started.sockets[names.indexOf(name)] ?? "");
+      return started;
+    }),
+  );
   const setAgent = async (name: string, instance: number, epoch: 0 | 1) => {
     if (epoch === 1) rotated ??= startSimulator({ args: [...args, epochOption, "1"], instances });
     const { sockets } = (epoch === 1 ? await rotated : null) ?? simulator;
@@ -122,7 +131,7 @@ export async function startMachines(
     savedKeys: (name) => join(deployment, name, "keys", "wallet.keys"),
     async stop() {
       await Promise.all(nodes.map(({ running }) => running.stop()));
-      await simulator.stop();
+      await Promise.all([simulator, ...ownSimulators].map(({ stop }) => stop()));
       await (await rotated)?.stop();
     },
   };

@@ -218,6 +218,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
       asked.push(["attestation", nonce]);
       return proof;
     },
+    appCompose: () => '{ "name":"Zürich" }\n',
     admit: () => Promise.reject(new Error("there is nobody to judge quotes here")),
     appSecret: () => Promise.resolve("5e".repeat(32)),
     metrics: async () => "dstack_cluster_term 3\n",

@@ -128,6 +128,13 @@ export const nodeRoutes: readonly Endpoint[] = [
     handle: attestation,
   },
   {
+    method: "GET",
+    path: "/@cluster/app-compose",
+    about:
+      "the measured app-compose.json, byte for byte; its SHA-256 is the compose hash in the quote",
+    handle: ({ service }) => ({ ...jsonResponse(null), body: service.appCompose() }),
+  },
+  {
     method: "POST",
     path: "/login",
     about:

@@ -143,6 +143,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     dependencyStatuses: nodeState.dependencies.all,
     handOver: createHandOver(options),
     attestation: options.attest,
+    appCompose: () => getAppCompose(nodeState),
     admit: options.admit,
     appSecret: options.appSecret,
     metrics: options.metrics,
@@ -431,4 +432,14 @@ function requireReport<Report>(nodeState: NodeState, buildReport: () => Report |
 
 function unavailableError(reason: string): CallError {
   return new CallError({ code: "node.unavailable", reason }, reason);
+}
+
+function getAppCompose({ appCompose }: NodeState): string {
+  if (typeof appCompose === "string") return appCompose;
+  if (appCompose === null) {
+    const reason = "the app-compose.json is private, because its public_tcbinfo is false";
+    throw new CallError({ code: "command.denied", reason }, reason);
+  }
+  const reason = "the guest agent has not responded yet";
+  throw new CallError({ code: "node.unavailable", reason }, reason);
 }

@@ -26,6 +26,8 @@ export type Enclave = {
   readonly allowedEnvs: readonly string[];
   /** The `docker_compose_file` that was hashed; empty if there is none. */
   readonly composeFile: string;
+  /** The whole app-compose.json that was hashed; null if its `public_tcbinfo` keeps it private. */
+  readonly publicAppCompose: string | null;
   readonly wallet: Wallet;
   readonly keyProof: KeyProof;
   /** Address of the KMS root behind `keyProof`; see `ProvenKey` for app epochs after 0. */

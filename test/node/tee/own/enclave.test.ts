@@ -45,6 +45,20 @@ test("a node reads its identity when the measured file contains non-ASCII text",
   expect(info).toMatchObject({ composeHash: own.composeHash, allowedEnvs: [text] });
 });
 
+test.each([
+  ['{ "runner":"Zürich" }\n', true],
+  ['{"public_tcbinfo": true}', true],
+  ['{"public_tcbinfo": false}', false],
+])("the measured file %j is public: %s", async (text, isPublic) => {
+  const file = join(temporaryFolder(), "app-compose.json");
+  writeFileSync(file, text);
+  const own = await startSimulator({ instances: 1, args: ["--app-compose", file] });
+  onTestFinished(own.stop);
+
+  const { publicAppCompose } = await createGuestAgent(own.sockets[0]).info();
+  expect(publicAppCompose).toBe(isPublic ? text : null);
+});
+
 test("a secret can have a non-ASCII name", async () => {
   const path = "service/Zürich";
   const response = await call(simulator.sockets[0] ?? "", "/GetKey", { path, purpose: "service" });

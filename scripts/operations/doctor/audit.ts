@@ -1,0 +1,26 @@
+/** Shows the weaknesses that `verify` warns of. Unlike `verify`, `doctor` does not check the signatures of the quotes. */
+import type { Bytes32 } from "../deploy/deployment.ts";
+import { type AuditOptions, audit } from "../verify/audit/audit.ts";
+import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
+
+/** @param ownHash the hash of the deployment's app-compose.json; null if there is none */
+export async function checkWeaknesses(
+  options: AuditOptions,
+  ownHash: Bytes32 | null,
+): Promise<readonly Diagnosis[]> {
+  const composeHashes = [...options.composeHashes, ...(ownHash === null ? [] : [ownHash])];
+  const { summary, warnings } = await audit({ ...options, composeHashes });
+  const names = options.members.flatMap(({ name, composeHash }) =>
+    composeHash === ownHash ? name : [],
+  );
+  const isReleaseKnown = !warnings.some(({ topic }) => topic === "release");
+  return [
+    ...(names.length === 0
+      ? []
+      : [healthy("compose hash", `${ownHash} runs on ${names.join(", ")}`)]),
+    ...summary.flatMap(([topic, text]) =>
+      topic === "release" && isReleaseKnown ? healthy(topic, text) : [],
+    ),
+    ...warnings.map(({ topic, found, remedy }) => doubtful(topic, found, remedy)),
+  ];
+}

@@ -1,0 +1,124 @@
+/** What an audit finds out about a cluster: whom its users still have to trust. `verify --json` prints these types. */
+import type { Address, Bytes32 } from "../../deploy/deployment.ts";
+
+/** A fact that could not be found out, with the reason. */
+export type Unknown = { readonly unknown: string };
+
+export type Audit = {
+  /** null for the local cluster, whose quotes are simulated. */
+  readonly facts: Facts | null;
+  /** The facts in words, as rows of a topic and a text. */
+  readonly summary: readonly (readonly [Topic, string])[];
+  readonly warnings: readonly Warning[];
+};
+
+export type Topic =
+  | "simulator"
+  | "members"
+  | "contract"
+  | "release"
+  | "services"
+  | "compose hash"
+  | "OS image"
+  | "machines"
+  | "KMS root"
+  | "owner"
+  | "guardian"
+  | "RPC"
+  | "permissions"
+  | "values"
+  | "backups"
+  | "anchor";
+
+export type Warning = {
+  readonly topic: Topic;
+  readonly found: string;
+  readonly remedy: string;
+};
+
+export type Facts = {
+  readonly members: readonly MeasuredMember[];
+  /** The names of the members without a usable quote. */
+  readonly otherMembers: readonly string[];
+  /** One for each compose hash that a member runs. */
+  readonly files: readonly MeasuredFile[];
+  /** What the members report about the store. null if the measured files decide it, or no member responds. */
+  readonly arePermissionsOn: boolean | null;
+  readonly contract: ContractFacts | Unknown;
+  readonly anchor: { readonly index: number; readonly ageMs: number } | Unknown | null;
+};
+
+/** A member, as its quote describes it. */
+export type MeasuredMember = {
+  readonly name: string;
+  readonly endpoint: string;
+  readonly composeHash: Bytes32;
+  /** null if the machine did not measure its OS image. */
+  readonly osImageHash: Bytes32 | null;
+  readonly deviceId: Bytes32;
+  readonly kmsRoot: string;
+};
+
+export type MeasuredFile = {
+  readonly composeHash: Bytes32;
+  /** The names of the members that run it. */
+  readonly members: readonly string[];
+  readonly content: FileFacts | Unknown;
+};
+
+export type FileFacts = {
+  readonly release: ReleaseMatch | Unknown;
+  /** The services beside the node. */
+  readonly services: readonly { readonly name: string; readonly image: string }[];
+  readonly settings: Settings;
+};
+
+export type ReleaseMatch = {
+  readonly version: string;
+  /** The fields of app-compose.json that differ from the release; none if the file matches it. */
+  readonly changedFields: readonly string[];
+};
+
+/** The settings that decide whom the nodes trust. None contains a password or an API key. */
+export type Settings = {
+  /** If true, permissions are on, and cannot be turned off. */
+  readonly hasRootPassword: boolean;
+  readonly hasClientAuthority: boolean;
+  readonly hasPublicLogs: boolean;
+  readonly backupRecipients: readonly string[];
+  readonly hasAnchors: boolean;
+  readonly rpcHosts: readonly string[];
+  readonly rpcQuorum: number;
+  /** The variables whose values weaken the cluster's guarantees. */
+  readonly weakValues: Readonly<Record<string, string>>;
+};
+
+export type ContractFacts = {
+  readonly owner: Controller;
+  readonly pendingOwner: Controller | null;
+  readonly guardian: Address | null;
+  readonly allowsAnyDevice: boolean;
+  /** The length of the contract's list of OS images. With 0, any image is allowed. */
+  readonly osImageCount: number;
+  /** The listed images that a member runs, or that are known production images. */
+  readonly knownOsImages: readonly Bytes32[];
+  /** dstack's KMS contract. */
+  readonly kms: { readonly address: Address } | Unknown;
+  readonly kmsRoots: readonly KmsRoot[];
+  /** The allowed compose hashes that were found. */
+  readonly composeHashes: readonly Bytes32[];
+  /** False if the RPC endpoints did not return all of the contract's events. */
+  readonly hasAllComposeHashes: boolean;
+};
+
+export type Controller =
+  /** `nobody` is the zero address. */
+  | { readonly kind: "nobody" | "account" | "contract"; readonly address: Address }
+  /** The delay is what the contract itself reports. Its code is not checked. */
+  | { readonly kind: "timelock"; readonly address: Address; readonly delaySeconds: number };
+
+export type KmsRoot = {
+  readonly address: Address;
+  /** What the KMS contract says about this root. */
+  readonly standing: "current" | "earlier" | "announced" | "foreign" | "unknown";
+};

@@ -1,0 +1,82 @@
+/** Reads the settings that decide whom the nodes trust, from the values in a measured file. */
+import type { ClusterValues } from "../../release/appCompose.ts";
+import type { Settings } from "./facts.ts";
+import type { AppComposeFields } from "./recoverInputs.ts";
+
+type ValueRule = {
+  /** The empty value stands for the node's default. */
+  readonly safe: RegExp;
+  /** What any other value allows. */
+  readonly effect: string;
+  /** The value that the remedy names. */
+  readonly expected: string;
+};
+
+export const valueRules: Readonly<Record<string, ValueRule>> = {
+  TLS: {
+    safe: /^attested$/,
+    effect: "a host can read and change clients' requests",
+    expected: "attested",
+  },
+  RPC_PLAINTEXT: {
+    safe: /^(refused)?$/,
+    effect: "a host can pose as an RPC endpoint that has no TLS",
+    expected: "refused",
+  },
+  TCB_POLICY: {
+    safe: /^(\s*(UpToDate|SWHardeningNeeded)\s*(,|$))*$/,
+    effect: "members accept machines with known vulnerabilities",
+    expected: "UpToDate,SWHardeningNeeded",
+  },
+  COLD_START: {
+    safe: /^(all)?$/,
+    effect: "one host with an old disk can lose writes in a cold start",
+    expected: "all",
+  },
+  ACCEPT_DATA_LOSS: {
+    safe: /^$/,
+    effect: "a cold start may use a disk that has lost writes",
+    expected: "",
+  },
+  DURABILITY: {
+    safe: /^(fsync)?$/,
+    effect: "a power failure can lose acknowledged writes",
+    expected: "fsync",
+  },
+  ALLOW_RESTORE: {
+    safe: /^(off)?$/,
+    effect: "root can fill the empty cluster with any data",
+    expected: "off",
+  },
+  DOCKER_SOCKET: {
+    safe: /^$/,
+    effect: "the node is root in its CVM, and users can run programs there",
+    expected: "",
+  },
+};
+
+export function readSettings(fields: AppComposeFields, values: ClusterValues): Settings {
+  const { ROOT_PASSWORD = "", CLIENT_CA = "", BACKUP_RECIPIENTS = "" } = values;
+  const { ANCHOR_EVERY_MS = "", RPC_URLS = "", RPC_QUORUM = "" } = values;
+  const { public_logs: publicLogs } = fields;
+  // The rest of a URL may contain an API key.
+  const rpcHosts = splitList(RPC_URLS).map((url) => URL.parse(url)?.host ?? "an invalid URL");
+  const weakValues = Object.entries(valueRules).flatMap(([name, { safe }]) => {
+    const value = values[name] ?? "";
+    return safe.test(value) ? [] : [[name, value]];
+  });
+  return {
+    hasRootPassword: /^(none$|scrypt:)/.test(ROOT_PASSWORD),
+    hasClientAuthority: CLIENT_CA !== "",
+    hasPublicLogs: publicLogs === true,
+    backupRecipients: splitList(BACKUP_RECIPIENTS),
+    hasAnchors: ANCHOR_EVERY_MS !== "",
+    rpcHosts,
+    rpcQuorum: Number(RPC_QUORUM) || Math.floor(rpcHosts.length / 2) + 1,
+    weakValues: Object.fromEntries(weakValues),
+  };
+}
+
+function splitList(text: string): readonly string[] {
+  return text.split(",").flatMap((entry) => entry.trim() || []);
+}

@@ -1,0 +1,139 @@
+/** Puts the facts of an audit into words, one row each. */
+import { findProductionImageName } from "../../release/osImages.ts";
+import type {
+  Audit,
+  ContractFacts,
+  Controller,
+  Facts,
+  KmsRoot,
+  MeasuredFile,
+  MeasuredMember,
+  Settings,
+} from "./facts.ts";
+
+type Rows = Audit["summary"];
+
+export function summarizeFacts(facts: Facts): Rows {
+  const { files, contract, members } = facts;
+  const settings = files.flatMap(({ content }) => ("settings" in content ? content.settings : []));
+  // During an upgrade the members run two files, which mostly have the same settings.
+  const describeEach = (describe: (each: Settings) => string) =>
+    [...new Set(settings.map(describe))].join("; or ") || "unknown";
+  return [
+    ...files.flatMap(summarizeFile),
+    ...("unknown" in contract ? [] : summarizeContract(contract, members)),
+    ["RPC", describeEach(({ rpcQuorum, rpcHosts }) => `${rpcQuorum} of ${rpcHosts.join(", ")}`)],
+    ["permissions", describePermissions(facts, settings)],
+    ["backups", describeEach(describeBackups)],
+    ["anchor", describeAnchor(facts.anchor)],
+  ];
+}
+
+function summarizeFile({ composeHash, members, content }: MeasuredFile): Rows {
+  const where = `on ${members.join(", ")} (compose hash ${composeHash})`;
+  if ("unknown" in content) return [["release", `unknown ${where}`]];
+  const { release, services } = content;
+  const name =
+    "unknown" in release
+      ? "unknown"
+      : `${release.version}${release.changedFields.length === 0 ? "" : " with changes"}`;
+  return [
+    ["release", `${name} ${where}`],
+    ...services.map(({ name, image }) => ["services", `${name}: ${image}`] as const),
+  ];
+}
+
+function summarizeContract(contract: ContractFacts, members: readonly MeasuredMember[]): Rows {
+  const { owner, pendingOwner, guardian, osImageCount, allowsAnyDevice, kms, kmsRoots } = contract;
+  const describePinning = (isPinned: boolean) =>
+    isPinned ? "pinned by the contract" : "not pinned";
+  const images = [...Map.groupBy(members, ({ osImageHash }) => osImageHash)].map(
+    ([hash, group]) => {
+      const image = hash === null ? "unmeasured" : (findProductionImageName(hash) ?? hash);
+      return [
+        "OS image",
+        `${image} on ${listNames(group)}; ${describePinning(osImageCount > 0)}`,
+      ] as const;
+    },
+  );
+  const machineCount = new Set(members.map(({ deviceId }) => deviceId)).size;
+  const kmsName = "address" in kms ? `the KMS ${kms.address}` : "the KMS";
+  return [
+    ...images,
+    [
+      "machines",
+      `${machineCount} for ${members.length} members; ${describePinning(!allowsAnyDevice)}`,
+    ],
+    ...kmsRoots.map(
+      ({ address, standing }) =>
+        ["KMS root", `${address}, ${standings[standing]} ${kmsName}`] as const,
+    ),
+    ["owner", describeController(owner)],
+    ...(pendingOwner === null
+      ? []
+      : [["owner", `offered to ${describeController(pendingOwner)}`] as const]),
+    ["guardian", guardian ?? "none"],
+  ];
+}
+
+const standings: Readonly<Record<KmsRoot["standing"], string>> = {
+  current: "the current root of",
+  earlier: "an earlier root of",
+  announced: "an announced root of",
+  foreign: "not a root of",
+  unknown: "not compared with",
+};
+
+export function listNames(members: readonly MeasuredMember[]): string {
+  return members.map(({ name }) => name).join(", ");
+}
+
+function describeController(controller: Controller): string {
+  const { address } = controller;
+  switch (controller.kind) {
+    case "nobody":
+      return "nobody";
+    case "account":
+      return `${address}, an ordinary account`;
+    case "contract":
+      return `${address}, a contract that reports no delay, such as a multisig`;
+    case "timelock":
+      return `${address}, a timelock that reports a delay of ${formatDuration(controller.delaySeconds)}; its code is not checked`;
+  }
+}
+
+function describePermissions(
+  { arePermissionsOn, files }: Facts,
+  settings: readonly Settings[],
+): string {
+  const authority = settings.some(({ hasClientAuthority }) => hasClientAuthority)
+    ? "; the authority in CLIENT_CA can sign in as any user"
+    : "";
+  if (arePermissionsOn === false) return "off";
+  if (arePermissionsOn) return `on, as the members report${authority}`;
+  const fixedCount = settings.filter(({ hasRootPassword }) => hasRootPassword).length;
+  return fixedCount > 0 && fixedCount === files.length ? `always on${authority}` : "unknown";
+}
+
+function describeBackups({ backupRecipients }: Settings): string {
+  if (backupRecipients.length === 0) return "none can be made, because there is no recipient";
+  return `can be opened with the key of ${backupRecipients.join(" or ")}`;
+}
+
+function describeAnchor(anchor: Facts["anchor"]): string {
+  if (anchor === null) return "none has been written";
+  if ("unknown" in anchor) return `unknown: ${anchor.unknown}`;
+  return `entry ${anchor.index} of the log, ${formatDuration(anchor.ageMs / 1_000)} ago`;
+}
+
+const units = [
+  ["days", 86_400],
+  ["hours", 3_600],
+  ["minutes", 60],
+] as const;
+
+/** Rounds down, in the largest unit that fits twice. */
+function formatDuration(seconds: number): string {
+  const [unit, unitSeconds] = units.find(([, size]) => seconds >= 2 * size) ?? ["s", 1];
+  return `${Math.floor(seconds / unitSeconds)} ${unit}`;
+}

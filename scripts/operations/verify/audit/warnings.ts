@@ -1,0 +1,204 @@
+/** Decides which facts of an audit are weaknesses, and what removes each. docs/verify.md has the same list. */
+import { findProductionImageName, productionImages } from "../../release/osImages.ts";
+import type {
+  ContractFacts,
+  Controller,
+  Facts,
+  FileFacts,
+  KmsRoot,
+  MeasuredFile,
+  MeasuredMember,
+  Settings,
+  Topic,
+  Warning,
+} from "./facts.ts";
+import { valueRules } from "./settings.ts";
+import { listNames } from "./summary.ts";
+
+type Members = readonly MeasuredMember[];
+
+export function findWarnings(facts: Facts): readonly Warning[] {
+  const { members, otherMembers, files, contract } = facts;
+  const warnings = [
+    ...warnIf(otherMembers.length > 0, "members", {
+      found: `there is no valid quote of ${otherMembers.join(", ")}, so this covers only the others`,
+      remedy: "fix or replace them",
+    }),
+    ...files.flatMap(checkFile),
+    ...checkPermissions(facts),
+    ...checkMemberImages(members),
+    ...checkSharedMachines(members),
+    ...("unknown" in contract
+      ? warnIf(true, "contract", {
+          found: `its owner and its lists are unknown: ${contract.unknown}`,
+          remedy: "try again, or use other RPC endpoints",
+        })
+      : checkContract(contract, members)),
+  ];
+  // The two files of an upgrade mostly have the same weaknesses.
+  return [...new Map(warnings.map((warning) => [warning.found, warning])).values()];
+}
+
+function warnIf(isWeak: boolean, topic: Topic, text: Omit<Warning, "topic">): readonly Warning[] {
+  return isWeak ? [{ topic, ...text }] : [];
+}
+
+function checkFile({ members, content }: MeasuredFile): readonly Warning[] {
+  const file = `the measured file of ${members.join(", ")}`;
+  if ("unknown" in content) {
+    const found = `${file} is unknown: ${content.unknown}`;
+    return [{ topic: "release", found, remedy: "upgrade to the file that `deploy` writes" }];
+  }
+  const { release, services, settings } = content;
+  return [
+    ...checkRelease(file, release),
+    ...warnIf(services.length > 0, "services", {
+      found: `no release covers ${services.map(({ name }) => name).join(", ")}, and any service in a CVM may reach the node's keys`,
+      remedy: "review their images and settings at /@cluster/app-compose",
+    }),
+    ...checkSettings(settings),
+  ];
+}
+
+function checkRelease(file: string, release: FileFacts["release"]): readonly Warning[] {
+  if ("unknown" in release) {
+    const found = `${file} matches no release: ${release.unknown}`;
+    return [{ topic: "release", found, remedy: "pass the releases that you trust with --record" }];
+  }
+  const { version, changedFields } = release;
+  return warnIf(changedFields.length > 0, "release", {
+    found: `${file} differs from ${version} in ${changedFields.join(", ")}, so it may run any code as root`,
+    remedy:
+      "read it at /@cluster/app-compose, and treat the keys and data as exposed unless it is harmless",
+  });
+}
+
+function checkSettings(settings: Settings): readonly Warning[] {
+  const { hasPublicLogs, hasAnchors, rpcQuorum, weakValues } = settings;
+  return [
+    ...Object.entries(valueRules).flatMap(([name, { effect, expected }]) =>
+      warnIf(name in weakValues, "values", {
+        found: `with ${name}=${weakValues[name]}, ${effect}`,
+        remedy: `deploy with ${name}=${expected}`,
+      }),
+    ),
+    ...warnIf(hasPublicLogs, "values", {
+      found: "anyone can read the logs of all containers",
+      remedy: "deploy with --no-public-logs",
+    }),
+    ...warnIf(rpcQuorum < 2, "RPC", {
+      found: "a single RPC endpoint can show the members a fake contract",
+      remedy: "deploy with three independent RPC_URLS, and the default RPC_QUORUM",
+    }),
+    ...warnIf(!hasAnchors, "anchor", {
+      found: "anchors are off, so whoever hosts all members can roll back every write",
+      remedy: "deploy with ANCHOR_EVERY_MS=3600000",
+    }),
+  ];
+}
+
+function checkPermissions({ files, arePermissionsOn }: Facts): readonly Warning[] {
+  const lacksPassword = files.some(
+    ({ content }) => "settings" in content && !content.settings.hasRootPassword,
+  );
+  const state =
+    arePermissionsOn === false
+      ? "permissions are off, so anyone can read and change all data"
+      : "permissions can be turned off";
+  return warnIf(lacksPassword || arePermissionsOn === false, "permissions", {
+    found: lacksPassword ? `there is no ROOT_PASSWORD, and ${state}` : state,
+    remedy: "deploy with the ROOT_PASSWORD that `dstack-cluster password` prints",
+  });
+}
+
+const newestImage = productionImages.at(-1) ?? productionImages[0];
+
+function checkMemberImages(members: Members): readonly Warning[] {
+  return [...Map.groupBy(members, ({ osImageHash }) => osImageHash)].flatMap(([hash, group]) =>
+    warnIf(hash === null || findProductionImageName(hash) === null, "OS image", {
+      found: `the image of ${listNames(group)} (${hash ?? "not measured"}) is not a known production image, so it may let the host in`,
+      remedy: `move to ${newestImage.name}`,
+    }),
+  );
+}
+
+function checkSharedMachines(members: Members): readonly Warning[] {
+  return [...Map.groupBy(members, ({ deviceId }) => deviceId)].flatMap(([deviceId, group]) =>
+    warnIf(group.length > 1, "machines", {
+      found: `${listNames(group)} run on the same device, ${deviceId}, so they fail together`,
+      remedy: "replace all but one by members on other machines",
+    }),
+  );
+}
+
+function checkContract(contract: ContractFacts, members: Members): readonly Warning[] {
+  const { owner, pendingOwner, osImageCount, knownOsImages, kms, kmsRoots } = contract;
+  const otherImageCount = osImageCount - knownOsImages.length;
+  return [
+    ...warnIf(osImageCount === 0, "OS image", {
+      found:
+        "the contract pins no image, so a host may boot any that the KMS allows, even one with a root shell",
+      remedy: `deploy with --os-image ${newestImage.hash}, which is ${newestImage.name}`,
+    }),
+    ...warnIf(otherImageCount > 0, "OS image", {
+      found: `a host may boot ${otherImageCount} of the contract's images that no member runs, and that are not known production images`,
+      remedy: "the owner removes them with removeOsImageHash",
+    }),
+    ...warnIf(contract.allowsAnyDevice, "machines", {
+      found:
+        "the contract allows any device, so a member can be moved to a machine that an attacker holds",
+      remedy: "deploy with --no-any-device, and --device for each machine",
+    }),
+    ...checkComposeHashes(contract, members),
+    ...warnIf("unknown" in kms, "KMS root", {
+      found: `the roots were not compared with a KMS: ${"unknown" in kms ? kms.unknown : ""}`,
+      remedy: "name the contract of the KMS that you trust with `verify --kms`",
+    }),
+    ...kmsRoots.flatMap((root) => checkKmsRoot(root, members)),
+    ...warnIf(actsAtOnce(owner), "owner", {
+      found: `${owner.address} can allow any code without delay, and so read and change all data`,
+      remedy: "let a timelock own the contract, as in docs/governance.md",
+    }),
+    ...warnIf(pendingOwner !== null && actsAtOnce(pendingOwner), "owner", {
+      found: `${pendingOwner?.address} can become the owner at any time, and has no delay`,
+      remedy: "unless that is intended, the owner withdraws the offer with transferOwnership",
+    }),
+  ];
+}
+
+function actsAtOnce(controller: Controller): boolean {
+  return controller.kind === "timelock"
+    ? controller.delaySeconds === 0
+    : controller.kind !== "nobody";
+}
+
+function checkComposeHashes(contract: ContractFacts, members: Members): readonly Warning[] {
+  return [
+    ...contract.composeHashes.flatMap((hash) =>
+      warnIf(!members.some(({ composeHash }) => composeHash === hash), "compose hash", {
+        found: `no member runs ${hash}, but the contract lets a host boot it with the cluster's keys`,
+        remedy: "start the members on it, or remove it with `deploy --prune` or removeComposeHash",
+      }),
+    ),
+    ...warnIf(!contract.hasAllComposeHashes, "compose hash", {
+      found: "the contract may allow further hashes, because not all of its events could be read",
+      remedy: "use an RPC endpoint that returns the events of all blocks",
+    }),
+  ];
+}
+
+function checkKmsRoot({ address, standing }: KmsRoot, members: Members): readonly Warning[] {
+  const isUnused = members.length > 0 && !members.some(({ kmsRoot }) => kmsRoot === address);
+  const reasons = [
+    ...(standing === "foreign" ? ["which is not a root of the KMS"] : []),
+    ...(standing === "earlier" ? ["which the KMS has replaced"] : []),
+    ...(isUnused ? ["which no member uses"] : []),
+  ];
+  const isRotation = standing !== "foreign" && standing !== "unknown";
+  return warnIf(reasons.length > 0, "KMS root", {
+    found: `the contract allows ${address}, ${reasons.join(" and ")}. Its holder can read the disk of any member that joins with it`,
+    remedy: isRotation
+      ? "finish the rotation in docs/kms-rotation.md"
+      : "have the owner call removeKmsRoot, after replacing any member that uses it",
+  });
+}

@@ -1,0 +1,64 @@
+/** Verifies a cluster, and then audits it. `connect` only verifies, and its image lacks the packages that this needs. */
+import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { type AuditSources, audit } from "./audit/audit.ts";
+import type { Audit, MeasuredMember } from "./audit/facts.ts";
+import type { MemberVerdict } from "./examine.ts";
+import type { VerifyOptions } from "./options.ts";
+import { isAccepted, memberName, type Report } from "./report.ts";
+import { examineCluster, withMemberNames } from "./verifyTarget.ts";
+
+const simulatedAudit: Audit = {
+  facts: null,
+  summary: [],
+  warnings: [
+    {
+      topic: "simulator",
+      found: "this cluster's quotes are simulated, so they prove nothing",
+      remedy: "keep real data on dstack",
+    },
+  ],
+};
+
+/**
+ * A cluster that fails verification is not audited, because the audit relies on the members' quotes.
+ *
+ * @throws UsageError; Error if the chain cannot be read
+ */
+export async function auditCluster(options: VerifyOptions, sources: AuditSources): Promise<Report> {
+  const report = await withMemberNames(await examineCluster(options));
+  if (!isAccepted(report)) return report;
+  const { root, timeoutMs, strict: isStrict = false } = options;
+  if (root === "dev") return { ...report, audit: simulatedAudit, isStrict };
+  const { cluster, members } = report.verdict;
+  const result = await audit({
+    record: sources.record,
+    kms: sources.kms,
+    endpoints: report.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs)),
+    cluster,
+    members: members.filter(({ passes }) => passes).map((member) => toMeasured(member, report)),
+    otherMembers: members.flatMap(({ passes, wallet }) =>
+      passes ? [] : memberName(wallet, report),
+    ),
+    composeHashes: [],
+    timeoutMs,
+  });
+  return { ...report, audit: result, isStrict };
+}
+
+/** Takes the measurements from the checks that the member has passed. */
+function toMeasured({ wallet, endpoint, findings }: MemberVerdict, report: Report): MeasuredMember {
+  const read = (name: string) => {
+    const finding = findings.find(({ check }) => check === name);
+    if (finding === undefined) throw new Error(`${wallet} has passed without the check "${name}"`);
+    return finding.actual;
+  };
+  const osImage = read("OS image");
+  return {
+    name: memberName(wallet, report),
+    endpoint,
+    composeHash: `0x${read("compose hash")}`,
+    osImageHash: osImage === "none" ? null : `0x${osImage}`,
+    deviceId: `0x${read("device")}`,
+    kmsRoot: read("KMS root"),
+  };
+}

@@ -1,0 +1,147 @@
+import { expect, test } from "vitest";
+import { productionImages } from "../../../../../scripts/operations/release/osImages.ts";
+import type {
+  ContractFacts,
+  Facts,
+  FileFacts,
+  MeasuredMember,
+  Settings,
+} from "../../../../../scripts/operations/verify/audit/facts.ts";
+import { summarizeFacts } from "../../../../../scripts/operations/verify/audit/summary.ts";
+import { findWarnings } from "../../../../../scripts/operations/verify/audit/warnings.ts";
+
+const [{ hash: osImageHash }] = productionImages;
+const timelock = { kind: "timelock", address: "0x71", delaySeconds: 172_800 } as const;
+const currentRoot = { address: "0xa1", standing: "current" } as const;
+
+type Changes = Partial<Pick<Facts, "arePermissionsOn" | "otherMembers" | "files">> & {
+  readonly contract?: Partial<ContractFacts>;
+  readonly file?: Partial<FileFacts>;
+  readonly settings?: Partial<Settings>;
+  readonly lastMember?: Partial<MeasuredMember>;
+};
+
+/** A cluster without a weakness, apart from the changes. */
+function createFacts({ contract, file, settings, lastMember, ...rest }: Changes): Facts {
+  const members = [1, 2, 3].map(
+    (number): MeasuredMember => ({
+      name: `node${number}`,
+      endpoint: `https://node${number}.example`,
+      composeHash: "0xc1",
+      osImageHash,
+      deviceId: `0xd${number}`,
+      kmsRoot: currentRoot.address,
+      ...(number === 3 ? lastMember : {}),
+    }),
+  );
+  const content: FileFacts = {
+    release: { version: "1.0.0", changedFields: [] },
+    services: [],
+    settings: {
+      hasRootPassword: true,
+      hasClientAuthority: false,
+      hasPublicLogs: false,
+      backupRecipients: ["age1a", "age1b"],
+      hasAnchors: true,
+      rpcHosts: ["a.example", "b.example", "c.example"],
+      rpcQuorum: 2,
+      weakValues: {},
+      ...settings,
+    },
+    ...file,
+  };
+  return {
+    members,
+    otherMembers: [],
+    files: [{ composeHash: "0xc1", members: members.map(({ name }) => name), content }],
+    arePermissionsOn: null,
+    contract: {
+      owner: timelock,
+      pendingOwner: null,
+      guardian: "0x6a",
+      allowsAnyDevice: false,
+      osImageCount: 1,
+      knownOsImages: [osImageHash],
+      kms: { address: "0x4b" },
+      kmsRoots: [currentRoot],
+      composeHashes: ["0xc1"],
+      hasAllComposeHashes: true,
+      ...contract,
+    },
+    anchor: { index: 45, ageMs: 600_000 },
+    ...rest,
+  };
+}
+
+test("a cluster without a weakness has its facts listed, and no warning", () => {
+  const facts = createFacts({});
+  expect(findWarnings(facts)).toEqual([]);
+  expect(Object.fromEntries(summarizeFacts(facts))).toEqual({
+    release: "1.0.0 on node1, node2, node3 (compose hash 0xc1)",
+    "OS image": "dstack-0.6.5 on node1, node2, node3; pinned by the contract",
+    machines: "3 for 3 members; pinned by the contract",
+    "KMS root": "0xa1, the current root of the KMS 0x4b",
+    owner: "0x71, a timelock that reports a delay of 2 days; its code is not checked",
+    guardian: "0x6a",
+    RPC: "2 of a.example, b.example, c.example",
+    permissions: "always on",
+    backups: "can be opened with the key of age1a or age1b",
+    anchor: "entry 45 of the log, 10 minutes ago",
+  });
+});
+
+const unknownFile = {
+  composeHash: "0xc1",
+  members: ["node1"],
+  content: { unknown: "old" },
+} as const;
+const withRoot = (standing: "foreign" | "announced" | "earlier") => ({
+  kmsRoots: [currentRoot, { address: "0xa2", standing } as const],
+});
+
+test.each<readonly [string, Changes]>([
+  ["there is no valid quote of node4", { otherMembers: ["node4"] }],
+  ["the measured file of node1 is unknown: old", { files: [unknownFile] }],
+  ["matches no release: none", { file: { release: { unknown: "none" } } }],
+  ["differs from 1 in runner", { file: { release: { version: "1", changedFields: ["runner"] } } }],
+  ["no release covers proxy", { file: { services: [{ name: "proxy", image: "a" }] } }],
+  ["with COLD_START=majority,", { settings: { weakValues: { COLD_START: "majority" } } }],
+  ["anyone can read the logs", { settings: { hasPublicLogs: true } }],
+  ["a single RPC endpoint", { settings: { rpcQuorum: 1 } }],
+  ["anchors are off", { settings: { hasAnchors: false } }],
+  ["permissions are off", { settings: { hasRootPassword: false }, arePermissionsOn: false }],
+  ["can be turned off", { settings: { hasRootPassword: false }, arePermissionsOn: true }],
+  ["the image of node3 (0x0b)", { lastMember: { osImageHash: "0x0b" } }],
+  ["the image of node3 (not measured)", { lastMember: { osImageHash: null } }],
+  ["pins no image", { contract: { osImageCount: 0, knownOsImages: [] } }],
+  ["a host may boot 2 of the contract's images", { contract: { osImageCount: 3 } }],
+  ["node1, node3 run on the same device, 0xd1", { lastMember: { deviceId: "0xd1" } }],
+  ["allows any device", { contract: { allowsAnyDevice: true } }],
+  ["no member runs 0xc2", { contract: { composeHashes: ["0xc1", "0xc2"] } }],
+  ["may allow further hashes", { contract: { hasAllComposeHashes: false } }],
+  ["not compared with a KMS: none", { contract: { kms: { unknown: "none" } } }],
+  ["0xa2, which no member uses", { contract: withRoot("announced") }],
+  [
+    "0xa2, which is not a root of the KMS.",
+    { contract: withRoot("foreign"), lastMember: { kmsRoot: "0xa2" } },
+  ],
+  [
+    "0xa2, which the KMS has replaced.",
+    { contract: withRoot("earlier"), lastMember: { kmsRoot: "0xa2" } },
+  ],
+  ["0x0e can allow any code", { contract: { owner: { kind: "account", address: "0x0e" } } }],
+  ["0x5a can allow any code", { contract: { owner: { kind: "contract", address: "0x5a" } } }],
+  ["0x71 can allow any code", { contract: { owner: { ...timelock, delaySeconds: 0 } } }],
+  [
+    "0x0e can become the owner",
+    { contract: { pendingOwner: { kind: "account", address: "0x0e" } } },
+  ],
+])("a weakness gives one warning: %s", (text, changes) => {
+  const found = findWarnings(createFacts(changes)).map((warning) => warning.found);
+  expect(found).toEqual([expect.stringContaining(text)]);
+});
+
+test("permissions that are off are reported even if the measured file is unknown", () => {
+  const warnings = findWarnings(createFacts({ files: [unknownFile], arePermissionsOn: false }));
+  expect(warnings.map(({ topic }) => topic)).toEqual(["release", "permissions"]);
+});
