@@ -2,9 +2,9 @@
  * The common part of all `dstack-cluster` commands: how they read options, show help, report
  * errors, and end.
  */
-import { Command, Help } from "commander";
+import { Command, Help, type Option } from "commander";
 import { describeError } from "./failure.ts";
-import { printError, printJson, printLine, reserveStdout } from "./terminal.ts";
+import { hideSecrets, printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
   success: 0,
@@ -65,6 +65,26 @@ export type CommandHelp = {
   readonly exitMeanings?: readonly [done: string, notDone: string];
 };
 
+/**
+ * Refuses an empty name, path or token. A shell passes one when a variable is not set, and it could be taken for an
+ * absent option, or for the current folder.
+ */
+class StrictCommand extends Command {
+  override createCommand(name?: string): Command {
+    return new StrictCommand(name);
+  }
+
+  override addOption(option: Option): this {
+    super.addOption(option);
+    if (/<(?:text|program|words\.\.\.)>/.test(option.flags)) return this;
+    return this.on(`option:${option.name()}`, (value: unknown) => {
+      // An option with a parser decides for itself.
+      if (value === "" && option.parseArg === undefined)
+        this.error(`option '${option.flags}' is empty: expected a value; is a variable not set?`);
+    });
+  }
+}
+
 const exampleWidth = 44;
 
 export function newCommand({
@@ -90,7 +110,7 @@ export function newCommand({
   const captureHelp = (text: string) => {
     help += text;
   };
-  return new Command(`dstack-cluster ${name}`)
+  return new StrictCommand(`dstack-cluster ${name}`)
     .description(description)
     .option(jsonFlag, "print one JSON document, even on failure")
     .helpOption("-h, --help", "show this help")
@@ -133,6 +153,7 @@ export async function runAndReport(
 ): Promise<number> {
   const isJson = args.includes(jsonFlag);
   reserveStdout(isJson);
+  hideSecrets(args);
   const { exitCode, document, text, ongoingWork } = await catchToResult(work);
   if (isJson) printJson(document);
   else if (text !== undefined) printLine(text);

@@ -1,14 +1,21 @@
 /**
  * All human-readable output goes through this file. Much of it comes from nodes, endpoints and files, which must not be
- * able to send control characters to the terminal.
+ * able to send control characters to the terminal. Errors may repeat a password or an API key, which is removed here.
  */
 import { printableLines } from "../../node/src/runtime/lib/printable.ts";
+import { createRedactor } from "./redact.ts";
 
 // Ignore write errors. A reader that closes the pipe, as `head` does, must not end a program in the middle of its work:
 // a fault would stay half injected, or `start` would leave its processes behind.
 for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
 
 let isStdoutReserved = false;
+let redact = (text: string): string => text;
+
+/** Keeps the secrets in these arguments and in the environment out of all further output. */
+export function hideSecrets(args: readonly string[]): void {
+  redact = createRedactor(args, process.env);
+}
 
 /** @param isForJson whether standard output is reserved for the one JSON document that `printJson` prints */
 export function reserveStdout(isForJson: boolean): void {
@@ -23,7 +30,7 @@ export function humanStream(): NodeJS.WriteStream {
 /** @param text the text to print, without a trailing newline */
 export function printLine(text: string): void {
   // Tabs only move the cursor to the right, so they hide nothing.
-  humanStream().write(`${text.split("\t").map(printableLines).join("\t")}\n`);
+  humanStream().write(`${redact(text).split("\t").map(printableLines).join("\t")}\n`);
 }
 
 /** Prints what a command is waiting for, but only on a terminal. */
@@ -33,14 +40,16 @@ export function printProgress(text: string): void {
 
 /** Prints a JSON document. Big integers become strings. */
 export function printJson(document: object): void {
-  const stringifyBigInts = (_: string, value: unknown) =>
-    typeof value === "bigint" ? `${value}` : value;
-  process.stdout.write(`${printableLines(JSON.stringify(document, stringifyBigInts, 2))}\n`);
+  const toPrinted = (_: string, value: unknown) => {
+    if (typeof value === "bigint") return `${value}`;
+    return typeof value === "string" ? redact(value) : value;
+  };
+  process.stdout.write(`${printableLines(JSON.stringify(document, toPrinted, 2))}\n`);
 }
 
 /** Prints errors, and progress that is never part of the result. */
 export function printError(text: string): void {
-  process.stderr.write(`${printableLines(text)}\n`);
+  process.stderr.write(`${printableLines(redact(text))}\n`);
 }
 
 /** Resolves once all output is written, or the reader has closed the stream. */
