@@ -1,9 +1,10 @@
 /**
- * Sends transactions with viem, and signs them with `cast`. `cast` opens keystores, talks to hardware wallets and
- * prompts for passwords itself, so no key or password passes through this program. `cast` never contacts the chain.
+ * Sends transactions with viem, and signs them with `cast`. `cast` opens keystores and talks to hardware wallets
+ * itself, so no key passes through this program. `cast` never contacts the chain.
  */
+import assert from "node:assert";
 import { spawn } from "node:child_process";
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
@@ -15,6 +16,7 @@ import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { addGasMargin } from "../../lib/gasLimit.ts";
 import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
+import { openPasswordFile } from "./keystorePassword.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
 
@@ -151,10 +153,14 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
   if (options.unlocked !== undefined) return { type: "json-rpc", address: options.unlocked };
   if (wallet === null) return null;
   const { toAccount } = await import("viem/accounts");
+  const { keystore = options.account, passwordFile = "" } = options;
+  const input =
+    keystore === undefined || passwordFile !== "" ? null : await openPasswordFile(keystore);
+  const password = input === null ? [] : ["--password-file", "/dev/stdin"];
   const signWithCast = async (command: readonly string[], payloadArguments: readonly string[]) =>
-    (await cast([...command, ...wallet, ...payloadArguments])) as Hex;
+    (await cast([...command, ...wallet, ...password, ...payloadArguments], input)) as Hex;
   return toAccount({
-    address: (await cast(["wallet", "address", ...wallet]).catch((error: Error) =>
+    address: (await signWithCast(["wallet", "address"], []).catch((error: Error) =>
       explainPasswordFile(error, options),
     )) as Address,
     signMessage: ({ message }) => signWithCast(["wallet", "sign"], [String(message)]),
@@ -165,6 +171,12 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
 
 /** `cast` treats a byte-order mark as part of the password, and cannot read UTF-16. */
 async function explainPasswordFile(error: Error, { passwordFile }: SignerOptions): Promise<never> {
+  // `cast` repeats the path, which may be the password by mistake.
+  if (passwordFile && !existsSync(passwordFile)) {
+    throw new UsageError(
+      "--password-file or ETH_PASSWORD: there is no such file; expected the path of a file with the password",
+    );
+  }
   // Only regular files are inspected. A pipe has been read already, and reading it again would block forever.
   const isFile =
     passwordFile !== undefined && statSync(passwordFile, { throwIfNoEntry: false })?.isFile();
@@ -194,21 +206,25 @@ function walletArguments(options: SignerOptions): readonly string[] | null {
   );
   if (chosenOptions.length > 1)
     throw new UsageError(`${chosenOptions.join(" and ")}: expected one of them`);
-  const password = passwordFile === undefined ? [] : ["--password-file", passwordFile];
+  const password = passwordFile ? ["--password-file", passwordFile] : [];
   if (ledger) return ["--ledger"];
   if (trezor) return ["--trezor"];
   if (keystore !== undefined) return ["--keystore", keystore, ...password];
   return account === undefined ? null : ["--account", account, ...password];
 }
 
-/** @throws Error with the error output of `cast` */
-export async function cast(args: readonly string[]): Promise<string> {
+/**
+ * @param input the file descriptor for its standard input; null for that of this process
+ * @throws Error with the error output of `cast`
+ */
+export async function cast(args: readonly string[], input: number | null = null): Promise<string> {
   const inheritedVariables = Object.entries(process.env).filter(
     ([name]) => !/^(ETH|CAST)_/.test(name),
   );
   const env = Object.fromEntries(inheritedVariables);
   const program = await findOrFetchFoundryProgram("cast");
-  const child = spawn(program, args, { env, stdio: ["inherit", "pipe", "pipe"] });
+  const child = spawn(program, args, { env, stdio: [input ?? "inherit", "pipe", "pipe"] });
+  assert(child.stdout !== null && child.stderr !== null);
   const exited = new Promise<number | null>((resolve, reject) => {
     child.once("error", reject);
     child.once("close", resolve);
