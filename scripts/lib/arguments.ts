@@ -1,6 +1,7 @@
 /** Parsers for arguments and options, with errors that say what was expected. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import * as Value from "ox/Value";
+import { checksumProblem, findMistypedAddress } from "./checksum.ts";
 
 export function isHttpUrl(text: string): boolean {
   return /^https?:$/.test(URL.parse(text)?.protocol ?? "");
@@ -41,8 +42,12 @@ export const percent = (text: string): number => wholeNumber(text, 0, 100);
 
 /** @returns the address in lower case. @throws InvalidArgumentError */
 export function address(text: string): string {
-  if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
-  throw new InvalidArgumentError("Expected 0x and 40 hex digits.");
+  if (!/^0x[0-9a-fA-F]{40}$/.test(text))
+    throw new InvalidArgumentError("Expected 0x and 40 hex digits.");
+  if (findMistypedAddress(text) !== null) throw new InvalidArgumentError(`Its ${checksumProblem}.`);
+  if (BigInt(text) === 0n)
+    throw new InvalidArgumentError("The zero address is not an account. Expected another address.");
+  return text.toLowerCase();
 }
 
 export const defaultDataDir = ".cluster";

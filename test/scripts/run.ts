@@ -13,7 +13,10 @@ export type CommandResult = {
 };
 
 /** @param input the content of standard input */
-export async function runCommand(args: readonly string[], input = ""): Promise<CommandResult> {
+export async function runCommand(
+  args: readonly string[],
+  input: string | Buffer = "",
+): Promise<CommandResult> {
   const printed = { stdout: "", stderr: "" };
   const streams = (["stdout", "stderr"] as const).map((name) =>
     vi.spyOn(process[name], "write").mockImplementation((text) => {

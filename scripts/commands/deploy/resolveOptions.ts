@@ -13,6 +13,7 @@ import {
 } from "../../operations/deploy/deployment.ts";
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
+import { findMixUp } from "../../operations/deploy/mixUps.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { fetchRegisteredMembers } from "../../operations/deploy/running.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
@@ -42,6 +43,8 @@ export async function resolveOptions(
   const chainId = await createViemActions(rpc).getChainId();
   const previousDeployment = await readDeployment(dir);
   const chosenDeployment = chooseDeployment(previousDeployment, options, chainId);
+  const mixUp = findMixUp(chosenDeployment, options);
+  if (mixUp !== null) throw new UsageError(mixUp);
   const { isDeployed, ...location } = await locateContract(rpc, chosenDeployment, options, payer);
   const knownMembers =
     previousDeployment === null && isDeployed

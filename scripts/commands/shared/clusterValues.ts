@@ -1,5 +1,6 @@
 /** Parses the NAME=VALUE arguments that apply to all nodes of a cluster. */
 import { InvalidArgumentError } from "commander";
+import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
 
 /**
@@ -11,5 +12,7 @@ export function collectValues(text: string, previous: ClusterValues = {}): Clust
   if (name === "")
     throw new InvalidArgumentError("Expected NAME=value, where NAME is a node variable.");
   if (name in previous) throw new InvalidArgumentError(`Expected ${name} once.`);
+  if (findMistypedAddress(value) === value)
+    throw new InvalidArgumentError(`Its ${checksumProblem}.`);
   return { ...previous, [name]: value };
 }

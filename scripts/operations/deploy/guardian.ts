@@ -36,8 +36,8 @@ export async function planGuardian(
   rpc: Endpoint,
   { contract, owner, guardian }: GuardianRequest,
 ): Promise<readonly Step[]> {
-  if (guardian === nobody)
-    throw new UsageError(`${nobody} is not an account: expected another address, or --remove`);
+  if (guardian === contract)
+    throw new UsageError(`${contract} is the membership contract: expected the guardian's account`);
   if ((await readGuardian(rpc, contract)) === guardian) return [];
   if ((await contractRevision(rpc, contract)) < 2) {
     throw new UsageError(

@@ -9,6 +9,7 @@ import {
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { proposerSuffix } from "../../../node/src/services/governance/proposals.ts";
+import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
@@ -119,6 +120,8 @@ async function planParameterCalls(
 
 /** @param words for each call: a contract, a function's signature, and as many values as it takes */
 async function parseCalls(words: readonly string[]): Promise<Call[]> {
+  const mistyped = findMistypedAddress(words.join(" "));
+  if (mistyped !== null) throw new UsageError(`--call: ${mistyped}: its ${checksumProblem}`);
   const calls: Call[] = [];
   for (let position = 0; position < words.length; ) {
     const { [position]: to = "", [position + 1]: signature = "" } = words;

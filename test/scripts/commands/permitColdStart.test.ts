@@ -114,8 +114,11 @@ describe("today's contract", () => {
     }
   });
 
-  test("guardian refuses the zero address, and an address together with --remove", async () => {
+  test("guardian refuses the zero address, the contract, and an address together with --remove", async () => {
     await expect(guardian([`0x${"00".repeat(20)}`])).rejects.toThrow("is not an account");
+    await expect(guardian([world().membership.contract])).rejects.toThrow(
+      "is the membership contract",
+    );
     await expect(guardian([account(1), "--remove"])).rejects.toThrow("not both");
   });
 

@@ -79,6 +79,8 @@ test("an invalid proposal is refused before it is sent", async () => {
   await refused("--call", contract, "retire(uint256)").toThrow("takes 1 values, not 0");
   await refused("--call", contract, "retire(uint256)", "one").toThrow("--call: retire(uint256): ");
   await refused("--call", other, "retire(uint256)", "1").toThrow(`no contract at ${other}`);
+  const mistyped = "0x70997970C51812dc3A010C7d01b50e0d17dc97C8";
+  await refused("--call", contract, "transferOwnership(address)", mistyped).toThrow("checksum");
   const extension = ["--call", addresses.governor, "setLateQuorumVoteExtension(uint48)", "2"];
   await refused(...extension).toThrow("that changes anything");
   const slash = ["--call", addresses.staking, "slash(address,uint256)", other, "0"];
