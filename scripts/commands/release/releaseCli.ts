@@ -1,10 +1,13 @@
 /** Defines and checks the options of `release`. */
 import { type Command, InvalidArgumentError } from "commander";
 import { newCommand } from "../../lib/command.ts";
-import { toCoreVersion, toPackageVersion } from "../../operations/release/records.ts";
+import { toPackageVersion } from "../../operations/release/records.ts";
 
 export type ReleaseOptions = {
   readonly version?: string;
+  /** Whether `version` or `check` means the core image. */
+  readonly core?: true;
+  readonly push?: true;
   readonly image?: string;
   readonly connectImage?: string;
   readonly build?: string;
@@ -18,14 +21,10 @@ export type ReleaseOptions = {
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseReleaseOptions(args: readonly string[]): ReleaseOptions {
   const release = command().parse(args, { from: "user" });
-  const { core, ...options } = release.opts<ReleaseOptions & { readonly core?: true }>();
+  const options = release.opts<ReleaseOptions>();
   const problem = findOptionProblem(options, release.getOptionValueSource("commit") === "cli");
   if (problem !== null) release.error(`error: ${problem}`);
-  if (core === undefined) return options;
-  const { version = "", check } = options;
-  return check === undefined
-    ? { ...options, version: toCoreVersion(version) }
-    : { ...options, check: toCoreVersion(check) };
+  return options;
 }
 
 export function command(): Command {
@@ -42,15 +41,26 @@ export function command(): Command {
       "engine reproduces the release. If digests differ, try the same BuildKit first, which writes the\n" +
       "image's configuration. Docker 26.1 with buildx 0.13 reproduces releases.",
     examples: [
-      ["release --version 1.0.0 --build ghcr.io/owner/name --oci image.tar", "builds and records"],
-      ["release --version 1.0.0 --core --build ghcr.io/owner/name", "records 1.0.0+core"],
+      [
+        "release --core --build ghcr.io/owner/name --push",
+        "builds, pushes and records VERSION+core",
+      ],
+      [
+        "release --build ghcr.io/owner/name --oci image.tar",
+        "builds the full image, to push later",
+      ],
       ["release --check 1.0.0", "builds it again, and compares"],
     ],
     exitMeanings: ["recorded or reproduced", "it failed, or the build differs"],
   })
-    .option("--version <version>", "the release's version, as in package.json", parseVersion)
+    .option(
+      "--version <version>",
+      "the release's version (default: that in package.json)",
+      parseVersion,
+    )
     .option("--core", "the core image, without optional services; recorded as VERSION+core")
     .option("--build <name>", "build the image, to be pushed under this name", parseImageName)
+    .option("--push", "with --build: push both images with skopeo, after `skopeo login`")
     .option("--image <name@digest>", "record an image that is already pushed", parseImageDigest)
     .option(
       "--connect-image <name@digest>",
@@ -73,13 +83,15 @@ function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): strin
     [version, image, build, base].some((option) => option !== undefined) || commitGiven;
   if (options.connectImage !== undefined && image === undefined)
     return "--connect-image requires --image; --build builds both images";
+  if (options.push && build === undefined)
+    return "--push pushes the built images, so it requires --build";
   if (check !== undefined) {
     return hasRecordingOptions
       ? "--check reads its settings from the record, so it accepts only --core, --oci and --record"
       : null;
   }
-  if (version === undefined) return "expected --version, or --check with a recorded version";
-  if ((image === undefined) === (build === undefined)) return "expected either --build or --image";
+  if ((image === undefined) === (build === undefined))
+    return "expected either --build or --image, or --check with a recorded version";
   if (image !== undefined && oci !== undefined)
     return "--oci writes the built images, so it requires --build";
   return null;

@@ -16,6 +16,7 @@ import {
   platform,
 } from "./image.ts";
 import type { ImageIdentity } from "./oci.ts";
+import { pushImage, requireSkopeo } from "./push.ts";
 import {
   isCoreVersion,
   type Release,
@@ -27,7 +28,12 @@ import {
 
 export type ImageSource =
   | { readonly kind: "pushed"; readonly image: string; readonly connect?: string | undefined }
-  | { readonly kind: "build"; readonly name: string; readonly oci: string | null };
+  | {
+      readonly kind: "build";
+      readonly name: string;
+      readonly oci: string | null;
+      readonly push?: boolean;
+    };
 
 export type ReleaseRequest = {
   readonly repository: string;
@@ -51,6 +57,8 @@ type BuildSources = {
   readonly isCore: boolean;
 };
 
+type MadeRelease = { readonly release: Release; readonly isNew: boolean };
+
 type MadeImage = Pick<Release, "image" | "imageDigest" | "imageId" | "connect">;
 
 const packageSchema = z.object({ version: z.string() });
@@ -60,9 +68,30 @@ const packageSchema = z.object({ version: z.string() });
  * @throws RecordError if the version is recorded with other values
  * @throws Error if the commit is not of this version, or its image cannot be built
  */
-export async function makeRelease(
+export async function makeRelease(request: ReleaseRequest): Promise<MadeRelease> {
+  const { source } = request;
+  if (source.kind === "pushed" || source.push !== true) return await buildAndRecord(request);
+  await requireSkopeo();
+  const folder = await mkdtemp(join(tmpdir(), "archives-"));
+  try {
+    const oci = source.oci ?? join(folder, "image.tar");
+    const publish = async ({ version, connect }: Release) => {
+      const image = `${source.name}:${version.replace("+", "-")}`;
+      request.log(`pushing ${image}`);
+      await pushImage(oci, image);
+      if (connect !== undefined) await pushImage(toConnectArchive(oci), `${image}-connect`);
+    };
+    return await buildAndRecord({ ...request, source: { ...source, oci } }, publish);
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/** @param publish called if the release agrees with the record, and before it is recorded */
+async function buildAndRecord(
   request: ReleaseRequest,
-): Promise<{ readonly release: Release; readonly isNew: boolean }> {
+  publish?: (release: Release) => Promise<void>,
+): Promise<MadeRelease> {
   const { repository, record, version, revision, source, log } = request;
   const releases = await readReleases(record);
   const commit = await readCommit(repository, revision);
@@ -90,6 +119,7 @@ export async function makeRelease(
     reproduce: `npx dstack-cluster release --check ${version}`,
   };
   const updatedReleases = withRelease(releases, release);
+  await publish?.(release);
   // The template is written first, so that the record never names a missing file.
   const file = join(dirname(record), path);
   await makeFolder(dirname(file));
@@ -98,10 +128,15 @@ export async function makeRelease(
   return { release, isNew: updatedReleases !== null };
 }
 
+/** The version in the committed package.json. */
+export async function readVersion(repository: string, commit: Commit): Promise<string> {
+  const text = await readFileAtCommit(repository, commit, "package.json");
+  return packageSchema.parse(JSON.parse(text)).version;
+}
+
 /** A node logs the version in its package.json, so that version must equal the release's. */
 async function requireVersion(repository: string, commit: Commit, version: string): Promise<void> {
-  const text = await readFileAtCommit(repository, commit, "package.json");
-  const packageVersion = packageSchema.parse(JSON.parse(text)).version;
+  const packageVersion = await readVersion(repository, commit);
   if (packageVersion === version) return;
   throw new Error(
     `package.json of commit ${commit.id} has version ${packageVersion}; expected ${version}: ` +
@@ -168,9 +203,13 @@ export async function buildCommit(
     const node = await buildImage(sources, target, oci);
     const dockerfile = await readFileAtCommit(from.repository, commit, "compose/Dockerfile");
     if (!/ AS connect$/m.test(dockerfile)) return { node, connect: null };
-    const archive = oci?.replace(/(\.tar)?$/, "-connect$1") ?? null;
+    const archive = oci === null ? null : toConnectArchive(oci);
     return { node, connect: await buildImage(sources, "connect", archive, target) };
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+function toConnectArchive(archive: string): string {
+  return archive.replace(/(\.tar)?$/, "-connect$1");
 }

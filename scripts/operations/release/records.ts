@@ -78,10 +78,10 @@ export function requireRelease(releases: readonly Release[], version: string): R
   const match = releases.find((release) => release.version === version);
   if (match !== undefined) return match;
   const recordedVersions = releases.map((release) => release.version).join(", ");
-  const command = `npx dstack-cluster release --version ${version} --build ghcr.io/OWNER/dstack-cluster`;
+  const command = `npx dstack-cluster release --version ${version} --build ghcr.io/OWNER/dstack-cluster --push`;
   throw new RecordError(
     `there is no release ${version}; recorded are: ${recordedVersions || "none"}; ` +
-      `\`${command} --oci image.tar\` makes one, which docs/dstack.md says how to push`,
+      `\`${command}\` makes one`,
   );
 }
 

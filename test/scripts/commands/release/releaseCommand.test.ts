@@ -1,7 +1,7 @@
 /**
  * `dstack-cluster release` as a person runs it, except for the parts that need a container engine, and its output.
  */
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { parseReleaseOptions } from "../../../../scripts/commands/release/releaseCli.ts";
@@ -22,7 +22,8 @@ beforeAll(async () => {
 const run = (args: readonly string[]) => runCommand(["release", ...args]);
 
 test.each<readonly [args: readonly string[], complaint: RegExp]>([
-  [[], /expected --version, or --check with a recorded version/],
+  [[], /expected either --build or --image, or --check with a recorded version/],
+  [[...image, "--push"], /--push pushes the built images, so it requires --build/],
   [version, /expected either --build or --image/],
   [[...version, ...image, "--build", "x/y"], /expected either --build or --image/],
   [
@@ -49,7 +50,7 @@ test("a release that is not recorded cannot be checked", async () => {
     output: "",
     complaint:
       "error: there is no release 2.0.0; recorded are: 1.0.0; `npx dstack-cluster release --version 2.0.0 " +
-      "--build ghcr.io/OWNER/dstack-cluster --oci image.tar` makes one, which docs/dstack.md says how to push\n",
+      "--build ghcr.io/OWNER/dstack-cluster --push` makes one\n",
   });
 });
 
@@ -78,4 +79,16 @@ test("a recorded release is printed field by field", () => {
   expect(formatRelease(sampleRelease("1.0.0"), false, "b.json")).toMatch(
     /Release 1\.0\.0 was already recorded\.$/,
   );
+});
+
+test("the version defaults to that in package.json", async () => {
+  const { version } = JSON.parse(await readFile("package.json", "utf8"));
+  const { output } = await run([
+    "--core",
+    ...image,
+    "--record",
+    join(folder, "new.json"),
+    "--json",
+  ]);
+  expect(JSON.parse(output)).toMatchObject({ version: `${version}+core` });
 });
