@@ -7,6 +7,8 @@ export type HashOptions = {
   /** `-` is the standard input. */
   readonly file: string;
   readonly strict: boolean;
+  /** The folder of the deployment with whose file it is compared. */
+  readonly dir?: string;
   readonly force: boolean;
   readonly add: boolean;
   readonly remove: boolean;
@@ -30,10 +32,12 @@ export function command(): Command {
     name: "compose-hash",
     description: "Prints the compose hash of an app-compose.json: SHA-256 of the file's bytes.",
     notes:
-      "A file is not fully pinned if an image has no digest, or if the host can set a variable that it\n" +
-      "should not control.",
+      "A file is not fully pinned if an image has no digest, if the host can set a variable that it should\n" +
+      "not control, or if it has a script or another field that no release has.\n" +
+      "The file is also compared with the app-compose.json of the deployment, if there is one.",
     examples: [
       ["compose-hash app-compose.json --strict", "fails unless the file is fully pinned"],
+      ["compose-hash cloud.json --strict --dir prod", "and unless it matches that deployment's"],
       [
         "compose-hash app-compose.json --add --contract 0x… --calldata",
         "prints the call that allows the hash",
@@ -42,7 +46,8 @@ export function command(): Command {
     exitMeanings: ["done", "refused, or the contract was not updated"],
   })
     .argument("<file>", "the app-compose.json as it is deployed; - for standard input")
-    .option("--strict", "fail unless the hash pins what runs and whom it trusts", false)
+    .option("--strict", "fail unless the file is fully pinned, and matches the deployment's", false)
+    .option("--dir <folder>", "the deployment to compare the file with (default: deployment)")
     .option("--add", "add the hash to the contract's allowlist, if the file is fully pinned", false)
     .option("--force", "with --add: add it even if the file is not fully pinned", false)
     .option("--remove", "remove the hash from the allowlist; running nodes keep running", false)

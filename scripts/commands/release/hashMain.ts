@@ -1,11 +1,14 @@
 /** Prints a compose hash, and adds it to or removes it from the contract's allowlist. */
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
+import { fileNames } from "../../operations/deploy/deployment.ts";
 import {
   changeApproval,
   type Outcome,
@@ -16,16 +19,23 @@ import {
   AppComposeError,
   computeComposeHash,
   findUnpinnedInputs,
+  parseAppCompose,
 } from "../../operations/release/composeHash.ts";
+import { findForeignFields } from "../../operations/release/foreignFields.ts";
+import { findChangedFields } from "../../operations/release/providerFile.ts";
 import { type HashOptions, parseHashOptions } from "./hashCli.ts";
 
 const callTimeoutMs = 10_000;
 const miningTimeoutMs = 120_000;
 
+type Fields = ReturnType<typeof parseAppCompose>;
+
 type Report = {
   readonly composeHash: string;
   /** The inputs that the hash does not pin, such as an image without a digest. */
   readonly openEnds: readonly string[];
+  /** The fields that differ from the deployment's file; absent if there is no deployment. */
+  readonly changedFields?: readonly string[];
   readonly call: OwnerCall | null;
   readonly outcome: Outcome | null;
 };
@@ -34,19 +44,36 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseHashOptions(args);
   const file = await readInput(options.file);
   const composeHash = computeComposeHash(file);
-  const openEnds = findUnpinnedInputsInFile(options.file, file);
+  const fields = parseFile(options.file, file);
+  const openEnds = [...findUnpinnedInputs(file), ...findForeignFields(fields)];
   for (const each of openEnds) printError(`warning: ${options.file}: ${each}`);
+  const comparison = await compareWithDeployment(options, fields);
   const { strict, add, force } = options;
-  const refused = openEnds.length > 0 && (strict || (add && !force));
+  const differs = (comparison.changedFields ?? []).length > 0;
+  const refused = (strict && differs) || (openEnds.length > 0 && (strict || (add && !force)));
+  const findings = { composeHash, openEnds, ...comparison };
   const report = refused
-    ? { composeHash, openEnds, call: null, outcome: null }
-    : { composeHash, openEnds, ...(await updateAllowlist(options, composeHash)) };
+    ? { ...findings, call: null, outcome: null }
+    : { ...findings, ...(await updateAllowlist(options, composeHash)) };
   const isIncomplete = refused || report.outcome?.kind === "notSigned";
   const exitCode = isIncomplete ? exitCodes.failure : exitCodes.success;
   const reportDocument = toDocument(report);
   const error = "the hash was not added to the allowlist; use --force to add it anyway";
   const document = refused && add ? { ...reportDocument, error } : reportDocument;
   return { exitCode, document, text: formatReport(options, report) };
+}
+
+async function compareWithDeployment(
+  { dir, file, remove }: HashOptions,
+  fields: Fields,
+): Promise<Pick<Report, "changedFields">> {
+  const path = join(dir ?? "deployment", fileNames.appCompose);
+  // A file whose hash is removed is expected to differ.
+  if (dir === undefined && (remove || !existsSync(path))) return {};
+  const changedFields = findChangedFields(fields, parseFile(path, await readInput(path)));
+  if (changedFields.length > 0)
+    printError(`warning: ${file}: it differs from ${path} in ${changedFields.join(", ")}`);
+  return { changedFields };
 }
 
 async function updateAllowlist(
@@ -70,9 +97,9 @@ async function readInput(file: string): Promise<Uint8Array> {
   });
 }
 
-function findUnpinnedInputsInFile(name: string, file: Uint8Array): readonly string[] {
+function parseFile(name: string, file: Uint8Array): Fields {
   try {
-    return findUnpinnedInputs(file);
+    return parseAppCompose(file);
   } catch (error) {
     if (!(error instanceof AppComposeError)) throw error;
     throw new UsageError(`${name}: ${error.message}`, { cause: error });

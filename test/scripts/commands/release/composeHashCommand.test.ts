@@ -171,3 +171,25 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   expect(result.complaint).toMatch(complaint);
   expect(result).toMatchObject({ code: 2, output: "" });
 });
+
+const withFields = (fields: object) => JSON.stringify({ ...JSON.parse(content), ...fields });
+
+test.each(["init_script", "pre_launch_script", "bash_script", "unheard_of"])(
+  "--strict fails on the field %s, even without a deployment",
+  async (name) => {
+    const { code, complaint } = await run(["-", "--strict"], withFields({ [name]: "echo" }));
+    expect([code, complaint]).toEqual([1, expect.stringContaining(`warning: -: ${name} `)]);
+  },
+);
+
+test("a provider's file is compared with the deployment's, apart from harmless fields", async () => {
+  const compare = (fields: object, ...args: readonly string[]) =>
+    run(["-", "--dir", directory, ...args], withFields(fields));
+  const harmless = { name: "", storage_fs: "zfs", pre_launch_script: "" };
+  expect(await compare(harmless, "--strict")).toMatchObject({ code: 0, complaint: "" });
+  const changed = { public_logs: true, docker_compose_file: `${pinned}    privileged: true\n` };
+  const complaint = `warning: -: it differs from ${file} in docker_compose_file, public_logs\n`;
+  expect(await compare(changed)).toMatchObject({ code: 0, complaint });
+  expect(await compare(changed, "--strict")).toMatchObject({ code: 1, complaint });
+  expect(await run([file, "--dir", join(directory, "none")])).toMatchObject({ code: 2 });
+});

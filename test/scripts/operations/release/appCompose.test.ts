@@ -10,6 +10,7 @@ import {
   renderAppCompose,
 } from "../../../../scripts/operations/release/appCompose.ts";
 import { findUnpinnedInputs } from "../../../../scripts/operations/release/composeHash.ts";
+import { findForeignFields } from "../../../../scripts/operations/release/foreignFields.ts";
 
 const root = join(import.meta.dirname, "../../../..");
 const image = `ghcr.io/x/y@sha256:${"ab".repeat(32)}`;
@@ -191,4 +192,13 @@ test("ROOT_PASSWORD=off gives the file that an empty value gave", () => {
   expect(render({ ROOT_PASSWORD: "off" })).toBe(
     render({}).replace('ROOT_PASSWORD: "none"', 'ROOT_PASSWORD: ""'),
   );
+});
+
+test("no field of a release's own file counts as foreign", () => {
+  const values = {
+    ...cluster,
+    PROXY_PROTOCOL_FROM: "10.0.0.0/8",
+    HEALTH_FILE: "/run/health/status",
+  };
+  expect(findForeignFields(read(renderAppCompose(bytes(template), values)))).toEqual([]);
 });
