@@ -210,7 +210,7 @@ export function readEnvironmentText(file: string): string | null {
     const [, name, value = ""] = /^\s*(?:export\s+)?(\w+)\s*=(.*)$/s.exec(line) ?? [];
     if (name === undefined) throw new TextError(`${file}: line ${index + 1}: expected NAME=value`);
     // A trailing `#` is ambiguous: some hosts' programs read it as a comment, and others as part of the value.
-    if (/^\s*[^\s'"].*\s#/.test(value)) {
+    if (/^(?!\s*['"]).*\s#/.test(value)) {
       throw new TextError(`${file}: line ${index + 1}: expected a comment on a line of its own`);
     }
     return `${name}=${value.trim().replace(/^(['"])([^\s'"#\\]*)\1$/, "$2")}`;

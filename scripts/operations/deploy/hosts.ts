@@ -8,6 +8,7 @@
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { proxiedPorts } from "../release/gatewaySettings.ts";
+import { productionImages } from "../release/osImages.ts";
 import { type Address, type Deployment, fileNames } from "./deployment.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "./machineSize.ts";
 
@@ -65,7 +66,7 @@ function portPolicyCheck(needsHeaders: boolean): string {
 
 /**
  * Shell code for both scripts. It refuses an environment file with which the node would not start, before anybody pays
- * for a machine. It leaves the member's name in `$member`, and the user's further arguments in `$@`.
+ * for a machine. It leaves the member's name in `$member`, the CVM's in `$cvm`, and the user's further arguments in `$@`.
  */
 function memberCheck({ values }: Deployed): string {
   const { RPC_URLS = "", BACKUP_S3_URL = "" } = values;
@@ -77,6 +78,24 @@ cd "$(dirname "$0")"
 refuse() { echo "error: $member.env: $1" >&2; exit 2; }
 member="$1"
 shift
+cvm="$member"
+# Takes --name and --image out of the arguments, and keeps the others in their order.
+left=$#
+while [ "$left" -gt 0 ]; do
+  case "$1" in
+    --name | -n | --image)
+      [ "$left" -gt 1 ] || { echo "error: $1: expected a value" >&2; exit 2; }
+      if [ "$1" = --image ]; then OS_IMAGE="$2"; else cvm="$2"; fi
+      shift
+      left=$((left - 1)) ;;
+    --name=*) cvm="\${1#*=}" ;;
+    --image=*) OS_IMAGE="\${1#*=}" ;;
+    *) set -- "$@" "$1" ;;
+  esac
+  shift
+  left=$((left - 1))
+done
+: "\${cvm:?a name after --name}"
 [ -r "$member.env" ] || refuse "the file is missing or unreadable"
 case "$(od -An -tx1 -N2 "$member.env" | tr -d ' ')" in
   efbb | fffe | feff) refuse "it begins with a byte-order mark; expected UTF-8 without one" ;;
@@ -95,6 +114,9 @@ if has "^(RPC_KEYS|DATABASE_PASSWORD|BACKUP_S3_CREDENTIALS)=.*[#\\\\[:blank:]'\\
   refuse "$name has a blank, #, quote or backslash; expected a value without them"
 fi
 if has "^[A-Z0-9_]+=[[:blank:]]*['\\"]"; then refuse "$name is in quotes; expected a value without them"; fi
+if has '^[A-Za-z0-9_]+=.*[[:blank:]]#'; then refuse "$name: expected a comment on a line of its own"; fi
+number="$(printf '%s\\n' "$lines" | grep -nvE '^([[:blank:]]*(#|$)|[A-Za-z0-9_]+=)' | head -n 1 | cut -d : -f 1)"
+[ -z "$number" ] || refuse "line $number: expected NAME=value"
 needed="ENDPOINT PEER_ENDPOINT${keys}${credentials}"
 if grep -q "{gatewayDomain}" "$member.env"; then needed="$needed GATEWAY_DOMAIN"; fi
 for each in $needed; do
@@ -110,7 +132,7 @@ function vmmScript(deployment: Deployed, appCompose: AppCompose): string {
 # vmm-cli.py is dstack's, vmm/src/vmm-cli.py; DSTACK_VMM_URL is the URL of the host's VMM.
 # CVM_MEMORY and CVM_DISK choose another size.
 ${[...notes, memberCheck(deployment), ...check].join("\n")}
-exec vmm-cli.py deploy --name "$member" --app-id ${deployment.contract.slice(2)} \\
+exec vmm-cli.py deploy --name "$cvm" --app-id ${deployment.contract.slice(2)} \\
   --compose ${fileNames.appCompose} --env-file "$member.env" \\
   --image "\${OS_IMAGE:?an image of the host: vmm-cli.py lsimage}" \\
   --kms-url "\${KMS_URL:?the URL of the dstack KMS}" \\
@@ -151,8 +173,9 @@ function phalaScript(
   const logsOption = public_logs === true ? "--public-logs" : "--no-public-logs";
   return `#!/bin/sh
 # Starts a member's CVM on Phala Cloud: sh phala.sh node1 [options of phala deploy]
-# Give each member a --node-id or --region of its own, or all may run on one machine.
-# CVM_TYPE and CVM_DISK choose another size. The images must be public.
+# Give each member a --node NAME or --region of its own, or all may run on one machine.
+# The CVM has the member's name. If your workspace has that name already, choose another with --name.
+# CVM_TYPE and CVM_DISK choose another size, and OS_IMAGE another guest image. Your own images must be public.
 # Needs phala 1.2.0 or newer: older ones can deploy neither without their own script nor by a KMS contract.
 # Then have the contract allow the compose_hash and device_id that it prints last, and start it again:
 #   npx dstack-cluster deploy --compose-hash 0x… --device 0x… …   # waits some 20 minutes, until that is final
@@ -163,14 +186,23 @@ case "\${version#v}" in
   0.* | 1.[01].*) echo "error: phala is $version: expected 1.2.0 or newer" >&2; exit 2 ;;
 esac
 ${portPolicyCheck(port_policy !== undefined)}
-phala deploy --name "$member" --custom-app-id ${deployment.contract} \\
+log="$(mktemp)"
+trap 'rm -f "$log"' EXIT
+{ phala deploy --name "$cvm" --custom-app-id ${deployment.contract} \\
   --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$member.env" \\
   --instance-type "\${CVM_TYPE:-${choosePhalaInstanceType(memory)}}" --disk-size "\${CVM_DISK:-${disk}G}" \\
-  --no-pre-launch-script --no-dev-os --no-public-sysinfo ${logsOption} --secure-time "$@" || {
-  echo "If the KMS does not know the app: it sees a change some 20 minutes after it was mined." >&2
-  echo "npx dstack-cluster doctor --wait exits once it does. Then run this again." >&2
+  --image "\${OS_IMAGE:-${productionImages.at(-1)?.name}}" \\
+  --no-pre-launch-script --no-dev-os --no-public-sysinfo ${logsOption} --secure-time "$@" 2>&1 ||
+  echo "error: phala deploy failed"; } | tee "$log"
+if grep -q 'error: phala deploy failed$' "$log"; then
+  if grep -qiE 'ERR-01-004|name.* already' "$log"; then
+    echo "The workspace has a CVM named $cvm: choose another name with --name." >&2
+  elif grep -qiE '(app|contract).* not (registered|allowed|found)' "$log"; then
+    echo "If the KMS does not know the app: it sees a change some 20 minutes after it was mined." >&2
+    echo "npx dstack-cluster doctor --wait exits once it does. Then run this again." >&2
+  fi
   exit 1
-}
-exec phala api "/cvms/$member/is-allowed" -X POST -d '{}'
+fi
+phala api "/cvms/$cvm/is-allowed" -X POST -d '{}'
 `;
 }

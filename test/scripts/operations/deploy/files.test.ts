@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import type { Deployment } from "../../../../scripts/operations/deploy/deployment.ts";
-import { beginsToLackRecipients, writeFiles } from "../../../../scripts/operations/deploy/files.ts";
+import { writeFiles } from "../../../../scripts/operations/deploy/files.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { blankDeployment } from "../../commands/deploy/samples.ts";
 
@@ -55,7 +56,7 @@ async function captureToolCalls(
     const help = `[ "$1" != --help ] || { echo "$HELP"; exit; }`;
     await writeFile(
       path,
-      `#!/bin/sh\n${version}\n${help}\necho "$(basename "$0")" "$@"\nexit $STATUS\n`,
+      `#!/bin/sh\n${version}\n${help}\necho "$(basename "$0")" "$@"\n[ -z "$STATUS" ] || echo "$MESSAGE" >&2\nexit $STATUS\n`,
     );
     await chmod(path, 0o700);
   }
@@ -102,20 +103,6 @@ test("a member's environment file follows the variables that each release allows
   expect(await readFile(file, "utf8")).toBe(`${before}BACKUP_S3_CREDENTIALS=\n`);
   await writeDeploymentFiles(31_337, {}, folder);
   expect(await readFile(file, "utf8")).toBe(before);
-});
-
-test("missing backup recipients are reported once, and only for a release that has backups", async () => {
-  const folder = await writeDeploymentFiles(31_337);
-  const toSettings = (environment: object) => ({
-    docker_compose_file: JSON.stringify(environment, null, 2),
-  });
-  const isReported = (environment: object) =>
-    beginsToLackRecipients(folder, { text: JSON.stringify(toSettings(environment)), hash: "0x" });
-  expect(await isReported({})).toBe(false);
-  expect(await isReported({ BACKUP_RECIPIENTS: "age1" })).toBe(false);
-  expect(await isReported({ BACKUP_RECIPIENTS: "" })).toBe(true);
-  await writeDeploymentFiles(31_337, { settings: toSettings({ BACKUP_RECIPIENTS: "" }) }, folder);
-  expect(await isReported({ BACKUP_RECIPIENTS: "" })).toBe(false);
 });
 
 test("the generated addresses match the defaults of the compose file", async () => {
@@ -191,6 +178,17 @@ test.each(["a#b", "a b", "a\\", "a'b", '#"', '"a#b"', "'a b'", '"ab"'])(
 test.each([
   ["export", (text: string) => `${text}export DATABASE_PASSWORD=a#b\n`, "without export"],
   ["quotes", (text: string) => `${text}OTHER="a"\n`, "OTHER is in quotes"],
+  [
+    "a comment after a value",
+    (text: string) => `${text}LOG_LEVEL=debug # for now\n`,
+    "LOG_LEVEL: expected a comment on a line",
+  ],
+  [
+    "a comment in place of a value",
+    (text: string) => `${text}LOG_LEVEL= # none\n`,
+    "expected a comment on a line",
+  ],
+  ["a line without a name", (text: string) => `${text}debug\n`, "line 5: expected NAME=value"],
   ["a byte-order mark", (text: string) => `\ufeff${text}`, "begins with a byte-order mark"],
   [
     "an empty value before a Windows line end",
@@ -212,9 +210,41 @@ test.each(["v1.1.18+d27a321", "1.1.22", "0.9.0"])(
   },
 );
 
-test("if Phala Cloud refuses the app, the script explains the wait for finality", async () => {
-  const refused = captureToolCalls(await writeDeploymentFiles(8_453), "phala.sh", { STATUS: "1" });
-  await expect(refused).rejects.toThrow(/some 20 minutes after it was mined.*doctor --wait/s);
+test("deploy refuses the same comments as the scripts", async () => {
+  const folder = await writeDeploymentFiles(31_337);
+  await writeFile(join(folder, "node1.env"), "LOG_LEVEL= # none\n");
+  await expect(writeDeploymentFiles(31_337, {}, folder)).rejects.toThrow("expected a comment on");
+});
+
+test.each([
+  ["App is not registered", /some 20 minutes after it was mined.*doctor --wait/s],
+  ["ERR-01-004", /^The workspace has a CVM named node1: .* --name\.\n$/],
+  ["Unknown option --node-id", /^$/],
+])("phala.sh gives only the advice that fits the failure %s", async (MESSAGE, advice) => {
+  const folder = await writeDeploymentFiles(8_453);
+  await expect(
+    captureToolCalls(folder, "phala.sh", { STATUS: "1", MESSAGE }),
+  ).rejects.toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(`${MESSAGE}\nerror: phala deploy failed\n`),
+    stderr: expect.stringMatching(advice),
+  });
+});
+
+test("the scripts use a given name and image throughout, and phala.sh defaults to a production image", async () => {
+  const folder = await writeDeploymentFiles(8_453);
+  expect((await captureToolCalls(folder, "phala.sh"))[0]).toContain(
+    ` --image ${productionImages.at(-1)?.name} `,
+  );
+  const args = ["--region", "a", "--name", "other", "--image=own", "--wait"];
+  expect(await captureToolCalls(folder, "phala.sh", {}, args)).toEqual([
+    expect.stringMatching(/^phala deploy --name other .* --image own .*-time --region a --wait$/),
+    "phala api /cvms/other/is-allowed -X POST -d {}",
+  ]);
+  const env = { KMS_URL: "https://kms", GATEWAY_URL: "https://gate" };
+  expect(await captureToolCalls(folder, "vmm.sh", env, args)).toEqual([
+    expect.stringMatching(/^vmm-cli.py deploy --name other .* --image own .*G --region a --wait$/),
+  ]);
 });
 
 test("phala.sh deploys the compose file on chains with Phala's KMS, and prints the resulting hash", async () => {
@@ -231,8 +261,8 @@ test("phala.sh deploys the compose file on chains with Phala's KMS, and prints t
 test("phala.sh asks for a CVM that holds the limits, keeps logs private, and passes arguments on", async () => {
   const deploy = async (change: Change, ...args: readonly string[]) =>
     (await captureToolCalls(await writeDeploymentFiles(8_453, change), "phala.sh", {}, args))[0];
-  expect(await deploy({}, "--node-id", "7")).toMatch(
-    / --instance-type tdx.medium --disk-size 20G .* --no-public-logs --secure-time --node-id 7$/,
+  expect(await deploy({}, "--node", "prod7")).toMatch(
+    / --instance-type tdx.medium --disk-size 20G .* --no-public-logs --secure-time --node prod7$/,
   );
   expect(
     await deploy({ values: { NODE_MEMORY_LIMIT: "8GiB" }, settings: { public_logs: true } }),
