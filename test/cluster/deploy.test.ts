@@ -11,7 +11,7 @@ import { get } from "../../scripts/clusterAccess/request.ts";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
-import { tryCli } from "../support/commandLine.ts";
+import { tryCli, withoutWarnings } from "../support/commandLine.ts";
 import { deployKms, type Kms } from "../support/kms.ts";
 import { patienceMs } from "../support/patience.ts";
 import { type Simulator, startSimulator } from "../support/simulator.ts";
@@ -48,8 +48,9 @@ afterAll(async () => {
 });
 
 const pathArgs = () => ["--dir", deployment, "--record", join(folder, "releases.json")];
-const deploy = (...args: readonly string[]) =>
+const deployWithWarnings = (...args: readonly string[]) =>
   run("deploy", "--yes", ...pathArgs(), ...operator.options, ...args);
+const deploy = (...args: readonly string[]) => deployWithWarnings(...args).then(withoutWarnings);
 
 async function waitUntilAllServe(among: Machines | undefined): Promise<void> {
   const serves = async (url: string) => (await get(`${url}/health`, patienceMs)).status === 200;
@@ -77,13 +78,13 @@ test("deploying a release starts three members that serve requests and pass veri
     ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
     ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`],
   ];
-  const dryRun = await deploy("--dry-run", ...decisions);
+  const dryRun = await deployWithWarnings("--dry-run", ...decisions);
   expect(dryRun.code).toBe(0);
-  expect(dryRun.stderr).toMatch(/^warning: this cluster cannot be backed up: .*\n$/);
+  expect(dryRun.stderr).toMatch(/^warning: this cluster cannot be backed up: /m);
   expect(dryRun.stdout).toMatch(/1 {2}deploy the membership contract, 0x.* 7 {2}mint token 3/s);
   await expect(stat(deployment)).rejects.toThrow(/ENOENT/);
 
-  const first = await deploy(...decisions);
+  const first = await deployWithWarnings(...decisions);
   expect(first).toMatchObject({ code: 0, stderr: dryRun.stderr });
   // The first run that sends chooses the contract's address, and the compose hash depends on it.
   const parseSteps = (text: string) =>

@@ -37,3 +37,7 @@ export function tryCli(
 export async function runCliJson<Output>(args: readonly string[], environment: Environment = {}) {
   return JSON.parse((await runCli([...args, "--json"], environment)).stdout) as Output;
 }
+
+export function withoutWarnings(result: CommandResult): CommandResult {
+  return { ...result, stderr: result.stderr.replaceAll(/^warning: .*\n/gm, "") };
+}

@@ -15,7 +15,7 @@ import { confirm } from "../../operations/deploy/confirm.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
-import { beginsToLackRecipients, writeFiles } from "../../operations/deploy/files.ts";
+import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import {
   adjustGas,
@@ -25,6 +25,7 @@ import {
   walletGas,
 } from "../../operations/deploy/gas.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
+import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { planDeployment } from "../../operations/deploy/plan.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
@@ -48,6 +49,8 @@ const callTimeoutMs = 30_000;
 const fundedDays = 90;
 const addressText =
   "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
+/** A rehearsal deploys several times in one process. */
+const printedWarnings = new Set<string>();
 
 /** Deals only with the chain, also in a rehearsal. The machines of a rehearsal are in `../rehearsal`. */
 export async function main(args: readonly string[]): Promise<Result> {
@@ -87,7 +90,7 @@ export async function deploy(options: DeployOptions): Promise<Result> {
 
   const costs = await readStateCosts(rpc);
   requireAffordable(price, deployment.values, costs);
-  const funds = options.fund ?? defaultFunds(deployment.values, gasPrice, costs);
+  const { funds, fundWarnings } = chooseFunds(options, deployment.values, gasPrice, costs);
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
   const chainState = await readChain(rpc, desiredState, {
@@ -102,28 +105,26 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
   const refusals = [...rootRefusals, ...planned.refusals];
   const steps = adjustGas(planned.steps, costs);
-  const unreachableMembers = Object.keys(deployment.instances).map(
-    (name) => `${name}: ${unknown[name]}`,
-  );
-  const problems = [...planned.problems, ...unreachableMembers];
+  const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
+  const problems = [...planned.problems, ...unreachable];
   const { contract, devices } = deployment;
   const { receiptVerifier, jobBook } = deployment.contracts;
   const jobAddresses = deployment.jobBook ? { receiptVerifier, jobBook } : {};
   const missing = stepsToJson(steps, price);
-  const plan = { contract, ...jobAddresses, missing, refusals, problems, later };
+  const settings = { deployment, appCompose, allowed: chainState.membership };
+  const warnings = [
+    ...findSecrets(deployment.values),
+    ...findMissingProtections({ ...settings, otherHashes: options.composeHash }),
+    ...fundWarnings,
+  ];
+  const plan = { contract, ...jobAddresses, missing, refusals, problems, warnings, later };
   for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
   if (refusals.length > 0) {
-    return {
-      exitCode: exitCodes.failure,
-      document: plan,
-      text: "Nothing is sent until these errors are fixed.",
-    };
+    const text = "Nothing is sent until these errors are fixed.";
+    return { exitCode: exitCodes.failure, document: plan, text };
   }
-  if (await beginsToLackRecipients(dir, appCompose)) {
-    printError(
-      "warning: this cluster cannot be backed up: create a key with `age-keygen`, and add BACKUP_RECIPIENTS=age1… with its public key",
-    );
-  }
+  // The command that runs the CVMs prints them itself.
+  if (options.hosting === undefined) printNewWarnings(warnings);
   if (devices === "any" && options.device.length > 0) {
     printLine(
       "--device has no effect while any device is allowed. Add --no-any-device to allow only the listed devices.",
@@ -157,7 +158,7 @@ export async function deploy(options: DeployOptions): Promise<Result> {
     options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
   const viewBefore = waitsForFinality ? await readKmsView(rpc, app, "latest") : null;
   const remainingSteps = [
-    ...(await sendSteps(rpc, others, { signer, log: printLine })),
+    ...(await sendSteps(rpc, others, { signer, log: printLine, plan: steps })),
     ...governanceSteps,
   ];
   const contractExists = isDeployed || signer !== null;
@@ -233,21 +234,31 @@ async function saveDeployment(
 ): Promise<void> {
   await writeDeployment(dir, deployment);
   await writeFiles(dir, deployment, appCompose, previousDeployment);
-  for (const secret of findSecrets(deployment.values)) printError(`warning: ${secret}`);
+}
+
+function printNewWarnings(warnings: readonly string[]): void {
+  for (const warning of warnings) {
+    if (!printedWarnings.has(warning)) printError(`warning: ${warning}`);
+    printedWarnings.add(warning);
+  }
 }
 
 /**
- * The default amount for each node's wallet, in wei. It is capped at a node's maximum cost per transaction; --fund can
+ * The amount for each node's wallet, in wei. The default is capped at a node's maximum cost per transaction; --fund can
  * exceed that cap.
  */
-function defaultFunds(values: ClusterValues, gasPrice: bigint, costs: StateCosts): bigint {
+function chooseFunds(
+  { fund }: DeployOptions,
+  values: ClusterValues,
+  gasPrice: bigint,
+  costs: StateCosts,
+): { readonly funds: bigint; readonly fundWarnings: readonly string[] } {
+  if (fund !== undefined) return { funds: fund, fundWarnings: [] };
   const { ANCHOR_EVERY_MS = "" } = values;
   const requiredFunds = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null, costs);
   const fundsMax = transactionCostMax(values);
-  if (requiredFunds <= fundsMax) return requiredFunds;
+  if (requiredFunds <= fundsMax) return { funds: requiredFunds, fundWarnings: [] };
   const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];
-  printError(
-    `warning: wallets get ${capped}; ${fundedDays} days require ${wanted}: set the amount with --fund`,
-  );
-  return fundsMax;
+  const warning = `wallets get ${capped}; ${fundedDays} days require ${wanted}: set the amount with --fund`;
+  return { funds: fundsMax, fundWarnings: [warning] };
 }

@@ -3,7 +3,7 @@
  * for each member.
  */
 
-import { readFile, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
@@ -57,19 +57,6 @@ export async function writeFiles(
 export async function ignoreSecrets(folder: string, hasKeys: boolean): Promise<void> {
   const patterns = ["*.env", ...(hasKeys ? [fileNames.rootPassword, fileNames.backupKey] : [])];
   await writeFile(join(folder, ".gitignore"), `${patterns.join("\n")}\n`);
-}
-
-/**
- * Whether this app-compose.json is the folder's first one with which the cluster cannot be backed up. The file of a
- * release without backups has no such variable.
- */
-export async function beginsToLackRecipients(
-  folder: string,
-  { text }: AppCompose,
-): Promise<boolean> {
-  const emptyRecipients = /\bBACKUP_RECIPIENTS(?:\\")?: ?\\"\\"/;
-  const before = await readFile(join(folder, fileNames.appCompose), "utf8").catch(() => "");
-  return emptyRecipients.test(text) && !emptyRecipients.test(before);
 }
 
 /** Reads a member's environment file as values by name. The result is empty if the file does not exist. */

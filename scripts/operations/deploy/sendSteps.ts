@@ -11,6 +11,8 @@ export type SendStepsOptions = {
   /** null: there is no signer, and all steps are only printed. */
   readonly signer: Pick<Signer, "address" | "send"> | null;
   readonly log: (text: string) => void;
+  /** The list by which the user knows the steps' numbers, if it has further steps. */
+  readonly plan?: readonly Step[];
 };
 
 /**
@@ -22,10 +24,10 @@ export type SendStepsOptions = {
 export async function sendSteps(
   rpc: Endpoint,
   steps: readonly Step[],
-  { signer, log }: SendStepsOptions,
+  { signer, log, plan = steps }: SendStepsOptions,
 ): Promise<readonly Step[]> {
   const sendableSteps = filterSendable(steps, signer);
-  if (signer !== null) await send(rpc, sendableSteps, signer, log);
+  if (signer !== null) await send(rpc, sendableSteps, signer, { log, plan });
   const unsentSteps = steps.filter((step) => !sendableSteps.includes(step));
   const unsentBySender = unsentSteps.map(
     (step) => [signer === null ? "the signer" : step.by, step] as const,
@@ -49,9 +51,9 @@ async function send(
   rpc: Endpoint,
   steps: readonly Step[],
   signer: Pick<Signer, "address" | "send">,
-  log: SendStepsOptions["log"],
+  { log, plan }: Required<Pick<SendStepsOptions, "log" | "plan">>,
 ): Promise<void> {
-  for (const [index, step] of steps.entries()) {
+  for (const step of steps) {
     const refuse = (error: unknown): never => {
       throw new Error(`cannot ${step.what}: ${describeTransactionError(error)}`, { cause: error });
     };
@@ -60,7 +62,9 @@ async function send(
     if (step.creates !== undefined && !(await hasCode(rpc, step.creates))) {
       refuse(new Error(`${hash} was mined, and ${rpc.name} shows no contract there`));
     }
-    log(`  ${index + 1} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`);
+    log(
+      `  ${plan.indexOf(step) + 1} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`,
+    );
   }
 }
 

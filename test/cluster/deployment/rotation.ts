@@ -9,7 +9,7 @@ import { get, post } from "../../../scripts/clusterAccess/request.ts";
 import { writeSecrets } from "../../../scripts/operations/connect/secrets.ts";
 import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
-import { tryCli } from "../../support/commandLine.ts";
+import { tryCli, withoutWarnings } from "../../support/commandLine.ts";
 import { sharedFolder } from "../../support/folders.ts";
 import { deployKms, type Kms } from "../../support/kms.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -36,7 +36,7 @@ export const run = (...args: readonly string[]) => tryCli(args, { ETH_RPC_URL: a
 export async function deploy(...args: readonly string[]): Promise<string> {
   const paths = ["--dir", deployment, "--record", join(folder, "releases.json")];
   const result = await run("deploy", "--yes", "--unlocked", operator, ...paths, ...args);
-  expect(result).toMatchObject({ code: 0, stderr: "" });
+  expect(withoutWarnings(result)).toMatchObject({ code: 0, stderr: "" });
   return result.stdout;
 }
 

@@ -1,0 +1,90 @@
+/** Lists what a deployment leaves to its hosts, or to anyone. This file does no I/O. */
+import { parse } from "yaml";
+import { z } from "zod";
+import { parseAppCompose } from "../release/composeHash.ts";
+import { findProductionImageName, productionImages } from "../release/osImages.ts";
+import { findProviderForm } from "../release/providerFile.ts";
+import type { Allowlists } from "./allowlists.ts";
+import type { Bytes32, Deployment } from "./deployment.ts";
+import type { AppCompose } from "./files.ts";
+
+type Settings = {
+  readonly deployment: Pick<Deployment, "osImages" | "devices">;
+  readonly appCompose: AppCompose;
+  /** The hashes of `--compose-hash`. */
+  readonly otherHashes: readonly Bytes32[];
+  /** The contract's lists before this run. */
+  readonly allowed: Pick<Allowlists, "restrictsOsImages" | "composeHashes">;
+};
+
+const composeSchema = z.object({
+  services: z.record(z.string(), z.object({ environment: z.unknown().optional() })),
+});
+
+/** @returns one sentence for each, with its remedy */
+export function findMissingProtections(settings: Settings): readonly string[] {
+  return [
+    ...findAllowlistGaps(settings),
+    ...findUncheckedHashes(settings),
+    ...findUnsafeSettings(settings.appCompose),
+  ];
+}
+
+function findAllowlistGaps({ deployment, allowed }: Settings): readonly string[] {
+  const { osImages, devices } = deployment;
+  const names = productionImages.map(({ name, hash }) => `${hash} is ${name}`).join(", ");
+  const isPinned = allowed.restrictsOsImages || osImages.length > 0;
+  return [
+    ...(isPinned
+      ? []
+      : [
+          `a host may boot any OS image that the KMS allows, even one with a root shell: add --os-image; ${names}`,
+        ]),
+    ...osImages
+      .filter((hash) => findProductionImageName(hash) === null)
+      .map(
+        (hash) =>
+          `the OS image ${hash} is not a known production image, so it may let the host in; ${names}`,
+      ),
+    ...(devices === "any"
+      ? [
+          "any machine may run a member, including one that an attacker holds: add --no-any-device, and each --device",
+        ]
+      : []),
+  ];
+}
+
+function findUncheckedHashes({ appCompose, otherHashes, allowed }: Settings): readonly string[] {
+  return [...new Set(otherHashes)]
+    .filter((hash) => hash !== appCompose.hash && !allowed.composeHashes.includes(hash))
+    .filter((hash) => findProviderForm(appCompose.text, hash.slice(2)) === null)
+    .map(
+      (hash) =>
+        `the file with the compose hash ${hash} may run anything with the cluster's keys: check it first with \`compose-hash FILE --strict\``,
+    );
+}
+
+/** The file of an earlier release lacks some of these variables, and nothing is reported for those. */
+function findUnsafeSettings({ text }: AppCompose): readonly string[] {
+  const { docker_compose_file, public_logs } = parseAppCompose(Buffer.from(text));
+  const { services } = composeSchema.parse(parse(String(docker_compose_file)));
+  const node = Object.entries(services).find(([name]) => /^node(?:-[0-9a-f]{16})?$/.test(name));
+  const { ROOT_PASSWORD, TLS, ANCHOR_EVERY_MS, BACKUP_RECIPIENTS } = Object(node?.[1].environment);
+  const checks: readonly (readonly [isMissing: boolean, warning: string])[] = [
+    [
+      ROOT_PASSWORD === "",
+      "permissions are off, so anyone can read and write the store: set ROOT_PASSWORD to the output of `dstack-cluster password`",
+    ],
+    [TLS !== "attested", "hosts can read and change the clients' requests: add TLS=attested"],
+    [
+      ANCHOR_EVERY_MS === "",
+      "without anchors, the hosts together can roll the state back unnoticed: add ANCHOR_EVERY_MS=3600000, which costs gas",
+    ],
+    [public_logs === true, "anyone can read the logs of all containers: add --no-public-logs"],
+    [
+      BACKUP_RECIPIENTS === "",
+      "this cluster cannot be backed up: create a key with `age-keygen`, and add BACKUP_RECIPIENTS=age1… with its public key",
+    ],
+  ];
+  return checks.flatMap(([isMissing, warning]) => (isMissing ? warning : []));
+}

@@ -1,0 +1,78 @@
+/** `deploy` names each protection that is missing, before it sends anything. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { deployDevelopmentKms } from "../../../../scripts/contracts/kms.ts";
+import { createRetryingEndpoint } from "../../../../scripts/lib/patientEndpoint.ts";
+import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { sharedFolder, temporaryFolder } from "../../../support/folders.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { runCommand } from "../../run.ts";
+
+const [image, otherImage] = [productionImages[0].hash, `0x${"0e".repeat(32)}`] as const;
+const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+const releases = sharedFolder();
+let anvil: Anvil;
+let common: readonly string[];
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+  const rpc = createRetryingEndpoint(anvil.url, patienceMs);
+  const [operator = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
+  common = [
+    ...["--kms", await deployDevelopmentKms(rpc, [image, otherImage]), "--rpc", anvil.url],
+    ...["--record", await recordPlaceholderRelease(releases, "1.0.0"), "--release", "1.0.0"],
+    ...["--unlocked", operator, "--no-gateway", "--fund", "0.1", `RPC_URLS=${anvil.url}`],
+  ];
+});
+afterAll(() => anvil?.stop());
+
+const deploy = (...args: readonly string[]) =>
+  runCommand(["deploy", "--dir", temporaryFolder(), ...common, ...args]);
+
+const safe = {
+  image: ["--os-image", image],
+  device: ["--device", "d1".repeat(32)],
+  anchors: ["ANCHOR_EVERY_MS=3600000"],
+  backups: [`BACKUP_RECIPIENTS=${recipient}`],
+};
+const toArgs = (change: object) => Object.values({ ...safe, ...change }).flat();
+
+test.each<readonly [change: object, warning: string | null]>([
+  [{}, null],
+  [{ image: [] }, "a host may boot any OS image"],
+  [{ image: ["--os-image", otherImage] }, "is not a known production image"],
+  [{ device: ["--any-device"] }, "any machine may run a member"],
+  [{ anchors: [] }, "without anchors"],
+  [{ backups: [] }, "cannot be backed up"],
+  [{ more: ["ROOT_PASSWORD=off"] }, "permissions are off"],
+  [{ more: ["TLS=off"] }, "hosts can read and change"],
+  [{ more: ["--public-logs"] }, "anyone can read the logs"],
+  [{ more: ["--compose-hash", "c1".repeat(32)] }, "check it first with `compose-hash"],
+  [{ more: ["DATABASE_URL=postgres://me:sesame@db/x"] }, "DATABASE_URL: entry 1 seems to contain"],
+])("a dry run with %j succeeds, and warns: %s", async (change, warning) => {
+  const { code, output, complaint } = await deploy("--dry-run", "--json", ...toArgs(change));
+  const { warnings } = JSON.parse(output) as { readonly warnings: readonly string[] };
+  expect([code, warnings]).toEqual([0, warning === null ? [] : [expect.stringContaining(warning)]]);
+  expect(complaint).toBe(warnings.map((each) => `warning: ${each}\n`).join(""));
+});
+
+test("a real run warns before its question, and a process warns only once", async () => {
+  const args = toArgs({ more: ["--compose-hash", "c2".repeat(32)] });
+  expect((await deploy(...args)).complaint).toMatch(/^warning: .*\nerror: cannot ask without/);
+  expect((await deploy(...args)).complaint).toMatch(/^error: cannot ask without/);
+});
+
+test("steps keep the plan's numbers if the owner has to send some of them", async () => {
+  const [owner, wallet] = [`0x${"0f".repeat(20)}`, `0x${"a1".repeat(20)}`];
+  const { output } = await deploy(
+    "--yes",
+    "--owner",
+    owner,
+    "--member",
+    `node1=${wallet}`,
+    ...toArgs({}),
+  );
+  const [, number] = /^ +(\d+) +fund node1/m.exec(output) ?? [];
+  expect(output.match(/\d+(?= done)/g)).toEqual(["1", "2", number]);
+});
