@@ -201,7 +201,7 @@ test("a member that is down fails verification, and --quorum tolerates one such 
   );
   expect(code).toBe(0);
   expect(output).toMatch(
-    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not respond\.$/,
+    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not respond\.\n/,
   );
 });
 

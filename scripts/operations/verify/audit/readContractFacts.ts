@@ -12,10 +12,10 @@ import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, nullIfLacking } from "../../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../deploy/deployment.ts";
 import { readGuardian } from "../../deploy/guardian.ts";
-import { kmsReader, rootKeyToAddress } from "../../deploy/kms.ts";
 import { readAllowlists } from "../../deploy/membership.ts";
 import { findAddedComposeHashes } from "./addedComposeHashes.ts";
-import type { ContractFacts, Controller, KmsRoot } from "./facts.ts";
+import { compareWithKms } from "./compareWithKms.ts";
+import type { ContractFacts, Controller } from "./facts.ts";
 
 export type ContractQuery = {
   readonly contract: Address;
@@ -27,14 +27,9 @@ export type ContractQuery = {
   readonly osImages: readonly Bytes32[];
 };
 
-const otherAbi = Abi.from([
-  "function getMinDelay() view returns (uint256)",
-  "function kmsInfo() view returns (bytes k256Pubkey, bytes ca, bytes quote, bytes eventLog)",
-  "function rootEpoch(uint256) view returns (bytes ca, bytes k256Pubkey, string url, bytes32 hash)",
-]);
+const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 /** The code of an account that delegates to a contract (EIP-7702). Its key still controls it. */
 const delegationPrefix = "0xef0100";
-const epochsMax = 32;
 
 /** @throws ChainError if an endpoint is unreachable, or they disagree */
 export async function readContractFacts(
@@ -82,50 +77,8 @@ async function readController(rpc: Endpoint, address: Address): Promise<Controll
   const { getCode, readContract } = createViemActions(rpc);
   const code = await getCode({ address });
   if (code === undefined || code.startsWith(delegationPrefix)) return { kind: "account", address };
-  const call = { address, abi: otherAbi, functionName: "getMinDelay" } as const;
+  const call = { address, abi: timelockAbi, functionName: "getMinDelay" } as const;
   const delay = await readContract(call).catch(nullIfLacking);
   if (delay === null) return { kind: "contract", address };
   return { kind: "timelock", address, delaySeconds: Number(delay) };
-}
-
-async function compareWithKms(
-  rpc: Endpoint,
-  kms: Address | undefined,
-  roots: readonly Address[],
-): Promise<Pick<ContractFacts, "kms" | "kmsRoots">> {
-  const withoutKms = (unknown: string) => ({
-    kms: { unknown },
-    kmsRoots: roots.map((address) => ({ address, standing: "unknown" as const })),
-  });
-  if (kms === undefined) return withoutKms("no KMS contract is known on this chain");
-  const standings = await readRootStandings(rpc, kms);
-  if (standings === null) return withoutKms(`${kms} is not a KMS contract on this chain`);
-  const kmsRoots = roots.map((address): KmsRoot => {
-    return { address, standing: standings.get(address) ?? "foreign" };
-  });
-  return { kms: { address: kms }, kmsRoots };
-}
-
-/** @returns the roots that the KMS contract publishes; null if there is no such contract */
-async function readRootStandings(
-  rpc: Endpoint,
-  kms: Address,
-): Promise<ReadonlyMap<Address, KmsRoot["standing"]> | null> {
-  const { readContract } = createViemActions(rpc);
-  const contract = { address: kms, abi: otherAbi };
-  const info = await readContract({ ...contract, functionName: "kmsInfo" }).catch(nullIfLacking);
-  if (info === null) return null;
-  const { current, latest } = await kmsReader(rpc, kms).epochs();
-  const standings = new Map<Address, KmsRoot["standing"]>();
-  for (let epoch = latest; epoch >= 0n && latest - epoch < epochsMax; epoch -= 1n) {
-    if (epoch === current) continue;
-    const keys = await readContract({
-      ...contract,
-      functionName: "rootEpoch",
-      args: [epoch],
-    }).catch(nullIfLacking);
-    if (keys === null) break;
-    standings.set(rootKeyToAddress(keys[1]), epoch < current ? "earlier" : "announced");
-  }
-  return standings.set(rootKeyToAddress(info[0]), "current");
 }

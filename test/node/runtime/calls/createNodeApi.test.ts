@@ -363,3 +363,30 @@ test("a handover to a member that cannot lead is refused, and can be requested a
   await expect(leader.handOver(c.member)).rejects.toThrow("that member cannot lead now");
   await expect(leader.handOver(c.member)).resolves.toBeUndefined();
 });
+
+test("the measured file is served once it is known, unless it is private", () => {
+  const nodeState = newNodeState({
+    bootKey: b.bootKey,
+    endpoint: null,
+    version: "0",
+    startedMs: 0,
+  });
+  const unused = () => expect.unreachable();
+  const { appCompose } = createNodeApi({
+    nodeState,
+    nowMs: () => 0,
+    callMsMax: 1_000,
+    chainLagMsMax: null,
+    admit: unused,
+    appSecret: unused,
+    attest: unused,
+    metrics: unused,
+    count: () => undefined,
+    loopDelayMs: () => null,
+  });
+  expect(appCompose).toThrow("the guest agent has not responded yet");
+  nodeState.appCompose = null;
+  expect(appCompose).toThrow("its public_tcbinfo is false");
+  nodeState.appCompose = "{}";
+  expect(appCompose()).toBe("{}");
+});
