@@ -1,11 +1,6 @@
 /** Sends the transactions that a deployment on dstack still needs, and prints the operator's next steps. */
-import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
-import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
@@ -14,7 +9,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
-import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
+import { type Address, writeDeployment } from "../../operations/deploy/deployment.ts";
 import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import {
@@ -43,6 +38,7 @@ import { isUnlocked, openSigner, type SignerOptions } from "../../operations/dep
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { parseDeployOptions } from "./cli.ts";
+import { withFolderLock } from "./folderLock.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 const callTimeoutMs = 30_000;
@@ -60,18 +56,8 @@ export async function main(args: readonly string[]): Promise<Result> {
     : deployWithLock(options));
 }
 
-/** Locks the folder: two concurrent runs would send everything twice, and overwrite each other's records. */
-export async function deployWithLock(options: DeployOptions): Promise<Result> {
-  if (options.dryRun) return await deploy(options);
-  const [createdFolder] = await makeFolder(options.dir);
-  const lock = lockDirectory(options.dir);
-  try {
-    return await deploy(options);
-  } finally {
-    lock.release();
-    const isSaved = existsSync(join(options.dir, fileNames.deployment));
-    if (createdFolder !== undefined && !isSaved) await rm(createdFolder, { recursive: true });
-  }
+export function deployWithLock(options: DeployOptions): Promise<Result> {
+  return withFolderLock(options, () => deploy(options));
 }
 
 /** The caller holds the lock of the folder, unless this is a dry run. */

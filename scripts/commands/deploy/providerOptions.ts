@@ -2,6 +2,8 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { isHttpUrl } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
+import type { Deployment } from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
 
 export function withProviderOptions(deploy: Command): Command {
   return deploy
@@ -22,6 +24,48 @@ export function withProviderOptions(deploy: Command): Command {
       "with --phala or --vmm: the root certificate of quotes (default: Intel's)",
     )
     .option("--keep", "with --rehearse and --phala or --vmm: keep it all running until Ctrl-C");
+}
+
+/** @throws UsageError if an option or the folder does not go with a provider */
+export function requireProviderOptions(options: DeployOptions, previous: Deployment | null): void {
+  const option = options.phala === true ? "--phala" : "--vmm";
+  const recorded = previous?.hosting?.provider;
+  if (previous !== null && `--${recorded}` !== option) {
+    const how = recorded === undefined ? "step by step" : `with --${recorded}`;
+    throw new UsageError(
+      `${options.dir} was deployed ${how}: go on that way, or use another --dir for a new cluster`,
+    );
+  }
+  const { TLS = "", ROOT_PASSWORD } = options.values;
+  const conflicts = {
+    "--any-device": options.anyDevice === true,
+    "--compose-hash": options.composeHash.length > 0,
+    "--contract": options.contract !== undefined && options.contract !== previous?.contract,
+    "--gateway": typeof options.gateway === "string",
+    "--no-gateway": options.gateway === false,
+    "--member": Object.keys(options.member).length > 0,
+    "--prune": options.prune,
+    // Empty values are refused with all others.
+    [`TLS=${TLS}`]: TLS !== "" && TLS !== "attested",
+    "ROOT_PASSWORD=off": ROOT_PASSWORD === "off",
+  };
+  const [conflict] = Object.entries(conflicts).find(([, isGiven]) => isGiven) ?? [];
+  if (conflict === undefined) return;
+  throw new UsageError(
+    `${option} decides that itself: leave out ${conflict}, or follow "Step by step" in docs/dstack.md`,
+  );
+}
+
+/** @throws UsageError if an option is given that means something only with a provider */
+export function requireNoProviderOptions({ full, shareMachines, root, keep }: DeployOptions): void {
+  const options = {
+    [full === false ? "--no-full" : "--full"]: full,
+    "--share-machines": shareMachines,
+    "--root": root,
+    "--keep": keep,
+  };
+  const [name] = Object.entries(options).find(([, value]) => value !== undefined) ?? [];
+  if (name !== undefined) throw new UsageError(`${name}: expected --phala or --vmm as well`);
 }
 
 /** Commander gives `--vmm` all arguments up to the next option, including those of the form NAME=value. */

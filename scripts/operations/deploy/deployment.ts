@@ -24,11 +24,18 @@ const creation = z.strictObject({
 /** Where `deploy --phala` or `deploy --vmm` runs the members. */
 const hosting = z.strictObject({
   provider: z.enum(["phala", "vmm"]),
-  /** By the members' names: the name of a machine of Phala Cloud, or the URL of a VMM. */
-  machines: z.record(z.string(), z.string()),
+  /**
+   * By the names of present and former members: a machine of Phala Cloud or the URL of a VMM, and the provider's id for
+   * the CVM once that exists.
+   */
+  members: z.record(
+    z.string(),
+    z.strictObject({ machine: z.string(), cvm: z.string().nullable() }),
+  ),
   /** Absent if the provider boots the release's file byte for byte. */
   form: providerFormSchema.optional(),
-  hasFirstKey: z.boolean(),
+  /** Whether the cluster has passed verification once. From then on its members restart one at a time. */
+  hasServed: z.boolean(),
 });
 
 const schema = z.strictObject({

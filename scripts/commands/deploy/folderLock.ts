@@ -1,0 +1,25 @@
+/** Two concurrent runs in one folder would send everything twice, and overwrite each other's records. */
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { lockDirectory } from "../../../node/src/storage/lock.ts";
+import { fileNames } from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+
+/** A dry run takes no lock. A run that saves no deployment leaves no new folder behind. */
+export async function withFolderLock<Value>(
+  { dir, dryRun }: Pick<DeployOptions, "dir" | "dryRun">,
+  work: () => Promise<Value>,
+): Promise<Value> {
+  if (dryRun) return await work();
+  const [createdFolder] = await makeFolder(dir);
+  const lock = lockDirectory(dir);
+  try {
+    return await work();
+  } finally {
+    lock.release();
+    const isSaved = existsSync(join(dir, fileNames.deployment));
+    if (createdFolder !== undefined && !isSaved) await rm(createdFolder, { recursive: true });
+  }
+}

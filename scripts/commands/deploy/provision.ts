@@ -1,0 +1,262 @@
+/**
+ * `deploy --phala` and `deploy --vmm`: from a release to a verified cluster. All transactions are those of the
+ * step-by-step `deploy`, which runs once before the CVMs boot, once to admit them, and once after an upgrade.
+ */
+import { z } from "zod";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import { confirm } from "../../operations/deploy/confirm.ts";
+import {
+  type Address,
+  type Bytes32,
+  fileNames,
+  type Hosting,
+  readDeployment,
+  writeDeployment,
+} from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { formatEther } from "../../operations/deploy/report.ts";
+import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
+import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
+import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
+import {
+  awaitHealth,
+  awaitWallet,
+  createCvm,
+  updateMember,
+  updateMembers,
+} from "../../operations/provision/rollout.ts";
+import { waitUntilSolved } from "../../operations/provision/wait.ts";
+import { auditCluster } from "../../operations/verify/auditCluster.ts";
+import {
+  formatReport,
+  isAccepted,
+  type Report,
+  reportToJson,
+} from "../../operations/verify/report.ts";
+import { localVerifyOptions } from "../shared/verifyOptions.ts";
+import { withFolderLock } from "./folderLock.ts";
+import { deploy } from "./main.ts";
+import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
+import { formatClosing, formatProvisionPlan, sumCosts } from "./provisionReport.ts";
+
+const callTimeoutMs = 30_000;
+const verifyTimeoutMs = 60_000;
+
+const dryRunSchema = z.object({
+  missing: z.array(
+    z.object({ what: z.string(), to: z.string(), valueWei: z.bigint(), costWeiMax: z.bigint() }),
+  ),
+  warnings: z.array(z.string()).default([]),
+});
+
+/** @param environment holds the provider's credentials, and the members' secrets */
+export function provision(options: DeployOptions, environment = process.env): Promise<Result> {
+  return withFolderLock(options, async () => {
+    const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
+    const plan = await planProvision(rpc, options, environment);
+    const { document, fund, hasCosts } = await showPlan(rpc, plan);
+    if (options.dryRun) return { exitCode: exitCodes.success, document };
+    if (hasCosts && !options.yes && !(await confirm("Go on?"))) {
+      return { exitCode: exitCodes.failure, document, text: "Nothing was done." };
+    }
+    try {
+      return await execute(rpc, { ...plan, options: { ...plan.options, ...fund } }, document);
+    } catch (error) {
+      if (error instanceof UsageError) throw error;
+      const hint = "run the same command to go on; it creates and pays for nothing twice";
+      throw new Error(`${describeError(error).replace(/; run the same command.*/, "")}; ${hint}`, {
+        cause: error,
+      });
+    }
+  });
+}
+
+/**
+ * The wallets of new members are not known yet, so placeholders make the plan include their tokens and funds.
+ *
+ * @returns in `fund`, the option that holds the wallets' funds at the planned amount, whatever gas costs later
+ * @throws Error if the contract cannot be made ready, or the signer cannot pay
+ */
+async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
+  const { options, deployment, rollout, placements, outdated, formerHashes, payer } = plan;
+  const member = Object.fromEntries(
+    listNewcomers(plan).map((name, at) => [name, `0x${`${at + 1}`.padStart(40, "a")}`]),
+  );
+  const dryRun = await deploy({ ...options, member, dryRun: true });
+  if (dryRun.exitCode !== exitCodes.success)
+    throw new Error("nothing is done until the errors above are fixed");
+  const { missing, warnings } = dryRunSchema.parse(dryRun.document);
+  const transactions = missing.map(({ what, costWeiMax }) => ({
+    what: what.replace(/, 0xa{38}\w\w$/, ""),
+    costWeiMax,
+  }));
+  const cvmDescription = placements.length === 0 ? null : await rollout.provider.describeCvm();
+  printLine(formatProvisionPlan(plan, transactions, cvmDescription));
+  for (const warning of warnings) printError(`warning: ${warning}`);
+  if (payer !== null) await requireBalance(rpc, payer, sumCosts(transactions));
+  const fund = missing.find(({ to }) => Object.values(member).includes(to))?.valueWei;
+  return {
+    document: {
+      contract: deployment.contract,
+      release: deployment.release,
+      composeHash: rollout.composeHash,
+      plan: {
+        transactions,
+        create: placements.map(({ machine, ...placement }) => ({
+          ...placement,
+          machine: machine.name,
+        })),
+        restart: outdated.map(({ name }) => name),
+        prune: formerHashes,
+      },
+      warnings,
+    },
+    fund: fund === undefined ? {} : { fund },
+    hasCosts: [transactions, placements, outdated, formerHashes].some(({ length }) => length > 0),
+  };
+}
+
+/** Otherwise the CVMs might be running, and billed, when the ether runs out. */
+async function requireBalance(rpc: Endpoint, payer: Address, costWei: bigint): Promise<void> {
+  const balance = await createViemActions(rpc).getBalance({ address: payer });
+  if (balance >= costWei) return;
+  throw new Error(
+    `${payer} has ${formatEther(balance)}, and the plan may cost ${formatEther(costWei)}: send it more ether`,
+  );
+}
+
+function listNewcomers({ deployment: { members } }: ProvisionPlan): readonly string[] {
+  return Object.keys(members).filter((name) => members[name] === null);
+}
+
+async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Promise<Result> {
+  const { rollout, placements, outdated, formerHashes } = plan;
+  const { dir } = plan.options;
+  let { hosting } = plan.options;
+  const save = async (change: Partial<Hosting>) => {
+    hosting = { ...hosting, ...change };
+    const saved = await readDeployment(dir);
+    if (saved !== null) await writeDeployment(dir, { ...saved, hosting });
+  };
+  // The first call has saved the choices. Only the KMS needs finality, and it has all that it reads by then.
+  const sendMore = (change: Partial<DeployOptions>) =>
+    send({ ...plan.options, hosting, remove: [], wait: false, ...change });
+
+  printLine("\nContract");
+  await storeSecrets(dir, plan.secrets);
+  await send(plan.options);
+
+  if (placements.length > 0 || !hosting.hasServed) printLine("\nCVMs");
+  // A cluster that has never served cannot wait for healthy members.
+  if (!hosting.hasServed)
+    for (const member of outdated) await updateMember(rollout, hosting.members, member);
+  for (const placement of placements)
+    await save({ members: await createCvm(rollout, hosting.members, placement) });
+  const newcomers = [];
+  for (const name of listNewcomers(plan))
+    newcomers.push({ name, ...(await awaitWallet(rollout, hosting.members, name)) });
+
+  if (newcomers.length > 0) {
+    printLine("\nAdmission");
+    const isAnyDevice = (await readDeployment(dir))?.devices === "any";
+    await sendMore({
+      member: Object.fromEntries(newcomers.map(({ name, wallet }) => [name, wallet])),
+      ...(isAnyDevice
+        ? { anyDevice: false, device: await fetchDevices(rpc, plan, newcomers) }
+        : {}),
+    });
+  }
+  if (hosting.hasServed && outdated.length > 0) {
+    printLine("\nUpgrade");
+    await updateMembers(rollout, hosting.members);
+  }
+  for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
+  if (formerHashes.length > 0)
+    await send({ ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true });
+
+  printLine("\nVerification");
+  const report = await verify(plan);
+  printLine(formatReport(report));
+  const verified = { ...document, cvms: hosting.members, verification: reportToJson(report) };
+  if (!isAccepted(report))
+    return {
+      exitCode: exitCodes.failure,
+      document: { ...verified, error: "the cluster fails verification: do not use it" },
+    };
+  const password = readSecret(dir, fileNames.rootPassword);
+  if (!hosting.hasServed) printLine(`\n${await tryFirstKey(plan, report, password)}`);
+  await save({ hasServed: true });
+  return {
+    exitCode: exitCodes.success,
+    document: verified,
+    text: `\n${formatClosing(plan, password !== null)}`,
+  };
+}
+
+function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions {
+  return options;
+}
+
+/** @throws Error unless all transactions are mined */
+async function send(options: DeployOptions): Promise<void> {
+  const { exitCode } = await deploy({ ...options, yes: true });
+  if (exitCode !== exitCodes.success)
+    throw new Error("the contract is not ready, as the lines above say");
+}
+
+/** From quotes that nobody has verified yet. A wrong device would keep its member from joining, and fail `verify`. */
+async function fetchDevices(
+  rpc: Endpoint,
+  { deployment }: ProvisionPlan,
+  members: readonly { readonly name: string; readonly url: string }[],
+): Promise<readonly Bytes32[]> {
+  const issuers = await readAllowedIssuers(rpc, deployment.contract);
+  const devices = new Set<Bytes32>();
+  for (const { name, url } of members) {
+    await waitUntilSolved(name, async () => {
+      const { measurements } = await fetchAttestation({ endpoint: url }, issuers);
+      if ("unknown" in measurements) return measurements.unknown;
+      devices.add(measurements.deviceId);
+      return null;
+    });
+  }
+  return [...devices];
+}
+
+function verify({
+  options: { rpc, root, record },
+  deployment,
+  rollout,
+}: ProvisionPlan): Promise<Report> {
+  const { root: _, ...defaults } = localVerifyOptions();
+  const options = {
+    ...defaults,
+    ...(root === undefined ? {} : { root }),
+    target: deployment.contract,
+    rpc: [rpc],
+    composeHash: [rollout.composeHash.slice(2)],
+    timeoutMs: verifyTimeoutMs,
+  };
+  return auditCluster(options, { record, kms: deployment.kms });
+}
+
+/** @returns what happened */
+async function tryFirstKey(
+  { deployment }: ProvisionPlan,
+  { verdict }: Report,
+  password: string | null,
+): Promise<string> {
+  const { ALLOW_RESTORE } = deployment.values;
+  if (ALLOW_RESTORE === "on") return "No key is written, because a restore needs an empty store.";
+  const { endpoint = "", pin = null } = verdict.members[0] ?? {};
+  const isWritten =
+    password !== null && pin !== null && (await writeFirstKey({ endpoint, pin }, password));
+  return isWritten
+    ? `Root has written the key ${firstKey.key}.`
+    : `No key is written, because ${fileNames.rootPassword} does not hold root's password.`;
+}

@@ -1,0 +1,99 @@
+/** The texts of `deploy --phala` and `deploy --vmm`. */
+import { join } from "node:path";
+import { columns } from "../../lib/columns.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import { fileNames } from "../../operations/deploy/deployment.ts";
+import { formatEther } from "../../operations/deploy/report.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+
+type PlannedTransaction = { readonly what: string; readonly costWeiMax: bigint };
+
+/** @param cvmDescription the size and price of a CVM; null if none is created */
+export function formatProvisionPlan(
+  plan: ProvisionPlan,
+  transactions: readonly PlannedTransaction[],
+  cvmDescription: string | null,
+): string {
+  const { deployment, rollout, options, placements, outdated, formerHashes, secrets } = plan;
+  const { ANCHOR_EVERY_MS: anchorMs = "" } = deployment.values;
+  const facts = [
+    [
+      "contract",
+      `${deployment.contract} on chain ${deployment.chainId}, with the KMS ${deployment.kms}`,
+    ],
+    ["release", `${deployment.release}, with the compose hash ${rollout.composeHash}`],
+    [
+      "members",
+      rollout.members.length < 5
+        ? `${rollout.members.length} (use --members 5 in production)`
+        : `${rollout.members.length}`,
+    ],
+    ["anchors", anchorMs === "" ? "off" : `every ${Number(anchorMs) / 60_000} minutes`],
+  ];
+  const isAnyDevice = options.anyDevice ?? deployment.devices === "any";
+  const actions = [
+    ...Object.keys(secrets).map((name) => `Create ${join(options.dir, name)}.`),
+    ...section(
+      `Send these transactions, for at most ${formatEther(sumCosts(transactions))}:`,
+      transactions.map(({ what, costWeiMax }) => [what, formatEther(costWeiMax)]),
+    ),
+    ...section(
+      `Create these CVMs, each with ${cvmDescription}:`,
+      placements.map(({ member, machine, image }) => [
+        member,
+        machine.name,
+        machine.region ?? "",
+        image.name,
+      ]),
+    ),
+    ...(isAnyDevice
+      ? [
+          "Allow only the devices of the CVMs, once they have booted and before they become members.",
+        ]
+      : []),
+    ...section(
+      "Restart these members, one at a time:",
+      outdated.map(({ name, hasOtherFile }) => [
+        name,
+        hasOtherFile ? "with the new file" : "with its new environment",
+      ]),
+    ),
+    ...formerHashes.map((hash) => `Then no longer allow the compose hash ${hash}.`),
+    "Verify the cluster.",
+  ];
+  return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
+    "\n",
+  );
+}
+
+export function formatClosing(
+  { options, deployment, unused }: ProvisionPlan,
+  hasPassword: boolean,
+): string {
+  const { dir, root } = options;
+  const [password, backupKey] = [join(dir, fileNames.rootPassword), join(dir, fileNames.backupKey)];
+  const user = hasPassword ? `"root:$(cat ${shellWord(password)})"` : "root";
+  const rootOption = root === undefined ? "" : ` --root ${shellWord(root)}`;
+  return [
+    ...unused.map(
+      ({ id, machine }) =>
+        `The CVM ${id} on ${machine} is not a member. It costs money until you delete it.`,
+    ),
+    `The cluster ${deployment.contract} serves. To use it, run this, and then etcdctl in another terminal:`,
+    `  npx dstack-cluster connect ${deployment.contract} --rpc "$ETH_RPC_URL"${rootOption}`,
+    `  etcdctl --user=${user} get greeting`,
+    `Keep ${dir}, which upgrades need. If it has ${backupKey.slice(dir.length + 1)}, copy that to a safe place: no backup opens without it.`,
+  ].join("\n");
+}
+
+export function sumCosts(transactions: readonly PlannedTransaction[]): bigint {
+  return transactions.reduce((sum, { costWeiMax }) => sum + costWeiMax, 0n);
+}
+
+function section(heading: string, rows: readonly (readonly string[])[]): readonly string[] {
+  return rows.length === 0 ? [] : [heading, ...indent(columns(rows))];
+}
+
+function indent(lines: readonly string[]): readonly string[] {
+  return lines.map((line) => `  ${line}`);
+}

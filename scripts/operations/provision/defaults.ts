@@ -1,0 +1,119 @@
+/** The choices that `deploy` makes for the operator when it runs the CVMs. */
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import * as Value from "ox/Value";
+import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { readTextIfExists, splitLines } from "../../../node/src/lib/textFile.ts";
+import { UsageError } from "../../lib/command.ts";
+import { type Deployment, fileNames } from "../deploy/deployment.ts";
+import { ignoreSecrets } from "../deploy/files.ts";
+import { dailyGas } from "../deploy/gas.ts";
+import type { DeployOptions } from "../deploy/options.ts";
+import type { ClusterValues } from "../release/appCompose.ts";
+import { isCoreVersion, readReleases, toCoreVersion } from "../release/records.ts";
+
+export type Defaults = {
+  readonly values: ClusterValues;
+  /** The secrets that belong to these values and are not stored yet, by the names of their files. */
+  readonly secrets: Readonly<Record<string, string>>;
+};
+
+const anchorEveryMs = 3_600_000;
+/** Gas counts as cheap if a month of hourly anchors costs no more than this. */
+const anchorCostMax = Value.fromEther("0.01");
+/** The smallest CVM has 4 GB. */
+const memoryLimit = "3584MiB";
+const passwordLengthMin = 12;
+
+/**
+ * The release with its core image, unless the operator asks for the full one or has run that so far.
+ *
+ * @throws UsageError if it is not recorded
+ */
+export async function chooseRelease(
+  { record, release, full }: Pick<DeployOptions, "record" | "release" | "full">,
+  previous: Pick<Deployment, "release"> | null,
+): Promise<string> {
+  if (full === true && release !== undefined && isCoreVersion(release)) {
+    throw new UsageError(`--full and --release ${release} conflict: expected only one of them`);
+  }
+  const isFull =
+    full ??
+    (previous !== null && !isCoreVersion(release?.endsWith("+core") ? release : previous.release));
+  const recorded = (await readReleases(record)).map(({ version }) => version);
+  const version =
+    release ??
+    previous?.release ??
+    recorded.findLast((one) => isCoreVersion(one) !== isFull) ??
+    recorded.at(-1);
+  const command = `npx dstack-cluster release${isFull ? "" : " --core"} --build ghcr.io/OWNER/dstack-cluster --push`;
+  if (version === undefined)
+    throw new UsageError(`${record} lists no release: make one with \`${command}\``);
+  const [core, other] = [toCoreVersion(version), version.replace(/\+core$/, "")];
+  const chosen = isFull ? other : core;
+  if (recorded.includes(chosen)) return chosen;
+  const alternative = !isFull && recorded.includes(other) ? ", or pass --full" : "";
+  throw new UsageError(
+    `there is no release ${chosen}; recorded are: ${recorded.join(", ") || "none"}; make it with \`${command}\`${alternative}`,
+  );
+}
+
+/** The values of a new cluster that the operator has not given. It writes no file. */
+export async function chooseDefaults(
+  dir: string,
+  given: ClusterValues,
+  gasPrice: bigint,
+): Promise<Defaults> {
+  const values: Record<string, string> = {};
+  const secrets: Record<string, string> = {};
+  /** A run that was stopped may have stored the secret already. */
+  const obtain = async (name: string, create: () => Promise<string>) => {
+    const stored = readSecret(dir, name);
+    if (stored !== null) return stored;
+    secrets[name] = await create();
+    return secrets[name];
+  };
+  if (!("ROOT_PASSWORD" in given)) {
+    const password = await obtain(fileNames.rootPassword, async () =>
+      randomBytes(16).toString("hex"),
+    );
+    if (password.length < passwordLengthMin) {
+      throw new UsageError(
+        `${join(dir, fileNames.rootPassword)} has fewer than ${passwordLengthMin} characters: remove the file, and deploy creates a password`,
+      );
+    }
+    Object.assign(values, { ROOT_PASSWORD: await hashPassword(password) });
+  }
+  if (!("BACKUP_RECIPIENTS" in given)) {
+    const identity = await obtain(fileNames.backupKey, generateX25519Identity);
+    const recipient = await identityToRecipient(identity).catch(() => {
+      throw new UsageError(
+        `${join(dir, fileNames.backupKey)} is not a key of age: remove the file, and deploy creates one`,
+      );
+    });
+    Object.assign(values, { BACKUP_RECIPIENTS: recipient });
+  }
+  const monthlyGas = 30n * (dailyGas(anchorEveryMs) - dailyGas(null));
+  const anchors =
+    gasPrice * monthlyGas <= anchorCostMax ? { ANCHOR_EVERY_MS: `${anchorEveryMs}` } : {};
+  return { values: { NODE_MEMORY_LIMIT: memoryLimit, ...anchors, ...values }, secrets };
+}
+
+/** Call this before anything depends on the secrets. */
+export async function storeSecrets(dir: string, secrets: Defaults["secrets"]): Promise<void> {
+  await ignoreSecrets(dir, true);
+  for (const [name, secret] of Object.entries(secrets)) {
+    await writeDurably(join(dir, name), `${secret}\n`, { mode: 0o600, mustBeNew: true });
+  }
+}
+
+/** The first line that is no comment; null if there is no such file. */
+export function readSecret(dir: string, name: string): string | null {
+  const text = readTextIfExists(join(dir, name));
+  if (text === null) return null;
+  const isComment = (line: string) =>
+    name === fileNames.backupKey && (line === "" || line.startsWith("#"));
+  return splitLines(text).find((line) => !isComment(line)) ?? "";
+}

@@ -1,0 +1,49 @@
+/** Checks what a provider would boot, before the contract allows it. This file does no I/O. */
+import type { Bytes32 } from "../deploy/deployment.ts";
+import { computeComposeHash } from "../release/composeHash.ts";
+import { findProviderForm, type ProviderForm } from "../release/providerFile.ts";
+import type { Offer, Placement } from "./provider.ts";
+
+/**
+ * @param hashes by the members' names, the hash of the file that the provider would boot
+ * @returns undefined if that is `appCompose` byte for byte
+ * @throws Error unless all members would get the same file, and it differs from the release's only in harmless ways
+ */
+export function requireProviderForm(
+  appCompose: string,
+  hashes: ReadonlyMap<string, Bytes32>,
+): ProviderForm | undefined {
+  const [[member, hash] = ["", "0x"], ...others] = hashes;
+  const different = others.find(([, other]) => other !== hash);
+  if (different !== undefined) {
+    throw new Error(
+      `the provider would boot ${member} and ${different[0]} from different files, ${hash} and ${different[1]}: expected the release's file for both`,
+    );
+  }
+  if (hash === `0x${computeComposeHash(Buffer.from(appCompose))}`) return undefined;
+  const form = findProviderForm(appCompose, hash.slice(2));
+  if (form !== null) return form;
+  throw new Error(
+    `the provider would boot ${member} from a file that is not the release's, with the hash ${hash}. ` +
+      "It has added or changed a field, which could run as root, so that hash is not allowed. " +
+      'docs/dstack.md lists the fields that may differ, under "What is checked"',
+  );
+}
+
+/** @throws Error if the offer is not for this file, image and machine */
+export function requireOffer(
+  offer: Offer,
+  { member, machine, image, composeHash }: Placement & { readonly composeHash: Bytes32 },
+): void {
+  const comparisons = [
+    ["the compose hash", offer.composeHash, composeHash],
+    ["the OS image", offer.osImageHash, image.hash],
+    ["the device", offer.device, machine.device],
+  ] as const;
+  for (const [subject, offered, expected] of comparisons) {
+    if (offered === null || expected === null || offered === expected) continue;
+    throw new Error(
+      `the provider would boot ${member} with ${subject} ${offered}: expected ${expected}`,
+    );
+  }
+}

@@ -1,0 +1,113 @@
+/** Chooses a machine and an OS image for each member. This file does no I/O. */
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { UsageError } from "../../lib/command.ts";
+import type { Bytes32, Hosting } from "../deploy/deployment.ts";
+import { findProductionImageName, productionImages } from "../release/osImages.ts";
+import type { Cvm, Image, Machine, Placement } from "./provider.ts";
+
+export type PlacementRequest = {
+  readonly members: readonly string[];
+  /** Where earlier runs have placed members. */
+  readonly placed: Hosting["members"];
+  readonly machines: readonly Machine[];
+  /** The images that the operator has named or pinned, oldest first. If there are none, the known ones count. */
+  readonly osImages: readonly Bytes32[];
+  readonly shareMachines: boolean;
+};
+
+/**
+ * Spreads the members that have no CVM over machines, and then over regions.
+ *
+ * @throws UsageError if there are too few suitable machines
+ */
+export function placeMembers(request: PlacementRequest): readonly Placement[] {
+  const { members, placed, machines, osImages, shareMachines } = request;
+  const hasCvm = (member: string) => (placed[member]?.cvm ?? null) !== null;
+  const newcomers = members.filter((member) => !hasCvm(member));
+  if (newcomers.length === 0) return [];
+  const options = machines.flatMap((machine) => {
+    const image = machine.hasRoom ? chooseImage(machine, osImages) : null;
+    return image === null ? [] : [{ machine, image }];
+  });
+  const used = members.filter(hasCvm).map((member): Pick<Machine, "name" | "region" | "device"> => {
+    const name = placed[member]?.machine ?? "";
+    return (
+      machines.find((machine) => machine.name === name) ?? { name, region: null, device: null }
+    );
+  });
+  const countOn = ({ name, device }: (typeof used)[number]) =>
+    used.filter((other) => other.name === name || (device !== null && other.device === device))
+      .length;
+  const countIn = ({ region }: Machine) => used.filter((other) => other.region === region).length;
+  const placements = newcomers.map((member) => {
+    const isPlanned = ({ name }: Machine) => Number(name === placed[member]?.machine);
+    const [best] = options.toSorted(
+      ({ machine: a }, { machine: b }) =>
+        isPlanned(b) - isPlanned(a) || countOn(a) - countOn(b) || countIn(a) - countIn(b),
+    );
+    if (best === undefined) throw new UsageError(describeLackOfMachines(machines, osImages));
+    used.push(best.machine);
+    return { member, ...best };
+  });
+  const lossMax = Math.max(1, members.length - quorumSize(members.length));
+  const crowded = used.find((machine) => countOn(machine) > lossMax);
+  if (crowded === undefined || shareMachines) return placements;
+  throw new UsageError(
+    `${countOn(crowded)} of ${members.length} members would run on ${crowded.name}, and the cluster would stop with that machine: ` +
+      `expected more machines with room and with the OS image, of which there are ${options.length}, or --share-machines`,
+  );
+}
+
+/** A VMM does not report the hashes of its images. If a name leads to another image, the contract refuses the boot. */
+function chooseImage({ images }: Machine, osImages: readonly Bytes32[]): Image | null {
+  for (const hash of listWanted(osImages).toReversed()) {
+    const knownName = findProductionImageName(hash);
+    const unhashed = images.filter((image) => image.hash === null);
+    const image =
+      images.find((one) => one.hash === hash) ??
+      (knownName === null ? findNewest(unhashed) : unhashed.find(({ name }) => name === knownName));
+    if (image !== undefined) return { name: image.name, hash };
+  }
+  return null;
+}
+
+function listWanted(osImages: readonly Bytes32[]): readonly Bytes32[] {
+  return osImages.length > 0 ? osImages : productionImages.map(({ hash }) => hash);
+}
+
+function findNewest(images: Machine["images"]): Machine["images"][number] | undefined {
+  return images
+    .filter(({ name }) => /^dstack-[\d.]+$/.test(name))
+    .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
+    .at(-1);
+}
+
+function describeLackOfMachines(
+  machines: readonly Machine[],
+  osImages: readonly Bytes32[],
+): string {
+  const withRoom = machines.filter(({ hasRoom }) => hasRoom);
+  if (withRoom.length === 0) return "no machine has room for another CVM: try again later";
+  const wanted = listWanted(osImages).map((hash) => findProductionImageName(hash) ?? hash);
+  const offered = new Set(withRoom.flatMap(({ images }) => images.map(({ name }) => name)));
+  return (
+    `no machine offers the production image ${wanted.join(" or ")} with its published hash; offered are: ${[...offered].join(", ") || "none"}. ` +
+    "For a newer image, pass --os-image with the os_image_hash from dstack's release notes, and not from the provider"
+  );
+}
+
+/**
+ * A run may have been stopped after it created a CVM, and before it recorded that. So a member without a CVM takes one
+ * of the app's that runs on its machine, and that no other member, present or former, has.
+ */
+export function claimCvms(placed: Hosting["members"], cvms: readonly Cvm[]): Hosting["members"] {
+  const claimed = new Set(Object.values(placed).map(({ cvm }) => cvm));
+  const entries = Object.entries(placed).map(([member, { machine, cvm }]) => {
+    const id =
+      cvm ?? cvms.find((one) => one.machine === machine && !claimed.has(one.id))?.id ?? null;
+    claimed.add(id);
+    // The URL of a host may change.
+    return [member, { machine: cvms.find((one) => one.id === id)?.machine ?? machine, cvm: id }];
+  });
+  return Object.fromEntries(entries);
+}

@@ -1,0 +1,87 @@
+/** What `deploy` needs from whoever runs the CVMs. Nothing that a provider reports is trusted. */
+import type { Address, Bytes32 } from "../deploy/deployment.ts";
+
+export type Image = { readonly name: string; readonly hash: Bytes32 };
+
+export type Machine = {
+  readonly name: string;
+  readonly region: string | null;
+  /** null if only a quote can show it. */
+  readonly device: Bytes32 | null;
+  /** The gateway's domain, with `:PORT` unless that is 443. A CVM's own report overrules it. */
+  readonly gateway: string;
+  readonly hasRoom: boolean;
+  /** The production images. The hash is null if the provider does not report it. */
+  readonly images: readonly { readonly name: string; readonly hash: Bytes32 | null }[];
+};
+
+export type Cvm = {
+  readonly id: string;
+  readonly machine: string;
+  readonly state: "running" | "stopped" | "changing";
+  /** The hash of the file that it boots next. */
+  readonly composeHash: Bytes32;
+  /** null until it has booted once. */
+  readonly instanceId: string | null;
+  readonly gateway: string | null;
+  /** Why its last boot failed, if the provider reports that. */
+  readonly bootError: string | null;
+};
+
+/** One cluster, as its provider sees it. */
+export type App = {
+  readonly contract: Address;
+  readonly owner: Address;
+  /** The address of the KMS's root key. */
+  readonly kmsRoot: Address;
+  /** The text of the release's app-compose.json, before a provider has rewritten it. */
+  readonly appCompose: string;
+  /** The hash that the contract allows. */
+  readonly composeHash: Bytes32;
+};
+
+export type Placement = {
+  readonly member: string;
+  readonly machine: Machine;
+  readonly image: Image;
+};
+
+/** What a CVM would measure. null stands for something that the provider cannot tell beforehand. */
+export type Offer = {
+  readonly composeHash: Bytes32;
+  readonly osImageHash: Bytes32 | null;
+  readonly device: Bytes32 | null;
+};
+
+/** The methods that change a CVM read the member's environment file from the deployment's folder. */
+export type Provider = {
+  readonly name: string;
+  listMachines(): Promise<readonly Machine[]>;
+  listCvms(contract: Address): Promise<readonly Cvm[]>;
+  /** The size and the price of one CVM, for the plan. */
+  describeCvm(): Promise<string>;
+  /** Creates nothing, and costs nothing. */
+  offerCvm(app: Pick<App, "contract" | "appCompose">, placement: Placement): Promise<Offer>;
+  /** The compose hash that `update` would give the CVM. Changes nothing. */
+  offerUpdate(app: Pick<App, "appCompose">, cvm: Cvm): Promise<Bytes32>;
+  /** Creates a CVM, and starts it. */
+  create(app: App, placement: Placement): Promise<void>;
+  /**
+   * Gives a CVM the file and the environment. It restarts, now or soon.
+   * @param beforeRestart called just before the request that restarts it
+   */
+  update(app: App, member: string, cvm: Cvm, beforeRestart: () => Promise<void>): Promise<void>;
+  start(cvm: Cvm): Promise<void>;
+  /** The fields of the app-compose.json that the CVM boots next. */
+  fetchFile(cvm: Cvm): Promise<Readonly<Record<string, unknown>>>;
+};
+
+/** Unique among the CVMs of all clusters in an account. */
+export function nameCvm(contract: Address, member: string): string {
+  return `cluster-${contract.slice(2, 10)}-${member}`;
+}
+
+/** Providers write hex with or without 0x, in either case. */
+export function toLowerHex(text: string): `0x${string}` {
+  return `0x${text.replace(/^0x/i, "").toLowerCase()}`;
+}

@@ -1,0 +1,244 @@
+/**
+ * Brings the CVMs to the deployment's state. Each step asks the provider and the members first, so a run that was
+ * stopped goes on where it was.
+ */
+import { printLine } from "../../lib/terminal.ts";
+import type { Address, Hosting } from "../deploy/deployment.ts";
+import { parseAppCompose } from "../release/composeHash.ts";
+import { findChangedFields } from "../release/providerFile.ts";
+import {
+  buildEnvironment,
+  buildMemberUrl,
+  type EnvironmentSource,
+  readBootRecord,
+  recordBoot,
+  writeEnvironment,
+} from "./memberEnvironment.ts";
+import { fetchMemberState, findRestartObstacle, type MemberState } from "./memberState.ts";
+import { claimCvms } from "./placement.ts";
+import type { App, Cvm, Machine, Placement, Provider } from "./provider.ts";
+import { HopelessError, waitUntilSolved } from "./wait.ts";
+
+export type Rollout = App &
+  EnvironmentSource & {
+    readonly provider: Provider;
+    readonly machines: readonly Machine[];
+    readonly members: readonly string[];
+    /** The gateway of a member whose CVM and machine name none. */
+    readonly gateway: string;
+  };
+
+type Placed = Hosting["members"];
+
+/** A provider may go on reporting a CVM as stopped for this long after it was started. */
+const startMsMax = 20_000;
+
+export type Member = {
+  readonly name: string;
+  readonly cvm: Cvm;
+  readonly variables: Readonly<Record<string, string>>;
+  /** null until its CVM has booted. */
+  readonly url: string | null;
+  readonly hasOtherFile: boolean;
+  /** Whether its CVM lacks the present file or environment. */
+  readonly isOutdated: boolean;
+};
+
+/** The members that have a CVM. @throws HopelessError if the provider no longer has one of these CVMs */
+export async function listMembers(
+  rollout: Omit<Rollout, "appCompose" | "owner" | "kmsRoot">,
+  placed: Placed,
+): Promise<readonly Member[]> {
+  const { provider, contract, composeHash, machines } = rollout;
+  const names = rollout.members.filter((name) => (placed[name]?.cvm ?? null) !== null);
+  const cvms = names.length === 0 ? [] : await provider.listCvms(contract);
+  return await Promise.all(
+    names.map(async (name) => {
+      const cvm = cvms.find(({ id }) => id === placed[name]?.cvm);
+      // A wrong account or host would show none of the CVMs, so nothing is replaced unasked.
+      if (cvm === undefined) {
+        throw new HopelessError(
+          `the CVM of ${name}, ${placed[name]?.cvm} on ${placed[name]?.machine}, is not among those of ${provider.name}: ` +
+            `check the account or the host; if the CVM is lost, replace it with --remove ${name} --members ${rollout.members.length}`,
+        );
+      }
+      const gateway =
+        cvm.gateway ?? machines.find((one) => one.name === cvm.machine)?.gateway ?? rollout.gateway;
+      const variables = await buildEnvironment(rollout, name, gateway);
+      const url =
+        cvm.instanceId === null ? null : buildMemberUrl(variables, contract, cvm.instanceId);
+      const hasOtherFile = cvm.composeHash !== composeHash;
+      const record = readBootRecord(rollout, name, variables);
+      const isUnchanged =
+        record?.replaces != null && record.replaces === (await fetchMemberState(url)).bootKey;
+      const isOutdated = hasOtherFile || record === null || isUnchanged;
+      return { name, cvm, variables, url, hasOtherFile, isOutdated };
+    }),
+  );
+}
+
+/** @returns `placed` with the new CVM */
+export async function createCvm(
+  rollout: Rollout,
+  placed: Placed,
+  placement: Placement,
+): Promise<Placed> {
+  const { provider, contract, dir } = rollout;
+  const { member, machine } = placement;
+  let claimed = claimCvms(placed, await provider.listCvms(contract));
+  if (claimed[member]?.cvm === null) {
+    const variables = await buildEnvironment(rollout, member, machine.gateway);
+    await writeEnvironment(dir, member, variables);
+    await recordBoot(rollout, member, variables);
+    await provider.create(rollout, placement);
+    await waitUntilSolved(member, async () => {
+      claimed = claimCvms(placed, await provider.listCvms(contract));
+      return claimed[member]?.cvm === null ? `its new CVM is not listed on ${machine.name}` : null;
+    });
+  }
+  printLine(`  ${member} has the CVM ${claimed[member]?.cvm} on ${machine.name}`);
+  return claimed;
+}
+
+/** Waits until a member that is not admitted yet runs with its present environment. */
+export async function awaitWallet(
+  rollout: Rollout,
+  placed: Placed,
+  name: string,
+): Promise<{ url: string; wallet: Address }> {
+  const booted = await awaitMember(rollout, placed, name, ({ url }) =>
+    url === null ? "its CVM boots" : null,
+  );
+  await requireReleaseFile(rollout, name, booted.member.cvm);
+  // Phala Cloud names a CVM's gateway only once the CVM exists.
+  if (booted.member.isOutdated) await updateMember(rollout, placed, booted.member);
+  const { member, state } = await awaitMember(rollout, placed, name, (_, { wallet, problem }) =>
+    wallet === null ? (problem ?? "it has no wallet yet") : null,
+  );
+  printLine(`  ${name} runs at ${member.url}, with the wallet ${state.wallet}`);
+  return { url: member.url as string, wallet: state.wallet as Address };
+}
+
+/** Restarts the outdated members one at a time: first those that do not serve anyway, and the leader last. */
+export async function updateMembers(rollout: Rollout, placed: Placed): Promise<void> {
+  for (;;) {
+    const members = await listMembers(rollout, placed);
+    if (!members.some(({ isOutdated }) => isOutdated)) return;
+    // A stopped run may have left a member down, and then no other one could restart.
+    for (const { cvm, isOutdated } of members)
+      if (cvm.state === "stopped" && !isOutdated) await rollout.provider.start(cvm);
+    let next: Member | undefined;
+    await waitUntilSolved("the next member to restart", async () => {
+      const observed = await observeMembers(rollout, placed);
+      const rank = ({ state }: (typeof observed)[number]) =>
+        state.problem !== null ? 0 : state.isLeader ? 2 : 1;
+      next = observed
+        .filter(({ member }) => member.isOutdated)
+        .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
+      if (next === undefined) return null;
+      if (next.cvm.state === "changing") return `the CVM of ${next.name} is still changing`;
+      const obstacle = findRestartObstacle(
+        next.name,
+        new Map(observed.map(({ member, state }) => [member.name, state.problem])),
+      );
+      return obstacle === null ? null : `${next.name} is next, but ${obstacle}`;
+    });
+    if (next === undefined) return;
+    printLine(`  ${next.name} restarts`);
+    await updateMember(rollout, placed, next);
+    await awaitHealth(rollout, placed, next.name);
+    printLine(`  ${next.name} is healthy again`);
+  }
+}
+
+async function observeMembers(rollout: Rollout, placed: Placed) {
+  return await Promise.all(
+    (await listMembers(rollout, placed)).map(async (member) => {
+      const state = await fetchMemberState(member.url);
+      const problem =
+        member.cvm.state === "running" ? state.problem : `its CVM is ${member.cvm.state}`;
+      return { member, state: { ...state, problem } };
+    }),
+  );
+}
+
+/** The old process may serve on for a while after the provider has accepted the update, so this waits for a new one. */
+export async function updateMember(
+  rollout: Rollout,
+  placed: Placed,
+  { name, cvm, url, variables }: Member,
+): Promise<void> {
+  // A provider takes no update while another one is under way.
+  await waitUntilSolved(name, async () => {
+    const current = (await rollout.provider.listCvms(rollout.contract)).find(
+      ({ id }) => id === cvm.id,
+    );
+    return current?.state === "changing" ? "its CVM is still changing" : null;
+  });
+  const before = await fetchMemberState(url);
+  await writeEnvironment(rollout.dir, name, variables);
+  await rollout.provider.update(rollout, name, cvm, async () => {
+    // So a run that is stopped from here on does not make the next one restart the member again.
+    if (before.bootKey !== null) await recordBoot(rollout, name, variables, before.bootKey);
+  });
+  if (before.bootKey === null) await recordBoot(rollout, name, variables);
+  await awaitMember(rollout, placed, name, (member, { bootKey, problem }) => {
+    if (member.hasOtherFile) return "its CVM does not have the new file yet";
+    if (bootKey === null) return problem;
+    return bootKey === before.bootKey ? "it has not restarted yet" : null;
+  });
+  await recordBoot(rollout, name, variables);
+}
+
+export async function awaitHealth(rollout: Rollout, placed: Placed, name: string): Promise<void> {
+  await awaitMember(rollout, placed, name, (_, { problem }) => problem);
+}
+
+/** Starts the member's CVM if it is stopped, but only once: a CVM that gets no keys would stop again each time. */
+async function awaitMember(
+  rollout: Rollout,
+  placed: Placed,
+  name: string,
+  findProblem: (member: Member, state: MemberState) => string | null,
+): Promise<{ readonly member: Member; readonly state: MemberState }> {
+  let startedMs: number | null = null;
+  let last: { member: Member; state: MemberState } | undefined;
+  await waitUntilSolved(name, async () => {
+    const member = (await listMembers(rollout, placed)).find((one) => one.name === name);
+    if (member === undefined) return "it has no CVM";
+    const { cvm } = member;
+    if (cvm.state === "changing") return "its CVM boots";
+    if (cvm.state === "running" && cvm.bootError === null) {
+      last = { member, state: await fetchMemberState(member.url) };
+      return findProblem(member, last.state);
+    }
+    if (cvm.state === "stopped" && startedMs === null) {
+      await rollout.provider.start(cvm);
+      startedMs = performance.now();
+    } else if (cvm.bootError !== null || performance.now() - (startedMs ?? 0) >= startMsMax) {
+      await requireReleaseFile(rollout, name, cvm);
+      const cause =
+        cvm.bootError ??
+        "the provider's boot log has the cause, such as a file, OS image or machine that the contract does not allow";
+      throw new HopelessError(`the CVM of ${name}, ${cvm.id}, does not boot: ${cause}`);
+    }
+    return "its CVM starts";
+  });
+  return last as NonNullable<typeof last>;
+}
+
+/** The KMS would refuse another file anyway, but without saying what differs. */
+async function requireReleaseFile(
+  { provider, appCompose }: Rollout,
+  name: string,
+  cvm: Cvm,
+): Promise<void> {
+  const changed = findChangedFields(
+    await provider.fetchFile(cvm),
+    parseAppCompose(Buffer.from(appCompose)),
+  );
+  if (changed.length === 0) return;
+  throw new HopelessError(
+    `the CVM of ${name}, ${cvm.id}, gets no keys: its file differs from the release's in ${changed.join(", ")}`,
+  );
+}

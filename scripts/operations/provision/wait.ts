@@ -1,0 +1,45 @@
+/** Waits for a provider or a member, and shows what it waits for. */
+import { setTimeout as pause } from "node:timers/promises";
+import { describeError } from "../../lib/failure.ts";
+import { printLine } from "../../lib/terminal.ts";
+
+/** Waiting any longer would not help. */
+export class HopelessError extends Error {
+  override readonly name = "HopelessError";
+}
+
+/** A first boot downloads the node's image. */
+const timeoutMs = 20 * 60_000;
+const pollMs = { first: 250, max: 5_000 };
+const reportEveryMs = 15_000;
+
+/**
+ * Polls until `findProblem` returns null. Its errors count as problems, because providers and gateways fail now and then.
+ *
+ * @throws HopelessError from `findProblem`; Error after the timeout
+ */
+export async function waitUntilSolved(
+  subject: string,
+  findProblem: () => Promise<string | null>,
+): Promise<void> {
+  const startMs = performance.now();
+  let reportedMs = startMs;
+  for (;;) {
+    const problem = await findProblem().catch((error: unknown) => {
+      if (error instanceof HopelessError) throw error;
+      return describeError(error);
+    });
+    if (problem === null) return;
+    const nowMs = performance.now();
+    if (nowMs - startMs >= timeoutMs) {
+      throw new Error(`${subject} is not ready after ${timeoutMs / 60_000} minutes: ${problem}`);
+    }
+    if (nowMs - reportedMs >= reportEveryMs) {
+      printLine(
+        `  waiting for ${subject}, for ${Math.round((nowMs - startMs) / 1_000)} s: ${problem}`,
+      );
+      reportedMs = nowMs;
+    }
+    await pause(Math.min(Math.max(pollMs.first, (nowMs - startMs) / 10), pollMs.max));
+  }
+}

@@ -1,0 +1,84 @@
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
+import {
+  chooseDefaults,
+  chooseRelease,
+  storeSecrets,
+} from "../../../../scripts/operations/provision/defaults.ts";
+import { buildEnvironment } from "../../../../scripts/operations/provision/memberEnvironment.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const gwei = 10n ** 9n;
+
+test.each([
+  { options: {}, previous: null, expected: "2.0.0+core" },
+  { options: { full: true }, previous: null, expected: "3.0.0" },
+  { options: { release: "1.0.0" }, previous: null, expected: "1.0.0+core" },
+  { options: {}, previous: "1.0.0+core", expected: "1.0.0+core" },
+  { options: { release: "2.0.0" }, previous: "1.0.0", expected: "2.0.0" },
+  { options: { release: "2.0.0+core" }, previous: "1.0.0", expected: "2.0.0+core" },
+  { options: { full: false }, previous: "1.0.0", expected: "1.0.0+core" },
+  { options: { release: "3.0.0" }, previous: null, expected: "or pass --full" },
+])(
+  "with $options after $previous, the release is $expected",
+  async ({ options, previous, expected }) => {
+    const folder = temporaryFolder();
+    let record = "";
+    for (const version of ["1.0.0", "1.0.0+core", "2.0.0+core", "2.0.0", "3.0.0"])
+      record = await recordPlaceholderRelease(folder, version);
+    const chosen = await chooseRelease(
+      { record, ...options },
+      previous === null ? null : { release: previous },
+    ).catch(({ message }: Error) => message.split(", ").at(-1));
+    expect(chosen).toBe(expected);
+  },
+);
+
+test("anchors are on only where gas is cheap", async () => {
+  const given = { ROOT_PASSWORD: "none", BACKUP_RECIPIENTS: "" };
+  expect(await chooseDefaults(temporaryFolder(), given, gwei / 100n)).toMatchObject({
+    values: { ANCHOR_EVERY_MS: "3600000" },
+  });
+  expect((await chooseDefaults(temporaryFolder(), given, gwei)).values).not.toHaveProperty(
+    "ANCHOR_EVERY_MS",
+  );
+});
+
+test("secrets that a stopped run has stored are used again", async () => {
+  const dir = temporaryFolder();
+  const first = await chooseDefaults(dir, {}, gwei);
+  expect(readdirSync(dir)).toEqual([]);
+  await storeSecrets(dir, first.secrets);
+  const { BACKUP_RECIPIENTS } = first.values;
+  const second = await chooseDefaults(dir, {}, gwei);
+  expect([second.secrets, second.values]).toEqual([
+    {},
+    expect.objectContaining({ BACKUP_RECIPIENTS }),
+  ]);
+});
+
+test("a stored password that is too short is refused", async () => {
+  const dir = temporaryFolder();
+  writeFileSync(join(dir, "root-password"), "short\n");
+  await expect(chooseDefaults(dir, {}, gwei)).rejects.toThrow("fewer than 12 characters");
+});
+
+test("a member gets a secret of the command's environment only if a value needs it", async () => {
+  const values = { RPC_URLS: "https://rpc.example/{key}" };
+  const source = { dir: temporaryFolder(), values, contract: `0x${"11".repeat(20)}` } as const;
+  await expect(
+    buildEnvironment({ ...source, environment: {} }, "node1", "gateway.test"),
+  ).rejects.toThrow("RPC_KEYS");
+  const environment = { RPC_KEYS: "key1", DATABASE_PASSWORD: "another project's" };
+  expect(await buildEnvironment({ ...source, environment }, "node1", "gateway.test:9204")).toEqual({
+    ENDPOINT: "https://{instanceId}-8080s.{gatewayDomain}:9204",
+    PEER_ENDPOINT: "{instanceId}-8181s.{gatewayDomain}:9204",
+    GATEWAY_DOMAIN: "gateway.test",
+    RPC_KEYS: "key1",
+  });
+  await expect(
+    buildEnvironment({ ...source, environment }, "node1", "a\nTOKEN_ID=1"),
+  ).rejects.toThrow("expected a domain");
+});

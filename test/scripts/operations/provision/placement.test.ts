@@ -1,0 +1,121 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { claimCvms, placeMembers } from "../../../../scripts/operations/provision/placement.ts";
+import type { Cvm, Machine } from "../../../../scripts/operations/provision/provider.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+
+const [known] = productionImages;
+const otherHash = `0x${"ab".repeat(32)}` as const;
+
+function makeMachine(name: string, change: Partial<Machine> = {}): Machine {
+  return {
+    name,
+    region: null,
+    device: null,
+    gateway: "gateway.test",
+    hasRoom: true,
+    images: [known],
+    ...change,
+  };
+}
+
+function place(
+  machines: readonly Machine[],
+  count: number,
+  change: Partial<Parameters<typeof placeMembers>[0]> = {},
+) {
+  const members = Array.from({ length: count }, (_, at) => `node${at + 1}`);
+  return placeMembers({
+    members,
+    placed: {},
+    machines,
+    osImages: [],
+    shareMachines: false,
+    ...change,
+  });
+}
+
+test("no device gets so many members that the others lack a quorum, unless the placement is refused", () => {
+  const machine = fc.record({ device: fc.nat(5), region: fc.nat(2), hasRoom: fc.boolean() });
+  fc.assert(
+    fc.property(
+      fc.array(machine, { maxLength: 8 }),
+      fc.integer({ min: 3, max: 7 }),
+      (drawn, count) => {
+        const machines = drawn.map(({ device, region, hasRoom }, at) =>
+          makeMachine(`m${at}`, { device: `0x${device}`, region: `${region}`, hasRoom }),
+        );
+        const devices = new Set(
+          machines.filter(({ hasRoom }) => hasRoom).map(({ device }) => device),
+        );
+        const lossMax = Math.floor((count - 1) / 2);
+        if (devices.size * lossMax < count) {
+          expect(() => place(machines, count)).toThrow(/--share-machines|has room/);
+          return;
+        }
+        const chosen = place(machines, count).map(({ machine }) => machine);
+        expect(chosen.filter(({ hasRoom }) => hasRoom)).toHaveLength(count);
+        for (const device of devices)
+          expect(chosen.filter((one) => one.device === device).length).toBeLessThanOrEqual(lossMax);
+      },
+    ),
+  );
+});
+
+test("members go to different regions first", () => {
+  const machines = ["a", "a", "b", "c"].map((region, at) => makeMachine(`m${at}`, { region }));
+  expect(place(machines, 3).map(({ machine }) => machine.name)).toEqual(["m0", "m2", "m3"]);
+});
+
+test("a repeated run keeps the machine that the contract already allows", () => {
+  const placed = { node1: { machine: "m0", cvm: "1" }, node2: { machine: "m3", cvm: null } };
+  const placements = place(
+    ["m0", "m1", "m2", "m3"].map((name) => makeMachine(name)),
+    3,
+    { placed },
+  );
+  expect(placements.map(({ member, machine }) => [member, machine.name])).toEqual([
+    ["node2", "m3"],
+    ["node3", "m1"],
+  ]);
+});
+
+test("--share-machines puts all members on one machine", () => {
+  expect(place([makeMachine("m0")], 3, { shareMachines: true })).toHaveLength(3);
+});
+
+test("an image with a known name and another hash is used only if the operator names that hash", () => {
+  const machines = [makeMachine("m0", { images: [{ name: known.name, hash: otherHash }] })];
+  expect(() => place(machines, 1)).toThrow("no machine offers the production image");
+  expect(place(machines, 1, { osImages: [otherHash] })[0]?.image.hash).toBe(otherHash);
+});
+
+test("on a host that reports no hashes, a known image is found by its name, and another one is the newest", () => {
+  const images = ["dstack-0.6.10", known.name, "dstack-nvidia-0.7.0"].map((name) => ({
+    name,
+    hash: null,
+  }));
+  const machines = [makeMachine("m0", { images })];
+  expect(place(machines, 1)[0]?.image).toEqual(known);
+  expect(place(machines, 1, { osImages: [otherHash] })[0]?.image).toEqual({
+    name: "dstack-0.6.10",
+    hash: otherHash,
+  });
+});
+
+test("a member claims an unrecorded CVM on its machine, but never that of a former member", () => {
+  const cvms = [
+    ["old", "m0"],
+    ["new", "m0"],
+  ].map(([id, machine]) => ({ id, machine }) as Cvm);
+  const placed = {
+    node2: { machine: "m0", cvm: null },
+    node3: { machine: "m0", cvm: null },
+    node1: { machine: "m0", cvm: "old" },
+  };
+  expect(Object.values(claimCvms(placed, cvms)).map(({ cvm }) => cvm)).toEqual([
+    "new",
+    null,
+    "old",
+  ]);
+});
