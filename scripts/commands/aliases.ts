@@ -4,9 +4,10 @@
  */
 
 import { Command } from "commander";
-import type { Result } from "../lib/command.ts";
+import { type Result, UsageError } from "../lib/command.ts";
 import { addSpecOptions } from "../operations/deployments/specOptions.ts";
 import { command as deployCommand, parseDeployOptions } from "./deploy/cli.ts";
+import { requireNoProviderOptions } from "./deploy/providerOptions.ts";
 import { imageCommand } from "./deployment/cli.ts";
 
 /**
@@ -38,6 +39,14 @@ export async function main(args: readonly string[]): Promise<Result> {
   // This parse prints the help, which lists both forms.
   command().parse(args, { from: "user" });
   const options = parseDeployOptions(args);
+  if (options.phala === true || options.vmm !== undefined) {
+    const { provision } = await import("./deploy/provision.ts");
+    if (options.rehearse)
+      return (await import("./rehearsal/provider.ts")).rehearseProvider(options, provision);
+    if (options.keep === true) throw new UsageError("--keep: expected --rehearse as well");
+    return provision(options);
+  }
+  requireNoProviderOptions(options);
   const { deployWithLock } = await import("./deploy/main.ts");
   if (!options.rehearse) return deployWithLock(options);
   return (await import("./rehearsal/main.ts")).rehearse(options, deployWithLock);

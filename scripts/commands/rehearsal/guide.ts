@@ -1,4 +1,4 @@
-/** Follows docs/dstack.md from step 3 to the end of an upgrade, and prints each step. */
+/** Follows "Step by step" in docs/dstack.md from step 3 to the end of an upgrade, and prints each step. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
@@ -6,15 +6,16 @@ import { attestationRoot } from "../../clusterAccess/layout.ts";
 import { getChainPort, getPccsPort } from "../../clusterAccess/ports.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printLine } from "../../lib/terminal.ts";
-import { areAgentsListening } from "../../local/agents.ts";
-import type { Container } from "../../local/rehearsal/container.ts";
-import { findKmsRefusal } from "../../local/rehearsal/kms.ts";
-import { createMachine, type Machine } from "../../local/rehearsal/machine.ts";
+import { type Container, createNodeContainer } from "../../local/rehearsal/container.ts";
+import { findKmsRefusal, osImageHash } from "../../local/rehearsal/kms.ts";
+import { createMachine, type Machine, startPccs } from "../../local/rehearsal/machine.ts";
 import { createOperator, type Operator } from "../../local/rehearsal/operator.ts";
 import type { Processes } from "../../local/rehearsal/processes.ts";
 import { address, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
+import { readEnvironment } from "../../operations/deploy/files.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { type Deploy, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
+import { writeEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 
 export type Rehearsal = {
@@ -57,7 +58,9 @@ export async function followGuide(rehearsal: Rehearsal): Promise<Result> {
   const cluster = await createCluster(rehearsal);
   const { machines, operator } = cluster;
   const file = await readAppCompose(options.dir);
-  const containers = await Promise.all(machines.map((machine) => machine.boot(file.appCompose)));
+  const containers = await Promise.all(
+    machines.map((machine) => boot(machine, options.dir, file.appCompose)),
+  );
   const first = { ...file, containers };
   printLine(`  ${rehearsal.names.join(", ")} booted the compose hash ${first.composeHash}`);
 
@@ -90,20 +93,14 @@ async function createCluster(rehearsal: Rehearsal): Promise<Cluster> {
   const { options, processes, names, scratch, basePort, rootPassword } = rehearsal;
   const { dir, rpc } = options;
   const addresses = z.object({ kms: address, contract: address }).parse(await readDeployment(dir));
-  const pccsPort = getPccsPort(basePort);
-  await processes.start("pccs", [
-    ...[processes.programs.simulatorMain, "--socket-dir", scratch],
-    ...["--instances", "0", "--pccs-port", `${pccsPort}`],
-  ]);
-  await processes.waitFor("pccs", async () =>
-    (await areAgentsListening({ socketDir: scratch, nodes: [], pccsPort }))
-      ? null
-      : "does not listen",
-  );
+  await startPccs(processes, scratch, getPccsPort(basePort));
   const common = { ...addresses, dir, rpc, scratch, basePort };
   const machines = await Promise.all(
-    names.map((name, index) => createMachine(processes, { ...common, name, number: index + 1 })),
+    names.map((name, index) =>
+      createMachine(processes, { ...common, name, device: name, osImageHash, number: index + 1 }),
+    ),
   );
+  for (const machine of machines) await writeEnvironment(dir, machine.name, machine.addresses);
   const operator = createOperator(processes, {
     ...common,
     attestationRoot: attestationRoot(scratch),
@@ -112,6 +109,14 @@ async function createCluster(rehearsal: Rehearsal): Promise<Cluster> {
     rootPassword,
   });
   return { ...rehearsal, ...addresses, machines, operator };
+}
+
+/** Resolves once the node has started. */
+async function boot(machine: Machine, dir: string, appCompose: string): Promise<Container> {
+  await machine.startGuest(appCompose);
+  const container = createNodeContainer(appCompose, await readEnvironment(dir, machine.name));
+  await machine.startNode(container);
+  return container;
 }
 
 async function upgrade(
@@ -126,7 +131,7 @@ async function upgrade(
   const containers: Container[] = [];
   for (const machine of machines) {
     await machine.stop();
-    containers.push(await machine.boot(file.appCompose));
+    containers.push(await boot(machine, options.dir, file.appCompose));
     await waitUntilHealthy(machines);
     printLine(`  ${machine.name} is healthy with the compose hash ${file.composeHash}`);
   }
@@ -141,8 +146,8 @@ async function tryOldRelease(cluster: Cluster, old: Rollout, current: Rollout): 
   const [[machine], [container], [successor]] = [machines, old.containers, current.containers];
   if (!(machine && container && successor)) throw new Error("a cluster has at least one member");
 
-  const boot = { ...cluster, name: machine.name, rpc: options.rpc };
-  const refusal = await findKmsRefusal(boot, old.appCompose);
+  const measured = { ...cluster, device: machine.name, osImageHash, rpc: options.rpc };
+  const refusal = await findKmsRefusal(measured, old.appCompose);
   if (refusal === null) throw new Error(`the KMS still gives keys to ${old.composeHash}`);
   printLine(`  under the old hash, the KMS gives it no keys: ${refusal}`);
 

@@ -29,6 +29,7 @@ import {
 } from "../../operations/deploy/rehearse.ts";
 import { findSecrets } from "../../operations/release/appCompose.ts";
 import { followGuide } from "./guide.ts";
+import { abortOnStopRequest } from "./stopRequest.ts";
 
 export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<Result> {
   const obstacle = findOptionWithoutMachines(options);
@@ -46,15 +47,6 @@ export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<
   const signal = abortOnStopRequest();
   const run = (prepared: DeployOptions) => runMachines(prepared, deploy, signal);
   return await onRehearsalChain(options, run, [...options.osImage, osImageHash]);
-}
-
-/** The handlers stay after the first signal: npx passes Ctrl-C on, so it arrives twice, the second time during cleanup. */
-function abortOnStopRequest(): AbortSignal {
-  const controller = new AbortController();
-  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.on(name, () => controller.abort(new Error(`the rehearsal was stopped by ${name}`)));
-  }
-  return controller.signal;
 }
 
 /** Leaves no process and no disk behind, however the rehearsal ends. */

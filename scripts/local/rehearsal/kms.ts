@@ -12,13 +12,17 @@ const rpcTimeoutMs = 30_000;
 /** The simulator's default image. */
 export const osImageHash = Hex.fromBytes(createFakeImage("simulator").osImageHash);
 
-/** Each machine is a device of its own, which has its member's name and the simulator's default seed. */
+/** The id of the device with this name and the simulator's default seed. */
 export function getDeviceId(name: string): Hex.Hex {
   return Hex.fromBytes(deriveDevice("dstack-cluster", name).deviceId);
 }
 
-type Boot = {
-  readonly name: string;
+export type Boot = {
+  /** The name of the machine's device. */
+  readonly device: string;
+  readonly osImageHash: Hex.Hex;
+  /** Phala Cloud's KMS reads only final blocks. */
+  readonly blockTag?: "latest" | "finalized";
   readonly rpc: string;
   readonly kms: Hex.Hex;
   readonly contract: Hex.Hex;
@@ -26,14 +30,14 @@ type Boot = {
 
 /** @returns null if the machine gets the app's keys with this app-compose.json */
 export async function findKmsRefusal(
-  { name, rpc, kms, contract }: Boot,
+  { device, osImageHash, blockTag = "latest", rpc, kms, contract }: Boot,
   appCompose: string,
 ): Promise<string | null> {
   const { readContract } = createViemActions(createRpcEndpoint(rpc, 0, rpcTimeoutMs));
   const bootInfo = {
     appId: contract,
     composeHash: `0x${computeComposeHash(Buffer.from(appCompose))}`,
-    deviceId: getDeviceId(name),
+    deviceId: getDeviceId(device),
     osImageHash,
     tcbStatus: "UpToDate",
     advisoryIds: [],
@@ -47,6 +51,7 @@ export async function findKmsRefusal(
     abi: developmentKmsAbi,
     functionName: "isAppAllowed",
     args: [bootInfo],
+    blockTag,
   });
   return isAllowed ? null : reason;
 }

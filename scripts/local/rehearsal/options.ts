@@ -5,7 +5,7 @@ import { host, nodeCountMax } from "../../clusterAccess/ports.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { getDeviceId, osImageHash } from "./kms.ts";
 
-const unusableValues = [
+export const unusableValues = [
   // These name other servers, or files and programs in a CVM.
   ...["RPC_URLS", "RPC_QUORUM", "PCCS_URL", "PCCS_CERTIFICATE", "DATABASE_URL", "IPFS_API_URL"],
   ...["REPUTATION_BOOK", "REPUTATION_RPC_URLS", "DOCKER_SOCKET", "SERVICES"],
@@ -45,18 +45,21 @@ export async function adaptOptions(
   { names, pccsPort, rootPassword }: Surroundings,
 ): Promise<DeployOptions> {
   const { rpc, values, anyDevice, device, osImage } = options;
-  const usable = Object.entries(values).filter(([name]) => !unusableValues.includes(name));
+  const usable = Object.entries(values).filter(
+    // An empty value stays, so that the rehearsal refuses it as the deployment would.
+    ([name, value]) => value === "" || !unusableValues.includes(name),
+  );
   return {
     ...options,
     prune: false,
     device: anyDevice === true ? device : [...device, ...names.map(getDeviceId)],
     osImage: osImage.length === 0 ? [] : [...osImage, osImageHash],
     values: {
+      ROOT_PASSWORD: await hashPassword(rootPassword),
       ...Object.fromEntries(usable),
       RPC_URLS: rpc,
       ...(isThisMachine(rpc) ? {} : { RPC_PLAINTEXT: "allowed" }),
       PCCS_URL: `http://${host}:${pccsPort}`,
-      ROOT_PASSWORD: await hashPassword(rootPassword),
     },
   };
 }

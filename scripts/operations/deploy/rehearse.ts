@@ -107,8 +107,11 @@ type ContinueOptions = Pick<DeployOptions, "dir" | "record" | "rpc"> & {
   readonly unlocked: string | undefined;
 };
 
-async function startChain(): Promise<{ readonly url: string; readonly stop: () => void }> {
-  const args = ["--host", "127.0.0.1", "--port", "0", "--chain-id", `${chainId}`];
+/** @param anvilOptions more options for anvil */
+export async function startChain(
+  anvilOptions: readonly string[] = [],
+): Promise<{ readonly url: string; readonly stop: () => void }> {
+  const args = ["--host", "127.0.0.1", "--port", "0", "--chain-id", `${chainId}`, ...anvilOptions];
   const program = await findOrFetchFoundryProgram("anvil");
   const anvil = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
   for await (const line of createInterface(anvil.stdout)) {

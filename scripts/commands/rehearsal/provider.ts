@@ -1,0 +1,153 @@
+/** `deploy --rehearse` with `--phala` or `--vmm`: the real command, against a simulated provider. */
+import "../../local/rehearsal/localhostNames.ts";
+import { once } from "node:events";
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { lockDirectory } from "../../../node/src/storage/lock.ts";
+import { rejectOnAbort } from "../../lab/bench/interruption.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { unusableValues } from "../../local/rehearsal/options.ts";
+import {
+  type SimulatedProviders,
+  startSimulatedProviders,
+} from "../../local/rehearsal/providers.ts";
+import { checkValues } from "../../operations/deploy/chooseDeployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { placeholderValues, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
+import { readReleases, toCoreVersion, toPackageVersion } from "../../operations/release/records.ts";
+import { abortOnStopRequest } from "./stopRequest.ts";
+
+type Provision = (options: DeployOptions, environment: NodeJS.ProcessEnv) => Promise<Result>;
+
+/** The real command creates root's password, and refuses other kinds of TLS. */
+const usableValues = ["TLS", "ROOT_PASSWORD"];
+
+export async function rehearseProvider(
+  options: DeployOptions,
+  provision: Provision,
+): Promise<Result> {
+  const conflicts = {
+    "--rpc": options.rpc !== "",
+    "--no-machines": !options.machines,
+    "--owner": options.owner !== undefined,
+  };
+  const [conflict] = Object.entries(conflicts).find(([, isGiven]) => isGiven) ?? [];
+  if (conflict !== undefined)
+    throw new UsageError(
+      `a rehearsal with a provider has its own chain, owner and machines: leave out ${conflict}`,
+    );
+  checkValues({ ...placeholderValues, ...options.values });
+  const dir = join(options.dir, "rehearsal");
+  await requireUnused(join(dir, "logs"));
+  await rm(dir, { recursive: true, force: true });
+  const signal = abortOnStopRequest();
+  const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0);
+  const lock = lockDirectory(join(dir, "logs"));
+  const close = () => providers.close().finally(() => lock.release());
+  try {
+    const adapted = await adaptOptions({ ...options, dir }, providers);
+    // The user's own credentials must not reach even a simulated provider.
+    const { PATH, HOME } = process.env;
+    const result = await Promise.race([
+      provision(adapted, { PATH, HOME, ...providers.environment }),
+      rejectOnAbort(signal),
+    ]);
+    if (options.keep !== true || result.exitCode !== exitCodes.success) {
+      await close();
+      return {
+        ...result,
+        text: `\nThis was a rehearsal: its chain and its machines are gone, and its files are in ${dir}. With --keep they stay.`,
+      };
+    }
+    const text = [result.text ?? "", "", await describeKeptRehearsal(adapted, providers)].join(
+      "\n",
+    );
+    return {
+      ...result,
+      text,
+      ongoingWork: (signal.aborted ? Promise.resolve() : once(signal, "abort")).then(close),
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** @throws Error while a rehearsal that was kept still uses the folder */
+async function requireUnused(logDir: string): Promise<void> {
+  await makeFolder(logDir);
+  lockDirectory(logDir).release();
+}
+
+async function adaptOptions(
+  options: DeployOptions,
+  providers: SimulatedProviders,
+): Promise<DeployOptions> {
+  const { rpc, kms, operator, root, vmmUrls, values } = providers;
+  const isUnusable = (name: string) =>
+    unusableValues.includes(name) && !usableValues.includes(name);
+  const unused = [
+    ...Object.keys(options.values).filter(isUnusable),
+    ...(["device", "osImage"] as const).flatMap((name) =>
+      options[name].length > 0 ? [name === "device" ? "--device" : "--os-image"] : [],
+    ),
+  ];
+  if (unused.length > 0) printLine(`The simulated machines do not use your ${unused.join(", ")}.`);
+  const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
+  const isRecorded = (await readReleases(options.record)).length > 0;
+  return {
+    ...rest,
+    ...(isRecorded ? {} : await makeUpRelease(options, options.release ?? "0.0.0-rehearsal")),
+    ...(options.vmm === undefined ? {} : { vmm: vmmUrls }),
+    values: {
+      // Gas is cheap on Base, which turns anchors on, but not on anvil.
+      ANCHOR_EVERY_MS: "3600000",
+      ...Object.fromEntries(Object.entries(options.values).filter(([name]) => !isUnusable(name))),
+      ...values,
+    },
+    rpc,
+    kms,
+    root,
+    device: [],
+    osImage: [],
+    unlocked: operator,
+    ledger: false,
+    trezor: false,
+    calldata: false,
+    yes: true,
+    wait: true,
+  };
+}
+
+async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">, version: string) {
+  const release = full === true ? toPackageVersion(version) : toCoreVersion(version);
+  return { release, record: await recordPlaceholderRelease(dir, release) };
+}
+
+async function describeKeptRehearsal(
+  options: DeployOptions,
+  { environment, operator, root }: SimulatedProviders,
+): Promise<string> {
+  const { dir, vmm, record } = options;
+  const file = join(dir, "rehearsal.sh");
+  await writeFile(
+    file,
+    Object.entries(environment)
+      .map(([name, value]) => `export ${name}=${shellWord(value)}\n`)
+      .join(""),
+  );
+  const next = await makeUpRelease(options, "0.0.1-rehearsal");
+  const command = [
+    `npx dstack-cluster deploy ${vmm === undefined ? "--phala" : `--vmm ${vmm.join(" ")}`} --dir ${shellWord(dir)}`,
+    `--unlocked ${operator} --wait --root ${shellWord(root)}`,
+  ].join(" ");
+  return [
+    `This is a rehearsal. It runs until Ctrl-C. In each other terminal, first run: . ${shellWord(file.startsWith("/") ? file : `./${file}`)}`,
+    "To repeat the deployment, and to upgrade to a made-up release:",
+    `  ${command} --record ${shellWord(record)}`,
+    `  ${command} --record ${shellWord(next.record)} --release ${next.release}`,
+  ].join("\n");
+}

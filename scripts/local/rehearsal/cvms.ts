@@ -1,0 +1,126 @@
+/** The CVMs of a simulated provider. As with a real one, a request returns at once, and the CVM boots afterwards. */
+import { randomUUID } from "node:crypto";
+import { getNodePorts, nodeCountMax } from "../../clusterAccess/ports.ts";
+import { describeError } from "../../lib/failure.ts";
+import { createNodeContainer } from "./container.ts";
+import { decryptEnvironment } from "./environmentKey.ts";
+import type { Gateway } from "./gateway.ts";
+import type { Boot } from "./kms.ts";
+import { createMachine } from "./machine.ts";
+import type { Processes } from "./processes.ts";
+
+export type CvmSettings = {
+  readonly name: string;
+  /** 40 hex digits. */
+  readonly appId: string;
+  /** The name of the machine, and of its device. */
+  readonly machine: string;
+  /** The domain of the machine's gateway. */
+  readonly domain: string;
+  readonly image: { readonly name: string; readonly hash: `0x${string}` };
+  /** The file and the encrypted environment for the next boot. */
+  appCompose: string;
+  encryptedEnv: string;
+};
+
+export type SimulatedCvm = CvmSettings & {
+  readonly id: string;
+  status: "stopped" | "starting" | "running" | "stopping";
+  instanceId: string | null;
+  bootError: string;
+  /** How often it was started. */
+  bootCount: number;
+  start(): void;
+  stop(): void;
+};
+
+export type Cvms = {
+  readonly all: readonly SimulatedCvm[];
+  /** The new CVM is stopped. @throws Error if there is no room */
+  create(settings: CvmSettings): Promise<SimulatedCvm>;
+};
+
+export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
+  readonly processes: Processes;
+  readonly gateway: Gateway;
+  /** The folder for all sockets and disks. */
+  readonly scratch: string;
+  readonly basePort: number;
+};
+
+export function createCvms(options: CvmsOptions): Cvms {
+  const all: SimulatedCvm[] = [];
+  let count = 0;
+  return {
+    all,
+    async create(settings) {
+      if (count === nodeCountMax) throw new Error(`a rehearsal has room for ${nodeCountMax} CVMs`);
+      count += 1;
+      const cvm = await createCvm(options, settings, count);
+      all.push(cvm);
+      return cvm;
+    },
+  };
+}
+
+async function createCvm(
+  options: CvmsOptions,
+  settings: CvmSettings,
+  number: number,
+): Promise<SimulatedCvm> {
+  const { processes, gateway, basePort } = options;
+  const { appId, machine: device, image, domain } = settings;
+  const identity = {
+    name: `cvm${number}`,
+    number,
+    device,
+    contract: `0x${appId}`,
+    osImageHash: image.hash,
+  } as const;
+  const machine = await createMachine(processes, { ...options, ...identity });
+  const { http, peer } = getNodePorts(basePort, number);
+  let queue = Promise.resolve();
+  let pendingCount = 0;
+  /** The status stays transient until the last request is done. */
+  const enqueue = (status: SimulatedCvm["status"], work: () => Promise<SimulatedCvm["status"]>) => {
+    cvm.status = status;
+    pendingCount += 1;
+    queue = queue.then(async () => {
+      const result = await work().catch((error: unknown) => {
+        cvm.bootError = describeError(error);
+        return "stopped" as const;
+      });
+      pendingCount -= 1;
+      if (pendingCount === 0) cvm.status = result;
+    });
+  };
+
+  async function boot(): Promise<"running"> {
+    const { appCompose, encryptedEnv } = cvm;
+    await machine.stop();
+    cvm.instanceId = await machine.startGuest(appCompose);
+    gateway.routes
+      .set(`${cvm.instanceId}-8080s.${domain}`, http)
+      .set(`${cvm.instanceId}-8181s.${domain}`, peer);
+    const container = createNodeContainer(appCompose, decryptEnvironment(appId, encryptedEnv));
+    // A provider does not notice whether the container runs.
+    machine.startNode(container).catch(() => undefined);
+    return "running";
+  }
+
+  const cvm: SimulatedCvm = {
+    ...settings,
+    id: randomUUID(),
+    status: "stopped",
+    instanceId: null,
+    bootError: "",
+    bootCount: 0,
+    start() {
+      cvm.bootError = "";
+      cvm.bootCount += 1;
+      enqueue("starting", boot);
+    },
+    stop: () => enqueue("stopping", () => machine.stop().then(() => "stopped")),
+  };
+  return cvm;
+}

@@ -1,0 +1,125 @@
+/** Starts all that `deploy --phala` and `deploy --vmm` talk to: a chain, a KMS, a gateway and the providers' APIs. */
+import { once } from "node:events";
+import { mkdtemp, rm } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { getRequestListener } from "@hono/node-server";
+import type { Hono } from "hono";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { attestationRoot } from "../../clusterAccess/layout.ts";
+import { findBasePort, getPccsPort, host, nodeCountMax } from "../../clusterAccess/ports.ts";
+import { deployDevelopmentKms } from "../../contracts/kms.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import type { Address } from "../../operations/deploy/deployment.ts";
+import { startChain } from "../../operations/deploy/rehearse.ts";
+import { findPrograms } from "../programs.ts";
+import { type Cvms, createCvms } from "./cvms.ts";
+import { localhostNamesModule, startGateway } from "./gateway.ts";
+import { startPccs } from "./machine.ts";
+import type { Dishonesty } from "./phalaCatalog.ts";
+import { createProcesses } from "./processes.ts";
+import { simulatedImages } from "./simulatedImages.ts";
+import { createSimulatedVmm } from "./simulatedVmm.ts";
+
+export type SimulatedProviders = {
+  readonly rpc: string;
+  readonly kms: Address;
+  /** An unlocked account with ether. */
+  readonly operator: Address;
+  /** The file with the root certificate of the machines' quotes. */
+  readonly root: string;
+  readonly vmmUrls: readonly string[];
+  readonly gatewayPort: number;
+  /** The values with which members use the chain and the collateral here. */
+  readonly values: { readonly RPC_URLS: string; readonly PCCS_URL: string };
+  /** The variables with which a command reaches all this. */
+  readonly environment: Readonly<Record<string, string>>;
+  readonly cvms: Cvms;
+  /** How the simulated Phala Cloud cheats from now on. */
+  readonly dishonesty: Set<Dishonesty>;
+  /** Leaves no process and no disk behind. */
+  close(): Promise<void>;
+};
+
+/** A block is final after two seconds. */
+const anvilOptions = ["--block-time", "1", "--mixed-mining", "--slots-in-an-epoch", "1"];
+const rpcTimeoutMs = 30_000;
+const apiKey = "phak_simulated";
+
+/** @param vmmCount the number of hosts; with none, Phala Cloud is simulated */
+export async function startSimulatedProviders(
+  logDir: string,
+  vmmCount: number,
+): Promise<SimulatedProviders> {
+  const cleanups: (() => unknown)[] = [];
+  const close = async () => {
+    for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
+  };
+  async function listen(app: Hono): Promise<string> {
+    const server = createServer(getRequestListener(app.fetch, { overrideGlobalObjects: false }));
+    cleanups.push(() => server.close().closeAllConnections());
+    await once(server.listen(0, host), "listening");
+    return `http://${host}:${(server.address() as AddressInfo).port}`;
+  }
+  try {
+    await makeFolder(logDir);
+    // The sockets' paths must be short, so this folder is not in the deployment's.
+    const scratch = await mkdtemp(join(tmpdir(), "rehearsal-"));
+    cleanups.push(() => rm(scratch, { recursive: true, force: true }));
+    const { url: rpc, stop } = await startChain(anvilOptions);
+    cleanups.push(stop);
+    const endpoint = createRpcEndpoint(rpc, 0, rpcTimeoutMs);
+    const kms = await deployDevelopmentKms(
+      endpoint,
+      simulatedImages.map(({ hash }) => hash),
+    );
+    const gateway = await startGateway();
+    const processes = createProcesses(await findPrograms(undefined), logDir);
+    cleanups.push(gateway.close, processes.close);
+    const basePort = await findBasePort(nodeCountMax);
+    await startPccs(processes, scratch, getPccsPort(basePort));
+    const cvms = createCvms({
+      processes,
+      gateway,
+      scratch,
+      basePort,
+      rpc,
+      kms,
+      blockTag: "finalized",
+    });
+    const dishonesty = new Set<Dishonesty>();
+    const vmms = Array.from({ length: vmmCount }, (_, at) =>
+      createSimulatedVmm(cvms, `host${at + 1}`, gateway.port),
+    );
+    const environment = { ETH_RPC_URL: rpc, NODE_OPTIONS: `--import=${localhostNamesModule}` };
+    if (vmmCount === 0) {
+      const { createSimulatedPhala } = await import("./simulatedPhala.ts");
+      const url = await listen(
+        createSimulatedPhala({ cvms, kms, gatewayPort: gateway.port, apiKey, dishonesty }),
+      );
+      Object.assign(environment, {
+        PHALA_CLOUD_API_PREFIX: `${url}/api/v1`,
+        PHALA_CLOUD_API_KEY: apiKey,
+      });
+    }
+    return {
+      rpc,
+      kms,
+      operator: (await createViemActions(endpoint).getAddresses())[1]?.toLowerCase() as Address,
+      root: attestationRoot(scratch),
+      gatewayPort: gateway.port,
+      vmmUrls: await Promise.all(vmms.map(listen)),
+      values: { RPC_URLS: rpc, PCCS_URL: `http://${host}:${getPccsPort(basePort)}` },
+      environment,
+      cvms,
+      dishonesty,
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}

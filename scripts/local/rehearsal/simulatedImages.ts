@@ -1,0 +1,8 @@
+/** The OS images that the simulated providers offer, and that the simulated KMS allows. */
+import { productionImages } from "../../operations/release/osImages.ts";
+
+export const simulatedImages = [
+  { name: "dstack-0.5.8", is_dev: false, hash: `0x${"58".repeat(32)}` },
+  ...productionImages.map((image) => ({ ...image, is_dev: false })),
+  { name: "dstack-dev-0.6.5", is_dev: true, hash: `0x${"de".repeat(32)}` },
+] as const;

@@ -1,0 +1,129 @@
+/** An operator who runs `deploy --phala` or `deploy --vmm` against the simulated providers. */
+import "../../../scripts/local/rehearsal/localhostNames.ts";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { setTimeout as pause } from "node:timers/promises";
+import { onTestFinished } from "vitest";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createTransport } from "../../../scripts/clusterAccess/transport.ts";
+import { createViemActions } from "../../../scripts/lib/viem.ts";
+import type { SimulatedCvm } from "../../../scripts/local/rehearsal/cvms.ts";
+import { startSimulatedProviders } from "../../../scripts/local/rehearsal/providers.ts";
+import { fileNames } from "../../../scripts/operations/deploy/deployment.ts";
+import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
+import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
+import { program, tryCli } from "../../support/commandLine.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+
+export type Operator = Awaited<ReturnType<typeof createOperator>>;
+
+/** @param vmmCount with none, the operator uses Phala Cloud */
+export async function createOperator(
+  vmmCount = 0,
+  variables: Readonly<Record<string, string>> = {},
+) {
+  const folder = temporaryFolder();
+  const providers = await startSimulatedProviders(join(folder, "logs"), vmmCount);
+  onTestFinished(providers.close);
+  const { rpc, kms, operator, root, values, vmmUrls, cvms } = providers;
+  const dir = join(folder, "deployment");
+  const record = await recordPlaceholderRelease(folder, "1.0.0+core");
+  const environment = { ...providers.environment, ...variables };
+  const listArgs = (more: readonly string[]) => [
+    ...["deploy", ...(vmmCount === 0 ? ["--phala"] : ["--vmm", ...vmmUrls])],
+    ...Object.entries(values).map(([name, value]) => `${name}=${value}`),
+    ...[
+      "--dir",
+      dir,
+      "--record",
+      record,
+      "--kms",
+      kms,
+      "--root",
+      root,
+      "--unlocked",
+      operator,
+      "--wait",
+      "--yes",
+      ...more,
+    ],
+  ];
+  const viem = createViemActions(createRpcEndpoint(rpc, 0, 30_000));
+  const countTransactions = () => viem.getTransactionCount({ address: operator });
+  const countEffects = async () =>
+    cvms.all.reduce((sum, { bootCount }) => sum + bootCount, await countTransactions());
+
+  async function call(
+    cvm: SimulatedCvm,
+    path: string,
+    body: object,
+    headers = {},
+  ): Promise<Response> {
+    const url = `https://${cvm.instanceId}-8080s.${cvm.domain}:${providers.gatewayPort}${path}`;
+    return await createTransport({ pin: "any" }).fetch(url, {
+      method: "POST",
+      headers: { "content-type": "application/json", ...headers },
+      body: JSON.stringify(body),
+    });
+  }
+
+  return {
+    ...providers,
+    dir,
+    countTransactions,
+    call,
+    recordRelease: (version: string) => recordPlaceholderRelease(folder, version),
+    deploy: (...more: readonly string[]) => tryCli(listArgs(more), environment),
+    verify: (contract: string, ...more: readonly string[]) =>
+      tryCli(
+        [
+          "verify",
+          contract,
+          "--rpc",
+          rpc,
+          "--root",
+          root,
+          "--record",
+          record,
+          "--kms",
+          kms,
+          ...more,
+        ],
+        environment,
+      ),
+    /** Kills the command after each transaction and each boot, and starts it again until it ends by itself. */
+    async deployWithKills(...more: readonly string[]) {
+      for (let killCount = 0; killCount < 50; killCount += 1) {
+        const before = await countEffects();
+        const child = spawn(process.execPath, [program, ...listArgs(more)], {
+          env: { ...process.env, ...environment },
+        });
+        const ended = Promise.all([once(child, "close"), text(child.stdout), text(child.stderr)]);
+        while (child.exitCode === null && (await countEffects()) === before) await pause(10);
+        child.kill("SIGKILL");
+        const [[code], stdout, stderr] = await ended;
+        if (code !== null) return { code, stdout, stderr, killCount };
+      }
+      throw new Error("the command repeats a step each time");
+    },
+    async listTransactions() {
+      const last = Number((await viem.getBlock()).number);
+      const numbers = Array.from({ length: last + 1 }, (_, number) => BigInt(number));
+      const blocks = await Promise.all(
+        numbers.map((blockNumber) => viem.getBlock({ blockNumber, includeTransactions: true })),
+      );
+      return blocks
+        .flatMap(({ transactions }) => transactions)
+        .filter(({ from }) => from.toLowerCase() === operator);
+    },
+    async readGreeting(cvm: SimulatedCvm): Promise<string> {
+      const password = readSecret(dir, fileNames.rootPassword);
+      const login = await call(cvm, "/v3/auth/authenticate", { name: "root", password });
+      const { token: authorization } = JSON.parse(await login.text());
+      const range = await call(cvm, "/v3/kv/range", { key: btoa("greeting") }, { authorization });
+      return atob(JSON.parse(await range.text()).kvs[0].value);
+    },
+  };
+}

@@ -1,0 +1,81 @@
+/** `deploy --phala` against the simulated Phala Cloud, whose CVMs run real nodes. */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { productionImages } from "../../../scripts/operations/release/osImages.ts";
+import { createOperator } from "./operator.ts";
+
+test("one command deploys three verified members, and a second run does nothing", async () => {
+  const { deploy, verify, cvms, dir, countTransactions, readGreeting, call } =
+    await createOperator();
+  const dryRun = await deploy("--dry-run");
+  expect(dryRun.stdout, dryRun.stderr).toMatch(
+    /fund node3's wallet.*tdx\.medium, at \$73\.00 a month/s,
+  );
+  expect([existsSync(dir), cvms.all.length, await countTransactions()]).toEqual([false, 0, 0]);
+
+  const { code, stdout, stderr } = await deploy("--json");
+  expect(code, stderr).toBe(0);
+  const { contract, release, plan, verification } = JSON.parse(stdout);
+  expect({ release, verified: verification.verified }).toEqual({
+    release: "1.0.0+core",
+    verified: true,
+  });
+  expect(await countTransactions()).toBe(plan.transactions.length);
+  expect(stderr.match(/The changes are final/g)).toHaveLength(1);
+  expect(cvms.all.map(({ machine, image }) => [machine, image.hash])).toEqual(
+    ["prod1", "prod3", "prod4"].map((machine) => [machine, productionImages.at(-1)?.hash]),
+  );
+  for (const cvm of cvms.all) {
+    expect(await readGreeting(cvm)).toBe("hello");
+    expect((await call(cvm, "/v3/kv/range", { key: btoa("greeting") })).ok).toBe(false);
+  }
+  for (const name of ["root-password", "backup-key.txt"]) {
+    expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600);
+    expect(stdout + stderr).not.toContain(readFileSync(join(dir, name), "utf8").trim());
+    expect(readFileSync(join(dir, ".gitignore"), "utf8")).toContain(name);
+  }
+  expect((await verify(contract)).stdout).toContain("1.0.0+core");
+
+  const bootCounts = cvms.all.map(({ bootCount }) => bootCount);
+  expect((await deploy()).code).toBe(0);
+  expect(await countTransactions()).toBe(plan.transactions.length);
+  expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual(bootCounts);
+});
+
+test("a provider that offers something else than the release gets no transaction and no CVM", async () => {
+  const { deploy, dishonesty, cvms, dir, countTransactions } = await createOperator();
+  const cases = [
+    ["offers-root-script", "a file that is not the release's"],
+    ["renames-development-image", "no machine offers the production image"],
+    ["offers-development-image", `with the OS image 0x${"de".repeat(32)}`],
+  ] as const;
+  for (const [kind, message] of cases) {
+    dishonesty.clear();
+    dishonesty.add(kind);
+    expect((await deploy()).stderr).toContain(message);
+  }
+  dishonesty.clear();
+  expect((await deploy("ROOT_PASSWORD=")).stderr).toMatch(/^error: ROOT_PASSWORD/);
+  expect((await deploy("--kms-root", `0x${"12".repeat(10)}${"34".repeat(10)}`)).stderr).toContain(
+    "--kms-root",
+  );
+  expect([existsSync(dir), cvms.all.length, await countTransactions()]).toEqual([false, 0, 0]);
+
+  dishonesty.add("own-environment-key");
+  expect((await deploy()).stderr).toContain("is not signed by the KMS root");
+  expect(cvms.all).toEqual([]);
+});
+
+test.each([
+  { kind: "boots-root-script", message: "its file differs from the release's in init_script" },
+  { kind: "boots-development-image", message: "does not boot" },
+] as const)("the CVM of a provider that $kind gets no keys", async ({ kind, message }) => {
+  const { deploy, dishonesty, cvms } = await createOperator();
+  dishonesty.add(kind);
+  const { code, stderr } = await deploy("--members", "1");
+  expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining(message) });
+  expect(cvms.all).toMatchObject([
+    { instanceId: null, bootError: expect.stringContaining("no keys") },
+  ]);
+});
