@@ -14,6 +14,7 @@ import { connectTls, PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { Identity } from "./identity.ts";
+import { createRecoveryWatch } from "./recoveryWatch.ts";
 import { createRotation } from "./rotation.ts";
 
 export type Member = {
@@ -25,6 +26,8 @@ export type Member = {
 
 export type TrustedMembers = {
   readonly members: readonly Member[];
+  /** The URLs of the contract's other members, such as one that is restarting. */
+  readonly untrusted?: readonly string[];
   /** Maximum time until the members are verified again. */
   readonly reverifyAfterMs: number;
 };
@@ -60,7 +63,8 @@ export async function openTunnel(
   const rotation = createRotation((message) => health?.report(message));
   /** The last unexpected TLS key of each member. Each such key triggers only one verification. */
   const unexpectedKeys = new Map<string, string>();
-  let { members, reverifyAfterMs } = initialMembers;
+  let { members, untrusted = [], reverifyAfterMs } = initialMembers;
+  const watchRecovery = createRecoveryWatch();
   let roundRobinIndex = 0;
   let verifying: Promise<void> | null = null;
   let timer = setTimeout(reverify, reverifyAfterMs).unref();
@@ -80,7 +84,7 @@ export async function openTunnel(
   }
 
   function updateTrusted(trusted: TrustedMembers): void {
-    ({ members, reverifyAfterMs } = trusted);
+    ({ members, untrusted = [], reverifyAfterMs } = trusted);
     for (const [socket, { pin }] of openConnections) if (!isTrusted(pin)) socket.destroy();
   }
 
@@ -113,6 +117,7 @@ export async function openTunnel(
       await pause(everyMs, undefined, { ref: false });
       if (!server.listening) return;
       await checkMembers();
+      if (verifying === null) void watchRecovery(untrusted, reverify);
     }
   }
 

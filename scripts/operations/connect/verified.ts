@@ -54,6 +54,7 @@ function selectTrusted({ verdict }: Report, previousMembers: readonly Member[]):
   });
   return {
     members: logs.forks.length === 0 ? trusted : [],
+    untrusted: members.filter(({ pin }) => pin === null).map(({ endpoint }) => endpoint),
     reverifyAfterMs: members.every(({ passes }) => passes) ? reverifyAfterMs : retryMs,
   };
 }

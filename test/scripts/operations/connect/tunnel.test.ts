@@ -1,6 +1,7 @@
 /** Local programs reach only verified enclaves, even after members have restarted. */
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
+import { createServer as createHttpServer } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { createServer, type TLSSocket } from "node:tls";
@@ -119,6 +120,27 @@ test("a member that fails verification loses its connections, but an unavailable
   send("5");
   await closed;
   expect(await readResponse(send("6"))).toBe("b http/1.1 6");
+});
+
+test("a member that failed verification is verified again once it is healthy, and only once", async () => {
+  let [status, checkCount] = [503, 0];
+  const member = createHttpServer((_, response) => {
+    checkCount += 1;
+    response.writeHead(status).end();
+  });
+  const untrusted = [`http://${host}:${await listenLocally(member)}`];
+  const trusted = { members: [], untrusted, reverifyAfterMs };
+  const verify = vi.fn(async () => trusted);
+  const server = await openTunnel(0, trusted, verify, undefined, {
+    everyMs: 1,
+    report: () => undefined,
+  });
+  onTestFinished(() => void server.close());
+  await expect.poll(() => checkCount).toBeGreaterThan(3);
+  expect(verify).not.toHaveBeenCalled();
+  [status, checkCount] = [200, 0];
+  await expect.poll(() => checkCount).toBeGreaterThan(3);
+  expect(verify).toHaveBeenCalledOnce();
 });
 
 test("the tunnel presents the current client certificate, until it expires", async () => {

@@ -1,0 +1,29 @@
+/**
+ * Notices when a member that failed verification reports itself healthy again, which is a reason to verify it at once. In
+ * a rolling upgrade the next member restarts at that moment.
+ */
+import { healthTimeoutMs } from "../../clusterAccess/health.ts";
+import { get } from "../../clusterAccess/request.ts";
+
+/** @returns a function that checks these members, and calls `onRecovered` if one is healthy that was not at its last check */
+export function createRecoveryWatch() {
+  let healthy: readonly string[] = [];
+  let isChecking = false;
+  return async (endpoints: readonly string[], onRecovered: () => unknown): Promise<void> => {
+    if (isChecking) return;
+    isChecking = true;
+    const checks = await Promise.all(endpoints.map(isHealthy));
+    isChecking = false;
+    const before = healthy;
+    healthy = endpoints.filter((_, at) => checks[at]);
+    if (healthy.some((endpoint) => !before.includes(endpoint))) onRecovered();
+  };
+}
+
+async function isHealthy(endpoint: string): Promise<boolean> {
+  try {
+    return (await get(new URL("/health", endpoint), healthTimeoutMs)).status === 200;
+  } catch {
+    return false;
+  }
+}
