@@ -5,6 +5,7 @@ import { createTokenNameFinder } from "../../node/src/chain/contract/tokenNames.
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { createMemberNames } from "../../node/src/runtime/contract/memberNames.ts";
 import type { ChainView } from "../../node/src/runtime/ports.ts";
+import { createViemActions } from "./viem.ts";
 
 /** Member names, keyed by lower-case wallet address. */
 export type NamesByWallet = ReadonlyMap<string, string>;
@@ -30,4 +31,24 @@ export async function readMemberNames(
     signal: AbortSignal.timeout(searchMsMax),
   }).catch(() => undefined);
   return new Map(records.map(({ id }) => [id, names.forWallet(id)]));
+}
+
+/** @returns the names that were found, by token id */
+export async function readTokenNames(
+  rpc: Endpoint,
+  contract: string,
+  tokenIds: readonly bigint[],
+): Promise<ReadonlyMap<bigint, string>> {
+  const names = new Map<bigint, string>();
+  await createTokenNameFinder(
+    rpc,
+    contract,
+    searchLimits,
+  )({
+    tokenIds,
+    newestBlock: (await createViemActions(rpc).getBlock()).number,
+    onName: (id, name) => names.set(id, name),
+    signal: AbortSignal.timeout(4 * searchMsMax),
+  });
+  return names;
 }

@@ -45,8 +45,6 @@ const callTimeoutMs = 30_000;
 const fundedDays = 90;
 const addressText =
   "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
-/** A rehearsal deploys several times in one process. */
-const printedWarnings = new Set<string>();
 
 /** Deals only with the chain, also in a rehearsal. The machines of a rehearsal are in `../rehearsal`. */
 export async function main(args: readonly string[]): Promise<Result> {
@@ -66,7 +64,8 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   const rpc = createRetryingEndpoint(rpcUrl, callTimeoutMs);
   const gasPrice = await createViemActions(rpc).getGasPrice();
   // Twice the current price, so that a rising price does not stall transactions.
-  const price = 2n * gasPrice;
+  const { priceMax: price = 2n * gasPrice } = options;
+  if (gasPrice > price) throw new Error("gas has become more expensive than the plan allows");
   // The signer must be opened before the chain is read. See `Signer` for the reason.
   const signer = await openSigner(options, { rpc, priceMax: price });
   const resolved = await resolveOptions(rpc, options, signer?.address ?? null);
@@ -101,7 +100,7 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   const warnings = [
     ...findSecrets(deployment.values),
     ...findMissingProtections({ ...settings, otherHashes: options.composeHash }),
-    ...fundWarnings,
+    ...(steps.some(({ value }) => value > 0n) || !isDeployed ? fundWarnings : []),
   ];
   const plan = { contract, ...jobAddresses, missing, refusals, problems, warnings, later };
   for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
@@ -110,7 +109,7 @@ export async function deploy(options: DeployOptions): Promise<Result> {
     return { exitCode: exitCodes.failure, document: plan, text };
   }
   // The command that runs the CVMs prints them itself.
-  if (options.hosting === undefined) printNewWarnings(warnings);
+  if (options.isQuiet !== true) for (const warning of warnings) printError(`warning: ${warning}`);
   if (devices === "any" && options.device.length > 0) {
     printLine(
       "--device has no effect while any device is allowed. Add --no-any-device to allow only the listed devices.",
@@ -220,13 +219,6 @@ async function saveDeployment(
 ): Promise<void> {
   await writeDeployment(dir, deployment);
   await writeFiles(dir, deployment, appCompose, previousDeployment);
-}
-
-function printNewWarnings(warnings: readonly string[]): void {
-  for (const warning of warnings) {
-    if (!printedWarnings.has(warning)) printError(`warning: ${warning}`);
-    printedWarnings.add(warning);
-  }
 }
 
 /**

@@ -36,7 +36,7 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
       `${options.dir} was deployed ${how}: go on that way, or use another --dir for a new cluster`,
     );
   }
-  const { TLS = "", ROOT_PASSWORD } = options.values;
+  const { TLS = "", ROOT_PASSWORD } = { ...previous?.values, ...options.values };
   const conflicts = {
     "--any-device": options.anyDevice === true,
     "--compose-hash": options.composeHash.length > 0,
@@ -51,6 +51,11 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
   };
   const [conflict] = Object.entries(conflicts).find(([, isGiven]) => isGiven) ?? [];
   if (conflict === undefined) return;
+  if (conflict.includes("=")) {
+    throw new UsageError(
+      `${option} refuses ${conflict}: expected TLS=attested, and a ROOT_PASSWORD from \`dstack-cluster password\``,
+    );
+  }
   throw new UsageError(
     `${option} decides that itself: leave out ${conflict}, or follow "Step by step" in docs/dstack.md`,
   );

@@ -4,6 +4,7 @@
  */
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
@@ -18,11 +19,13 @@ import {
   readDeployment,
   writeDeployment,
 } from "../../operations/deploy/deployment.ts";
+import { gasLimits } from "../../operations/deploy/gas.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
+import { isCrowded } from "../../operations/provision/placement.ts";
 import {
   awaitHealth,
   awaitWallet,
@@ -59,13 +62,13 @@ export function provision(options: DeployOptions, environment = process.env): Pr
   return withFolderLock(options, async () => {
     const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
     const plan = await planProvision(rpc, options, environment);
-    const { document, fund, hasCosts } = await showPlan(rpc, plan);
+    const { document, limits, hasCosts } = await showPlan(rpc, plan);
     if (options.dryRun) return { exitCode: exitCodes.success, document };
     if (hasCosts && !options.yes && !(await confirm("Go on?"))) {
       return { exitCode: exitCodes.failure, document, text: "Nothing was done." };
     }
     try {
-      return await execute(rpc, { ...plan, options: { ...plan.options, ...fund } }, document);
+      return await execute(rpc, { ...plan, options: { ...plan.options, ...limits } }, document);
     } catch (error) {
       if (error instanceof UsageError) throw error;
       const hint = "run the same command to go on; it creates and pays for nothing twice";
@@ -79,7 +82,7 @@ export function provision(options: DeployOptions, environment = process.env): Pr
 /**
  * The wallets of new members are not known yet, so placeholders make the plan include their tokens and funds.
  *
- * @returns in `fund`, the option that holds the wallets' funds at the planned amount, whatever gas costs later
+ * @returns in `limits`, the options that keep the cost within the plan's, whatever gas costs later
  * @throws Error if the contract cannot be made ready, or the signer cannot pay
  */
 async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
@@ -87,14 +90,17 @@ async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
   const member = Object.fromEntries(
     listNewcomers(plan).map((name, at) => [name, `0x${`${at + 1}`.padStart(40, "a")}`]),
   );
-  const dryRun = await deploy({ ...options, member, dryRun: true });
+  const priceMax = 2n * (await createViemActions(rpc).getGasPrice());
+  const dryRun = await deploy({ ...options, member, priceMax, dryRun: true });
   if (dryRun.exitCode !== exitCodes.success)
     throw new Error("nothing is done until the errors above are fixed");
   const { missing, warnings } = dryRunSchema.parse(dryRun.document);
-  const transactions = missing.map(({ what, costWeiMax }) => ({
-    what: what.replace(/, 0xa{38}\w\w$/, ""),
-    costWeiMax,
-  }));
+  const transactions = [...missing, ...listLaterTransactions(plan, priceMax)].map(
+    ({ what, costWeiMax }) => ({
+      what: what.replace(/, 0xa{38}\w\w$/, ""),
+      costWeiMax,
+    }),
+  );
   const cvmDescription = placements.length === 0 ? null : await rollout.provider.describeCvm();
   printLine(formatProvisionPlan(plan, transactions, cvmDescription));
   for (const warning of warnings) printError(`warning: ${warning}`);
@@ -116,9 +122,21 @@ async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
       },
       warnings,
     },
-    fund: fund === undefined ? {} : { fund },
-    hasCosts: [transactions, placements, outdated, formerHashes].some(({ length }) => length > 0),
+    limits: { priceMax, ...(fund === undefined ? {} : { fund }) },
+    hasCosts: [transactions, placements, outdated].some(({ length }) => length > 0),
   };
+}
+
+/** The changes of the allowlists that must wait for the CVMs. */
+function listLaterTransactions(plan: ProvisionPlan, price: bigint) {
+  const { options, deployment, formerHashes } = plan;
+  const pins = listNewcomers(plan).map((name) => `allow the device of ${name}, once it has booted`);
+  return [
+    ...((options.anyDevice ?? deployment.devices === "any")
+      ? [...pins, "then allow no other devices"]
+      : []),
+    ...formerHashes.map((hash) => `at the end, no longer allow the compose hash ${hash}`),
+  ].map((what) => ({ what, costWeiMax: gasLimits.listing * price }));
 }
 
 /** Otherwise the CVMs might be running, and billed, when the ether runs out. */
@@ -151,14 +169,15 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   await storeSecrets(dir, plan.secrets);
   await send(plan.options);
 
-  if (placements.length > 0 || !hosting.hasServed) printLine("\nCVMs");
-  // A cluster that has never served cannot wait for healthy members.
-  if (!hosting.hasServed)
-    for (const member of outdated) await updateMember(rollout, hosting.members, member);
+  const newNames = listNewcomers(plan);
+  if (newNames.length > 0) printLine("\nCVMs");
+  // These are no members yet, so the cluster does not notice their restarts.
+  for (const member of outdated)
+    if (newNames.includes(member.name)) await updateMember(rollout, hosting.members, member);
   for (const placement of placements)
-    await save({ members: await createCvm(rollout, hosting.members, placement) });
+    await createCvm(rollout, hosting.members, placement, (members) => save({ members }));
   const newcomers = [];
-  for (const name of listNewcomers(plan))
+  for (const name of newNames)
     newcomers.push({ name, ...(await awaitWallet(rollout, hosting.members, name)) });
 
   if (newcomers.length > 0) {
@@ -171,8 +190,9 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
         : {}),
     });
   }
-  if (hosting.hasServed && outdated.length > 0) {
+  if (outdated.some(({ name }) => !newNames.includes(name))) {
     printLine("\nUpgrade");
+    await awaitRemovals(rpc, plan);
     await updateMembers(rollout, hosting.members);
   }
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
@@ -191,11 +211,23 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   const password = readSecret(dir, fileNames.rootPassword);
   if (!hosting.hasServed) printLine(`\n${await tryFirstKey(plan, report, password)}`);
   await save({ hasServed: true });
+  const unused = (await rollout.provider.listCvms(rollout.contract)).filter(({ id }) =>
+    rollout.members.every((name) => hosting.members[name]?.cvm !== id),
+  );
   return {
     exitCode: exitCodes.success,
     document: verified,
-    text: `\n${formatClosing(plan, password !== null)}`,
+    text: `\n${formatClosing(plan, unused, password !== null)}`,
   };
+}
+
+/** A member that is being removed still counts for the quorum, so no other one may restart until it is gone. */
+async function awaitRemovals(rpc: Endpoint, { deployment }: ProvisionPlan): Promise<void> {
+  await waitUntilSolved("the leader", async () => {
+    const { members } = await membershipReader(rpc, deployment.contract).membership();
+    const former = members.find(({ wallet }) => deployment.lost.some((lost) => lost === wallet));
+    return former === undefined ? null : `it has not removed ${former.wallet} yet`;
+  });
 }
 
 function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions {
@@ -212,20 +244,27 @@ async function send(options: DeployOptions): Promise<void> {
 /** From quotes that nobody has verified yet. A wrong device would keep its member from joining, and fail `verify`. */
 async function fetchDevices(
   rpc: Endpoint,
-  { deployment }: ProvisionPlan,
+  { deployment, options }: ProvisionPlan,
   members: readonly { readonly name: string; readonly url: string }[],
 ): Promise<readonly Bytes32[]> {
   const issuers = await readAllowedIssuers(rpc, deployment.contract);
-  const devices = new Set<Bytes32>();
+  const devices: Bytes32[] = [];
   for (const { name, url } of members) {
     await waitUntilSolved(name, async () => {
       const { measurements } = await fetchAttestation({ endpoint: url }, issuers);
       if ("unknown" in measurements) return measurements.unknown;
-      devices.add(measurements.deviceId);
+      devices.push(measurements.deviceId);
       return null;
     });
   }
-  return [...devices];
+  const crowded = devices.find((device) =>
+    isCrowded(devices.filter((one) => one === device).length, members.length),
+  );
+  if (crowded === undefined || options.shareMachines === true) return [...new Set(devices)];
+  throw new UsageError(
+    `several of your hosts are the same device, ${crowded}, and the cluster would stop with it: ` +
+      "pass --share-machines, or delete the CVMs and use other hosts with another --dir",
+  );
 }
 
 function verify({

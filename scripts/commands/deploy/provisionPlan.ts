@@ -12,6 +12,7 @@ import {
   type Hosting,
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
+import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { readAllowlists } from "../../operations/deploy/membership.ts";
@@ -26,7 +27,7 @@ import { buildEnvironment } from "../../operations/provision/memberEnvironment.t
 import { requireOffer, requireProviderForm } from "../../operations/provision/offers.ts";
 import { openPhala } from "../../operations/provision/phala.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
-import type { Cvm, Placement, Provider } from "../../operations/provision/provider.ts";
+import type { Placement, Provider } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import { openVmm } from "../../operations/provision/vmm.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
@@ -36,6 +37,8 @@ export type ProvisionPlan = {
   /** With all choices made, for `deploy`. */
   readonly options: DeployOptions & { readonly hosting: Hosting };
   readonly deployment: ResolvedOptions["deployment"];
+  /** What the folder recorded before this run. */
+  readonly previous: Deployment | null;
   readonly rollout: Rollout;
   /** The signer; null if the calls are only printed. */
   readonly payer: Address | null;
@@ -44,8 +47,6 @@ export type ProvisionPlan = {
   readonly placements: readonly Placement[];
   /** The members whose CVMs get another file or environment. */
   readonly outdated: readonly Member[];
-  /** The app's CVMs that belong to no member. */
-  readonly unused: readonly Cvm[];
   /** Allowed compose hashes that no member will need. */
   readonly formerHashes: readonly Bytes32[];
 };
@@ -73,7 +74,7 @@ export async function planProvision(
       : openVmm({ ...draft, urls, dir, environment });
   const machines = await provider.listMachines();
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
-  const placed = claimCvms(previous?.hosting?.members ?? {}, cvms);
+  const placed = claimCvms(previous?.hosting?.members ?? {}, cvms, members);
   const shareMachines = given.shareMachines === true;
   const placements = placeMembers({
     members,
@@ -119,21 +120,26 @@ export async function planProvision(
     members: {
       ...placed,
       ...Object.fromEntries(
-        placements.map(({ member, machine }) => [member, { machine: machine.name, cvm: null }]),
+        placements.map(({ member, machine }) => [
+          member,
+          { ...placed[member], machine: machine.name, cvm: null },
+        ]),
       ),
     },
     ...(form === undefined ? {} : { form }),
+    kmsRoot: await readKmsRoot(rpc, given, deployment),
     hasServed: recorded?.hasServed ?? false,
   };
   const { hash: composeHash } = await buildAppCompose(record, { ...deployment, hosting });
   const current = await listMembers({ ...source, composeHash }, placed);
-  if (
-    hosting.hasServed &&
-    placements.length + draftOptions.remove.length > 0 &&
-    current.some(({ hasOtherFile }) => hasOtherFile)
-  ) {
+  // An upgrade that has begun must not keep the operator from replacing a member that is lost meanwhile.
+  const beginsUpgrade =
+    previous !== null &&
+    !previous.composeHashes.includes(composeHash) &&
+    Object.values(previous.members).some(Boolean);
+  if (beginsUpgrade && placements.length + draftOptions.remove.length > 0) {
     throw new UsageError(
-      "this would change the members and the release or a value at once: expected one change for each run",
+      "this would change the members and the release or a value at once: change the members first, in a run of its own",
     );
   }
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages: [] };
@@ -144,6 +150,7 @@ export async function planProvision(
       ...draftOptions,
       gateway,
       hosting,
+      isQuiet: true,
       osImage: union(
         given.osImage,
         placements.map(({ image }) => image.hash),
@@ -151,18 +158,12 @@ export async function planProvision(
       ...chooseDevices(given, previous, { placements, devices, existing }),
     },
     deployment,
-    rollout: {
-      ...source,
-      appCompose,
-      composeHash,
-      owner,
-      kmsRoot: await kmsReader(rpc, deployment.kms).root(),
-    },
+    previous,
+    rollout: { ...source, appCompose, composeHash, owner, kmsRoot: hosting.kmsRoot },
     payer: signer?.address ?? null,
     secrets,
     placements,
     outdated: current.filter(({ isOutdated }) => isOutdated),
-    unused: cvms.filter(({ id }) => !current.some(({ cvm }) => cvm.id === id)),
     formerHashes: allowed.filter((hash) => hash !== composeHash),
   };
 }
@@ -196,6 +197,29 @@ async function addDefaults(
     salt: Hex.random(32),
   };
   return { draftOptions, secrets };
+}
+
+/** The root signs the key to which the members' secrets are encrypted, so one endpoint's word for it is not enough. */
+async function readKmsRoot(
+  rpc: Endpoint,
+  options: DeployOptions,
+  deployment: Deployment,
+): Promise<Address> {
+  const read = (endpoint: Endpoint) => kmsReader(endpoint, deployment.kms).root();
+  // `deploy` compares --kms-root with the endpoint's root.
+  const root = options.kmsRoot ?? (await read(rpc));
+  if (root === options.kmsRoot || root === deployment.hosting?.kmsRoot) return root;
+  const endpoints = {
+    rpcUrl: options.rpc,
+    dir: options.dir,
+    deployment,
+    isUnlocked: options.unlocked !== undefined,
+  };
+  const problem = await findQuorumProblem(endpoints, root, read);
+  if (problem === null) return root;
+  throw new Error(
+    `--rpc reports the KMS root ${root}, ${problem}: expected endpoints that agree, or --kms-root with the root that the KMS's operator names`,
+  );
 }
 
 /** Asks what each new CVM, and each CVM with another file, would measure. */

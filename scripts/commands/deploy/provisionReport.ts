@@ -4,6 +4,7 @@ import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
+import type { Cvm } from "../../operations/provision/provider.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 
 type PlannedTransaction = { readonly what: string; readonly costWeiMax: bigint };
@@ -14,7 +15,7 @@ export function formatProvisionPlan(
   transactions: readonly PlannedTransaction[],
   cvmDescription: string | null,
 ): string {
-  const { deployment, rollout, options, placements, outdated, formerHashes, secrets } = plan;
+  const { deployment, rollout, options, placements, outdated, secrets } = plan;
   const { ANCHOR_EVERY_MS: anchorMs = "" } = deployment.values;
   const facts = [
     [
@@ -30,8 +31,8 @@ export function formatProvisionPlan(
     ],
     ["anchors", anchorMs === "" ? "off" : `every ${Number(anchorMs) / 60_000} minutes`],
   ];
-  const isAnyDevice = options.anyDevice ?? deployment.devices === "any";
   const actions = [
+    ...listChanges(plan),
     ...Object.keys(secrets).map((name) => `Create ${join(options.dir, name)}.`),
     ...section(
       `Send these transactions, for at most ${formatEther(sumCosts(transactions))}:`,
@@ -46,19 +47,13 @@ export function formatProvisionPlan(
         image.name,
       ]),
     ),
-    ...(isAnyDevice
-      ? [
-          "Allow only the devices of the CVMs, once they have booted and before they become members.",
-        ]
-      : []),
     ...section(
-      "Restart these members, one at a time:",
+      "Restart these members one at a time, the leader last:",
       outdated.map(({ name, hasOtherFile }) => [
         name,
         hasOtherFile ? "with the new file" : "with its new environment",
       ]),
     ),
-    ...formerHashes.map((hash) => `Then no longer allow the compose hash ${hash}.`),
     "Verify the cluster.",
   ];
   return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
@@ -66,8 +61,10 @@ export function formatProvisionPlan(
   );
 }
 
+/** @param unused the app's CVMs that belong to no member */
 export function formatClosing(
-  { options, deployment, unused }: ProvisionPlan,
+  { options, deployment }: ProvisionPlan,
+  unused: readonly Cvm[],
   hasPassword: boolean,
 ): string {
   const { dir, root } = options;
@@ -88,6 +85,20 @@ export function formatClosing(
 
 export function sumCosts(transactions: readonly PlannedTransaction[]): bigint {
   return transactions.reduce((sum, { costWeiMax }) => sum + costWeiMax, 0n);
+}
+
+function listChanges({
+  previous,
+  deployment: { release, values },
+}: ProvisionPlan): readonly string[] {
+  if (previous === null) return [];
+  const changed = Object.entries(values).filter(([name, value]) => previous.values[name] !== value);
+  return [
+    ...(previous.release === release
+      ? []
+      : [`Move from release ${previous.release} to ${release}.`]),
+    ...changed.map(([name, value]) => `Set ${name}=${value}.`),
+  ];
 }
 
 function section(heading: string, rows: readonly (readonly string[])[]): readonly string[] {

@@ -1,8 +1,7 @@
 /** `deploy --rehearse` with `--phala` or `--vmm`: the real command, against a simulated provider. */
-import "../../local/rehearsal/localhostNames.ts";
 import { once } from "node:events";
-import { rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { cp, rm, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
@@ -15,9 +14,15 @@ import {
   startSimulatedProviders,
 } from "../../local/rehearsal/providers.ts";
 import { checkValues } from "../../operations/deploy/chooseDeployment.ts";
+import { readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { placeholderValues, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
-import { readReleases, toCoreVersion, toPackageVersion } from "../../operations/release/records.ts";
+import {
+  readReleases,
+  toCoreVersion,
+  toPackageVersion,
+  writeReleases,
+} from "../../operations/release/records.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
 
 type Provision = (options: DeployOptions, environment: NodeJS.ProcessEnv) => Promise<Result>;
@@ -97,10 +102,9 @@ async function adaptOptions(
   ];
   if (unused.length > 0) printLine(`The simulated machines do not use your ${unused.join(", ")}.`);
   const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
-  const isRecorded = (await readReleases(options.record)).length > 0;
   return {
     ...rest,
-    ...(isRecorded ? {} : await makeUpRelease(options, options.release ?? "0.0.0-rehearsal")),
+    ...(await copyReleases(options)),
     ...(options.vmm === undefined ? {} : { vmm: vmmUrls }),
     values: {
       // Gas is cheap on Base, which turns anchors on, but not on anvil.
@@ -122,6 +126,18 @@ async function adaptOptions(
   };
 }
 
+/** The rehearsal has a record of its own, so that made-up releases can stand beside the user's. */
+async function copyReleases(options: DeployOptions): Promise<{ readonly record: string }> {
+  const { dir, record, release = "0.0.0-rehearsal" } = options;
+  const releases = await readReleases(record);
+  if (releases.length === 0) return await makeUpRelease(options, release);
+  for (const { template } of releases)
+    await cp(join(dirname(record), template), join(dir, template));
+  const copy = join(dir, "releases.json");
+  await writeReleases(copy, releases);
+  return { record: copy };
+}
+
 async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">, version: string) {
   const release = full === true ? toPackageVersion(version) : toCoreVersion(version);
   return { release, record: await recordPlaceholderRelease(dir, release) };
@@ -129,7 +145,7 @@ async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">,
 
 async function describeKeptRehearsal(
   options: DeployOptions,
-  { environment, operator, root }: SimulatedProviders,
+  { environment, operator, root, kms }: SimulatedProviders,
 ): Promise<string> {
   const { dir, vmm, record } = options;
   const file = join(dir, "rehearsal.sh");
@@ -140,14 +156,14 @@ async function describeKeptRehearsal(
       .join(""),
   );
   const next = await makeUpRelease(options, "0.0.1-rehearsal");
-  const command = [
-    `npx dstack-cluster deploy ${vmm === undefined ? "--phala" : `--vmm ${vmm.join(" ")}`} --dir ${shellWord(dir)}`,
-    `--unlocked ${operator} --wait --root ${shellWord(root)}`,
-  ].join(" ");
+  const { contract } = (await readDeployment(dir)) ?? {};
+  const trust = `--record ${shellWord(record)} --root ${shellWord(root)}`;
+  const provider = vmm === undefined ? "--phala" : `--vmm ${vmm.join(" ")}`;
   return [
-    `This is a rehearsal. It runs until Ctrl-C. In each other terminal, first run: . ${shellWord(file.startsWith("/") ? file : `./${file}`)}`,
-    "To repeat the deployment, and to upgrade to a made-up release:",
-    `  ${command} --record ${shellWord(record)}`,
-    `  ${command} --record ${shellWord(next.record)} --release ${next.release}`,
+    `This is a rehearsal. It runs until Ctrl-C. In each other terminal, first run: . ${shellWord(resolve(file))}`,
+    `  npx dstack-cluster verify ${contract} --rpc "$ETH_RPC_URL" --kms ${kms} ${trust}`,
+    `  npx dstack-cluster doctor --dir ${shellWord(dir)}`,
+    `  npx dstack-cluster deploy ${provider} --dir ${shellWord(dir)} --unlocked ${operator} --wait ${trust}`,
+    `Add a change to the last one, such as NAME=value, --members 4, or the made-up --release ${next.release}.`,
   ].join("\n");
 }

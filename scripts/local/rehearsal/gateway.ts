@@ -10,9 +10,6 @@ export type Gateway = {
   close(): void;
 };
 
-/** A process needs this module to resolve the gateway's names. */
-export const localhostNamesModule = new URL("./localhostNames.ts", import.meta.url).href;
-
 export async function startGateway(): Promise<Gateway> {
   const routes = new Map<string, number>();
   const sockets = new Set<Socket>();

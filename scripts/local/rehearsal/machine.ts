@@ -13,8 +13,8 @@ import { fetchWallet } from "../../operations/deploy/wallets.ts";
 import { areAgentsListening } from "../agents.ts";
 import { checkHealth, replacedExitCode } from "../node.ts";
 import type { Container } from "./container.ts";
-import { localhostNamesModule } from "./gateway.ts";
 import { type Boot, findKmsRefusal } from "./kms.ts";
+import { localhostNamesModule } from "./localhostNames.ts";
 import type { Exit, Processes } from "./processes.ts";
 
 export type MachineOptions = Boot & {

@@ -17,7 +17,8 @@ import type { Address } from "../../operations/deploy/deployment.ts";
 import { startChain } from "../../operations/deploy/rehearse.ts";
 import { findPrograms } from "../programs.ts";
 import { type Cvms, createCvms } from "./cvms.ts";
-import { localhostNamesModule, startGateway } from "./gateway.ts";
+import { startGateway } from "./gateway.ts";
+import { localhostNamesModule, resolveLocalhostNames } from "./localhostNames.ts";
 import { startPccs } from "./machine.ts";
 import type { Dishonesty } from "./phalaCatalog.ts";
 import { createProcesses } from "./processes.ts";
@@ -65,6 +66,7 @@ export async function startSimulatedProviders(
     return `http://${host}:${(server.address() as AddressInfo).port}`;
   }
   try {
+    resolveLocalhostNames();
     await makeFolder(logDir);
     // The sockets' paths must be short, so this folder is not in the deployment's.
     const scratch = await mkdtemp(join(tmpdir(), "rehearsal-"));

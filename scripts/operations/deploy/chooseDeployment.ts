@@ -37,7 +37,11 @@ export function chooseDeployment(
     devices: chooseDevices(previous?.devices ?? [], options),
     osImages: union(previous?.osImages ?? [], options.osImage),
     composeHashes: union(previous?.composeHashes ?? [], options.composeHash),
-    members: chooseMembers(previous?.members ?? {}, options),
+    members: chooseMembers(
+      previous?.members ?? {},
+      options,
+      Object.keys(previous?.hosting?.members ?? {}),
+    ),
     instances: previous?.instances ?? {},
     jobBook: options.jobBook || (previous?.jobBook ?? false),
     founder: chooseFounder(previous?.founder ?? null, options),
@@ -93,9 +97,11 @@ function chooseDevices(
   return (anyDevice ?? previous === "any") ? "any" : union(listedDevices, device);
 }
 
+/** @param placed the present and former members that a provider has a CVM for */
 function chooseMembers(
   previous: Deployment["members"],
   { members, member, remove }: DeployOptions,
+  placed: readonly string[],
 ): Deployment["members"] {
   const known = Object.keys(previous);
   const unknownName = remove.find((name) => !known.includes(name));
@@ -110,7 +116,10 @@ function chooseMembers(
     throw new UsageError(`there are ${staying.length} members already: use --remove to remove one`);
   }
   // The number of a removed member is never reused.
-  const highestNumber = Math.max(0, ...known.map((name) => Number(name.replace("node", ""))));
+  const highestNumber = Math.max(
+    0,
+    ...[...known, ...placed].map((name) => Number(name.replace("node", ""))),
+  );
   const added = Array.from(
     { length: count - staying.length },
     (_, index) => highestNumber + index + 1,

@@ -30,11 +30,18 @@ const hosting = z.strictObject({
    */
   members: z.record(
     z.string(),
-    z.strictObject({ machine: z.string(), cvm: z.string().nullable() }),
+    z.strictObject({
+      machine: z.string(),
+      cvm: z.string().nullable(),
+      /** When its CVM was last requested, until that is listed; in milliseconds since the Unix epoch. */
+      requestedMs: z.number().optional(),
+    }),
   ),
   /** Absent if the provider boots the release's file byte for byte. */
   form: providerFormSchema.optional(),
-  /** Whether the cluster has passed verification once. From then on its members restart one at a time. */
+  /** The KMS root that several endpoints, or the operator, have confirmed. */
+  kmsRoot: address,
+  /** Whether the cluster has passed verification once. */
   hasServed: z.boolean(),
 });
 

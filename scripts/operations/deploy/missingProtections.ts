@@ -9,7 +9,7 @@ import type { Bytes32, Deployment } from "./deployment.ts";
 import type { AppCompose } from "./files.ts";
 
 type Settings = {
-  readonly deployment: Pick<Deployment, "osImages" | "devices">;
+  readonly deployment: Pick<Deployment, "osImages" | "devices" | "hosting">;
   readonly appCompose: AppCompose;
   /** The hashes of `--compose-hash`. */
   readonly otherHashes: readonly Bytes32[];
@@ -31,7 +31,7 @@ export function findMissingProtections(settings: Settings): readonly string[] {
 }
 
 function findAllowlistGaps({ deployment, allowed }: Settings): readonly string[] {
-  const { osImages, devices } = deployment;
+  const { osImages, devices, hosting } = deployment;
   const names = productionImages.map(({ name, hash }) => `${hash} is ${name}`).join(", ");
   const isPinned = allowed.restrictsOsImages || osImages.length > 0;
   return [
@@ -46,7 +46,8 @@ function findAllowlistGaps({ deployment, allowed }: Settings): readonly string[]
         (hash) =>
           `the OS image ${hash} is not a known production image, so it may let the host in; ${names}`,
       ),
-    ...(devices === "any"
+    // With a provider, the devices are pinned before any member is admitted.
+    ...(devices === "any" && hosting === undefined
       ? [
           "any machine may run a member, including one that an attacker holds: add --no-any-device, and each --device",
         ]

@@ -62,4 +62,8 @@ export type DeployOptions = SignerOptions & {
   readonly hosting?: Hosting;
   /** Not from the command line. Runs with the same salt plan the same new contract, even if they save nothing. */
   readonly salt?: Bytes32;
+  /** Not from the command line. The gas price for which the user has confirmed a plan, in wei. */
+  readonly priceMax?: bigint;
+  /** Not from the command line. A caller that deploys several times has the warnings printed only once. */
+  readonly isQuiet?: true;
 };

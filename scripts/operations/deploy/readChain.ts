@@ -1,6 +1,7 @@
 /** Reads the parts of the chain's state that a deployment depends on. The plan is made from them. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { readTokenNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { applyToAllowlists, isNarrower } from "./allowlists.ts";
 import { union } from "./chooseDeployment.ts";
@@ -11,7 +12,7 @@ import { type Membership, newMembership, readMembership } from "./membership.ts"
 import type { ChainState } from "./plan.ts";
 import type { DesiredState } from "./planTypes.ts";
 import { fetchRunningMembers } from "./running.ts";
-import { countNeededTokens } from "./tokens.ts";
+import { countNeededTokens, needsOwnTokens } from "./tokens.ts";
 
 type ContractStatus = { readonly isDeployed: boolean; readonly owner: Address | undefined };
 
@@ -65,5 +66,10 @@ async function findSpareTokens(
 ): Promise<readonly bigint[]> {
   const { holder, count } = countNeededTokens(deployment, membership);
   if (count === 0 || membership.tokenCount === 0n) return [];
-  return await membershipReader(rpc, deployment.contract).spareTokens(holder, count);
+  const { contract, members, hosting } = deployment;
+  const reader = membershipReader(rpc, contract);
+  if (!needsOwnTokens(deployment, membership)) return await reader.spareTokens(holder, count);
+  const ids = await reader.spareTokens(holder, Object.keys(hosting?.members ?? {}).length);
+  const names = await readTokenNames(rpc, contract, ids);
+  return ids.filter((id) => Object.hasOwn(members, names.get(id) ?? ""));
 }

@@ -147,6 +147,16 @@ type Grant = {
   readonly from: "spare" | "member" | "mint";
 };
 
+/**
+ * A token has the name of the member for which it was minted, and `verify` shows that name. With a provider a new member
+ * has a new name, so it needs a token of its own, unless minting takes a vote.
+ */
+export function needsOwnTokens(deployment: Deployment, membership: Membership): boolean {
+  const { hosting, members } = deployment;
+  const hasFormer = Object.keys(hosting?.members ?? {}).some((name) => !(name in members));
+  return hasFormer && chooseHolder(deployment, membership) === membership.owner;
+}
+
 /** The token for each member that lacks one. */
 function planGrants(
   deployment: Deployment,
@@ -156,7 +166,9 @@ function planGrants(
   const { members, lost } = deployment;
   const { owner, nodes, remainingWallets: staying, tokenCount } = membership;
   const holder = chooseHolder(deployment, membership);
-  const loans = findLoans(deployment, membership).filter((loan) => loan.holder === holder);
+  const loans = findLoans(deployment, membership).filter(
+    (loan) => loan.holder === holder && !needsOwnTokens(deployment, membership),
+  );
   // A vote to mint may take days, and a removal takes seconds. But the last member cannot be removed.
   const waitsForRemoval =
     holder !== owner && staying.some((wallet) => !lost.some((lostWallet) => lostWallet === wallet));

@@ -1,4 +1,5 @@
 /** Fills in the members' environment files, and remembers what each CVM has booted with. */
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readConfig } from "../../../node/src/config/config.ts";
 import {
@@ -21,6 +22,7 @@ export type EnvironmentSource = {
   /** The environment of this process, which may hold the members' secrets. */
   readonly environment: NodeJS.ProcessEnv;
   readonly values: Deployment["values"];
+  readonly members: readonly string[];
   readonly contract: Address;
   readonly composeHash: Bytes32;
 };
@@ -54,8 +56,12 @@ export async function buildEnvironment(
   const stored = Object.entries(await readEnvironment(dir, member)).filter(
     ([, value]) => value !== "" && !value.includes("{gatewayDomain}"),
   );
+  // A new member has the same secrets as the others.
+  const files = await Promise.all(
+    [member, ...source.members].map((name) => readEnvironment(dir, name)),
+  );
   const secrets = Object.entries(secretUses).flatMap(([name, isUsed]) => {
-    const value = environment[name] ?? "";
+    const value = [environment, ...files].map((variables) => variables[name]).find(Boolean) ?? "";
     if (/[\s#'"\\]/.test(value) && isUsed(values)) {
       throw new UsageError(
         `${name} has a blank, #, quote or backslash: expected a value without them`,
@@ -128,6 +134,10 @@ export function recordBoot(
 ): Promise<void> {
   const text = `${formatRecord(source, variables)}${replaces === null ? "" : `# replaces ${replaces}\n`}`;
   return writeDurably(findRecord(source, member), text, { mode: 0o600 });
+}
+
+export function forgetBoot(source: EnvironmentSource, member: string): Promise<void> {
+  return rm(findRecord(source, member), { force: true });
 }
 
 function findRecord({ dir }: EnvironmentSource, member: string): string {

@@ -39,21 +39,24 @@ export async function fetchMemberState(url: string | null): Promise<MemberState>
 }
 
 /**
- * A healthy member may restart only while all others are healthy. One that is not healthy adds no fault by restarting,
- * if a quorum serves without it.
+ * A healthy member may restart only while all others are healthy. One that is not healthy adds no fault by restarting
+ * if a quorum serves without it. The same holds if nobody serves and all respond, because a cold start then has them all.
  *
- * @param problems by the members' names
+ * @param states by the members' names
  * @returns null if `member` may restart now
  */
 export function findRestartObstacle(
   member: string,
-  problems: ReadonlyMap<string, string | null>,
+  states: ReadonlyMap<string, Pick<MemberState, "problem" | "bootKey">>,
 ): string | null {
-  const others = [...problems].filter(([name]) => name !== member);
-  const unhealthy = others.filter(([, problem]) => problem !== null);
+  const others = [...states].filter(([name]) => name !== member);
+  const unhealthy = others.filter(([, { problem }]) => problem !== null);
   const [first] = unhealthy;
   if (first === undefined) return null;
-  const hasQuorum = others.length - unhealthy.length >= quorumSize(problems.size);
-  if (problems.get(member) !== null && hasQuorum) return null;
-  return `it restarts only once ${first[0]} is healthy: ${first[1]}`;
+  const hasQuorum = others.length - unhealthy.length >= quorumSize(states.size);
+  const isStandstill = others.every(
+    ([, { problem, bootKey }]) => problem !== null && bootKey !== null,
+  );
+  if (states.get(member)?.problem !== null && (hasQuorum || isStandstill)) return null;
+  return `it restarts only once ${first[0]} is healthy: ${first[1].problem}`;
 }

@@ -52,7 +52,7 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
     describeCvm: () => describeCvm(context),
     offerCvm: (app, placement) => provision(context, app, placement),
     offerUpdate: (app, cvm) => provisionUpdate(context, app, cvm),
-    create: (app, placement) => create(context, app, placement),
+    create: (...args) => create(context, ...args),
     update: (...args) => update(context, ...args),
     async start({ id }) {
       await call(`start the CVM ${id}`, (client) =>
@@ -214,7 +214,10 @@ async function provision(
   };
 }
 
-async function create(context: Context, app: App, placement: Placement): Promise<void> {
+async function create(
+  context: Context,
+  ...[app, placement, beforeRequest]: Parameters<Provider["create"]>
+): Promise<void> {
   const { call, library } = context;
   const { member, machine } = placement;
   const node = await requireNode(context, machine.name);
@@ -239,6 +242,8 @@ async function create(context: Context, app: App, placement: Placement): Promise
     await call(action, (client) => library.commitCvmProvision(client, request, { schema: false }));
     return;
   }
+  // Only the first CVM's request can be repeated without creating another.
+  await beforeRequest();
   const request = { appId, node_id: node.id, compose_hash, encrypted_env };
   await call(action, (client) =>
     library.createAppInstance(client, request, { schema: false }).catch((error: unknown) => {

@@ -49,13 +49,17 @@ export function placeMembers(request: PlacementRequest): readonly Placement[] {
     used.push(best.machine);
     return { member, ...best };
   });
-  const lossMax = Math.max(1, members.length - quorumSize(members.length));
-  const crowded = used.find((machine) => countOn(machine) > lossMax);
+  const crowded = used.find((machine) => isCrowded(countOn(machine), members.length));
   if (crowded === undefined || shareMachines) return placements;
   throw new UsageError(
     `${countOn(crowded)} of ${members.length} members would run on ${crowded.name}, and the cluster would stop with that machine: ` +
       `expected more machines with room and with the OS image, of which there are ${options.length}, or --share-machines`,
   );
+}
+
+/** Whether the cluster would stop with a machine that has `count` of its members. One member on each is the best there is. */
+export function isCrowded(count: number, memberCount: number): boolean {
+  return count > Math.max(1, memberCount - quorumSize(memberCount));
 }
 
 /** A VMM does not report the hashes of its images. If a name leads to another image, the contract refuses the boot. */
@@ -100,14 +104,20 @@ function describeLackOfMachines(
  * A run may have been stopped after it created a CVM, and before it recorded that. So a member without a CVM takes one
  * of the app's that runs on its machine, and that no other member, present or former, has.
  */
-export function claimCvms(placed: Hosting["members"], cvms: readonly Cvm[]): Hosting["members"] {
+export function claimCvms(
+  placed: Hosting["members"],
+  cvms: readonly Cvm[],
+  members: readonly string[],
+): Hosting["members"] {
   const claimed = new Set(Object.values(placed).map(({ cvm }) => cvm));
-  const entries = Object.entries(placed).map(([member, { machine, cvm }]) => {
-    const id =
-      cvm ?? cvms.find((one) => one.machine === machine && !claimed.has(one.id))?.id ?? null;
-    claimed.add(id);
+  const entries = Object.entries(placed).map(([member, record]) => {
+    const isFree = ({ id, machine }: Cvm) =>
+      members.includes(member) && machine === record.machine && !claimed.has(id);
+    const cvm = cvms.find(record.cvm === null ? isFree : ({ id }) => id === record.cvm);
+    if (cvm === undefined) return [member, record];
+    claimed.add(cvm.id);
     // The URL of a host may change.
-    return [member, { machine: cvms.find((one) => one.id === id)?.machine ?? machine, cvm: id }];
+    return [member, { machine: cvm.machine, cvm: cvm.id }];
   });
   return Object.fromEntries(entries);
 }

@@ -64,8 +64,11 @@ export type Provider = {
   offerCvm(app: Pick<App, "contract" | "appCompose">, placement: Placement): Promise<Offer>;
   /** The compose hash that `update` would give the CVM. Changes nothing. */
   offerUpdate(app: Pick<App, "appCompose">, cvm: Cvm): Promise<Bytes32>;
-  /** Creates a CVM, and starts it. */
-  create(app: App, placement: Placement): Promise<void>;
+  /**
+   * Creates a CVM, and starts it.
+   * @param beforeRequest called just before the request that creates it
+   */
+  create(app: App, placement: Placement, beforeRequest: () => Promise<void>): Promise<void>;
   /**
    * Gives a CVM the file and the environment. It restarts, now or soon.
    * @param beforeRestart called just before the request that restarts it

@@ -10,6 +10,7 @@ import {
   buildEnvironment,
   buildMemberUrl,
   type EnvironmentSource,
+  forgetBoot,
   readBootRecord,
   recordBoot,
   writeEnvironment,
@@ -23,7 +24,6 @@ export type Rollout = App &
   EnvironmentSource & {
     readonly provider: Provider;
     readonly machines: readonly Machine[];
-    readonly members: readonly string[];
     /** The gateway of a member whose CVM and machine name none. */
     readonly gateway: string;
   };
@@ -32,6 +32,8 @@ type Placed = Hosting["members"];
 
 /** A provider may go on reporting a CVM as stopped for this long after it was started. */
 const startMsMax = 20_000;
+/** A request for a CVM that has had no effect after this time counts as lost. */
+const requestMsMax = 120_000;
 
 export type Member = {
   readonly name: string;
@@ -77,27 +79,39 @@ export async function listMembers(
   );
 }
 
-/** @returns `placed` with the new CVM */
+/** @param save stores the members' places, which change before and after the request */
 export async function createCvm(
   rollout: Rollout,
   placed: Placed,
   placement: Placement,
-): Promise<Placed> {
-  const { provider, contract, dir } = rollout;
+  save: (placed: Placed) => Promise<void>,
+): Promise<void> {
+  const { provider, contract, dir, members } = rollout;
   const { member, machine } = placement;
-  let claimed = claimCvms(placed, await provider.listCvms(contract));
+  let claimed = placed;
+  const isListed = async () => {
+    claimed = claimCvms(placed, await provider.listCvms(contract), members);
+    return claimed[member]?.cvm !== null;
+  };
+  // A provider may still carry out a request whose response was lost, and would take a second one for another CVM.
+  const { requestedMs = 0 } = placed[member] ?? {};
+  await waitUntilSolved(member, async () => {
+    const isOver = Math.abs(Date.now() - requestedMs) >= requestMsMax;
+    return (await isListed()) || isOver ? null : "an earlier request for its CVM may still succeed";
+  });
   if (claimed[member]?.cvm === null) {
     const variables = await buildEnvironment(rollout, member, machine.gateway);
     await writeEnvironment(dir, member, variables);
     await recordBoot(rollout, member, variables);
-    await provider.create(rollout, placement);
-    await waitUntilSolved(member, async () => {
-      claimed = claimCvms(placed, await provider.listCvms(contract));
-      return claimed[member]?.cvm === null ? `its new CVM is not listed on ${machine.name}` : null;
-    });
+    await provider.create(rollout, placement, () =>
+      save({ ...claimed, [member]: { machine: machine.name, cvm: null, requestedMs: Date.now() } }),
+    );
+    await waitUntilSolved(member, async () =>
+      (await isListed()) ? null : `its new CVM is not listed on ${machine.name}`,
+    );
   }
+  await save(claimed);
   printLine(`  ${member} has the CVM ${claimed[member]?.cvm} on ${machine.name}`);
-  return claimed;
 }
 
 /** Waits until a member that is not admitted yet runs with its present environment. */
@@ -128,6 +142,7 @@ export async function updateMembers(rollout: Rollout, placed: Placed): Promise<v
     for (const { cvm, isOutdated } of members)
       if (cvm.state === "stopped" && !isOutdated) await rollout.provider.start(cvm);
     let next: Member | undefined;
+    let isServing = true;
     await waitUntilSolved("the next member to restart", async () => {
       const observed = await observeMembers(rollout, placed);
       const rank = ({ state }: (typeof observed)[number]) =>
@@ -137,15 +152,17 @@ export async function updateMembers(rollout: Rollout, placed: Placed): Promise<v
         .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
       if (next === undefined) return null;
       if (next.cvm.state === "changing") return `the CVM of ${next.name} is still changing`;
+      isServing = observed.some(({ state }) => state.problem === null);
       const obstacle = findRestartObstacle(
         next.name,
-        new Map(observed.map(({ member, state }) => [member.name, state.problem])),
+        new Map(observed.map(({ member, state }) => [member.name, state])),
       );
       return obstacle === null ? null : `${next.name} is next, but ${obstacle}`;
     });
     if (next === undefined) return;
     printLine(`  ${next.name} restarts`);
     await updateMember(rollout, placed, next);
+    if (!isServing) continue;
     await awaitHealth(rollout, placed, next.name);
     printLine(`  ${next.name} is healthy again`);
   }
@@ -177,10 +194,16 @@ export async function updateMember(
   });
   const before = await fetchMemberState(url);
   await writeEnvironment(rollout.dir, name, variables);
-  await rollout.provider.update(rollout, name, cvm, async () => {
-    // So a run that is stopped from here on does not make the next one restart the member again.
+  // So a run that is killed from then on does not make the next one restart the member again.
+  const beforeRestart = async () => {
     if (before.bootKey !== null) await recordBoot(rollout, name, variables, before.bootKey);
-  });
+  };
+  try {
+    await rollout.provider.update(rollout, name, cvm, beforeRestart);
+  } catch (error) {
+    await forgetBoot(rollout, name);
+    throw error;
+  }
   if (before.bootKey === null) await recordBoot(rollout, name, variables);
   await awaitMember(rollout, placed, name, (member, { bootKey, problem }) => {
     if (member.hasOtherFile) return "its CVM does not have the new file yet";

@@ -59,11 +59,12 @@ export function openVmm(options: VmmOptions): Provider {
     },
     offerCvm: async (app) => ({ composeHash: hashFile(app), osImageHash: null, device: null }),
     offerUpdate: async (app) => hashFile(app),
-    async create({ contract }, { member, machine: { name: url }, image }) {
+    async create({ contract }, { member, machine: { name: url }, image }, beforeRequest) {
       const { kms, gateway } = await fetchSettings(options, url);
       const variables = { OS_IMAGE: image.name, KMS_URL: kms.url, GATEWAY_URL: gateway.url };
       const keyOption = ["--kms-encrypt-url", await findKeyUrl(options, url)];
       const args = [join(dir, "vmm.sh"), member, "--name", nameCvm(contract, member), ...keyOption];
+      await beforeRequest();
       await run(
         { ...options, environment: { ...options.environment, ...variables } },
         url,

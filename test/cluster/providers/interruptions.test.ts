@@ -1,4 +1,6 @@
 /** `deploy --phala`, killed after each thing that it does, and repeated. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { createOperator, type Operator } from "./operator.ts";
@@ -53,6 +55,29 @@ test(
     expect(replaced.stdout).toContain(`The CVM ${cvms.all[1]?.id} on prod3 is not a member.`);
     await expectNothingTwice(operator, 4);
     expect(await readGreeting(cvms.all[3] as (typeof cvms.all)[number])).toBe("hello");
+  },
+  timeoutMs,
+);
+
+test(
+  "a member that is lost during an upgrade can be replaced, and no name or token is used twice",
+  async () => {
+    const { deploy, deployUntil, verify, recordRelease, cvms, dir, readGreeting } =
+      await createOperator();
+    const { contract } = JSON.parse((await deploy("--json")).stdout);
+    await recordRelease("1.1.0+core");
+    await deployUntil("is healthy again", "--release", "1.1.0");
+    const upgraded = readFileSync(join(dir, "app-compose.json"), "utf8");
+    const position = cvms.all.findLastIndex(({ appCompose }) => appCompose !== upgraded);
+    cvms.all[position]?.stop();
+    const replaced = await deploy("--remove", `node${position + 1}`, "--members", "3");
+    expect(replaced.code, replaced.stderr).toBe(0);
+
+    expect((await deploy("--remove", "node4")).code).toBe(0);
+    const grown = await deploy("--members", "3");
+    expect(grown.code, grown.stderr).toBe(0);
+    expect((await verify(contract)).stdout).toMatch(/^node5\b.*: ok$/m);
+    expect(await readGreeting(cvms.all[4] as (typeof cvms.all)[number])).toBe("hello");
   },
   timeoutMs,
 );

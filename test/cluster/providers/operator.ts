@@ -1,8 +1,8 @@
 /** An operator who runs `deploy --phala` or `deploy --vmm` against the simulated providers. */
-import "../../../scripts/local/rehearsal/localhostNames.ts";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { onTestFinished } from "vitest";
@@ -50,24 +50,15 @@ export async function createOperator(
       ...more,
     ],
   ];
+  const env = { ...process.env, ...environment };
+  const startDeploy = (more: readonly string[]) =>
+    spawn(process.execPath, [program, ...listArgs(more)], { env });
   const viem = createViemActions(createRpcEndpoint(rpc, 0, 30_000));
   const countTransactions = () => viem.getTransactionCount({ address: operator });
   const countEffects = async () =>
     cvms.all.reduce((sum, { bootCount }) => sum + bootCount, await countTransactions());
 
-  async function call(
-    cvm: SimulatedCvm,
-    path: string,
-    body: object,
-    headers = {},
-  ): Promise<Response> {
-    const url = `https://${cvm.instanceId}-8080s.${cvm.domain}:${providers.gatewayPort}${path}`;
-    return await createTransport({ pin: "any" }).fetch(url, {
-      method: "POST",
-      headers: { "content-type": "application/json", ...headers },
-      body: JSON.stringify(body),
-    });
-  }
+  const call = callThrough.bind(null, providers.gatewayPort);
 
   return {
     ...providers,
@@ -93,13 +84,19 @@ export async function createOperator(
         ],
         environment,
       ),
+    /** Kills the command once it prints this text. */
+    async deployUntil(awaited: string, ...more: readonly string[]): Promise<void> {
+      const child = startDeploy(more);
+      const closed = once(child, "close");
+      for await (const line of createInterface(child.stdout))
+        if (line.includes(awaited)) child.kill("SIGKILL");
+      await closed;
+    },
     /** Kills the command after each transaction and each boot, and starts it again until it ends by itself. */
     async deployWithKills(...more: readonly string[]) {
       for (let killCount = 0; killCount < 50; killCount += 1) {
         const before = await countEffects();
-        const child = spawn(process.execPath, [program, ...listArgs(more)], {
-          env: { ...process.env, ...environment },
-        });
+        const child = startDeploy(more);
         const ended = Promise.all([once(child, "close"), text(child.stdout), text(child.stderr)]);
         while (child.exitCode === null && (await countEffects()) === before) await pause(10);
         child.kill("SIGKILL");
@@ -126,4 +123,19 @@ export async function createOperator(
       return atob(JSON.parse(await range.text()).kvs[0].value);
     },
   };
+}
+
+function callThrough(
+  gatewayPort: number,
+  cvm: SimulatedCvm,
+  path: string,
+  body: object,
+  headers = {},
+): Promise<Response> {
+  const url = `https://${cvm.instanceId}-8080s.${cvm.domain}:${gatewayPort}${path}`;
+  return createTransport({ pin: "any" }).fetch(url, {
+    method: "POST",
+    headers: { "content-type": "application/json", ...headers },
+    body: JSON.stringify(body),
+  });
 }

@@ -57,10 +57,9 @@ test.each<readonly [change: object, warning: string | null]>([
   expect(complaint).toBe(warnings.map((each) => `warning: ${each}\n`).join(""));
 });
 
-test("a real run warns before its question, and a process warns only once", async () => {
+test("a real run warns before its question", async () => {
   const args = toArgs({ more: ["--compose-hash", "c2".repeat(32)] });
   expect((await deploy(...args)).complaint).toMatch(/^warning: .*\nerror: cannot ask without/);
-  expect((await deploy(...args)).complaint).toMatch(/^error: cannot ask without/);
 });
 
 test("steps keep the plan's numbers if the owner has to send some of them", async () => {

@@ -67,7 +67,12 @@ test("a stored password that is too short is refused", async () => {
 
 test("a member gets a secret of the command's environment only if a value needs it", async () => {
   const values = { RPC_URLS: "https://rpc.example/{key}" };
-  const source = { dir: temporaryFolder(), values, contract: `0x${"11".repeat(20)}` } as const;
+  const source = {
+    dir: temporaryFolder(),
+    members: ["node1", "node2"],
+    values,
+    contract: `0x${"11".repeat(20)}`,
+  } as const;
   await expect(
     buildEnvironment({ ...source, environment: {} }, "node1", "gateway.test"),
   ).rejects.toThrow("RPC_KEYS");
@@ -81,4 +86,20 @@ test("a member gets a secret of the command's environment only if a value needs 
   await expect(
     buildEnvironment({ ...source, environment }, "node1", "a\nTOKEN_ID=1"),
   ).rejects.toThrow("expected a domain");
+});
+
+test("a new member gets the secrets of the others", async () => {
+  const dir = temporaryFolder();
+  writeFileSync(join(dir, "node1.env"), "RPC_KEYS=key1\n");
+  const values = { RPC_URLS: "https://rpc.example/{key}" };
+  const source = {
+    dir,
+    members: ["node1", "node2"],
+    values,
+    environment: {},
+    contract: `0x${"11".repeat(20)}`,
+  } as const;
+  expect(await buildEnvironment(source, "node2", "gateway.test")).toMatchObject({
+    RPC_KEYS: "key1",
+  });
 });

@@ -109,13 +109,11 @@ test("a member claims an unrecorded CVM on its machine, but never that of a form
     ["new", "m0"],
   ].map(([id, machine]) => ({ id, machine }) as Cvm);
   const placed = {
+    former: { machine: "m0", cvm: null },
     node2: { machine: "m0", cvm: null },
     node3: { machine: "m0", cvm: null },
     node1: { machine: "m0", cvm: "old" },
   };
-  expect(Object.values(claimCvms(placed, cvms)).map(({ cvm }) => cvm)).toEqual([
-    "new",
-    null,
-    "old",
-  ]);
+  const claimed = claimCvms(placed, cvms, ["node2", "node3"]);
+  expect(Object.values(claimed).map(({ cvm }) => cvm)).toEqual([null, "new", null, "old"]);
 });
