@@ -4,17 +4,19 @@
  * Invariant: bytes arrive complete and in order, whatever the link's state. A close by the sender is queued like data,
  * so it does not reach the receiver while the link is cut.
  */
-import type { Socket } from "node:net";
-import { type Link, stallMs } from "./link.ts";
+import type { Duplex } from "node:stream";
+import { type Link, type LinkState, stallMs } from "./link.ts";
 
 /** Data, or the way in which the sender closed: "end" for a clean close, and "destroyed" if its process exited. */
 type ChunkOrClose = Buffer | "end" | "destroyed";
 type QueuedItem = { readonly chunk: ChunkOrClose; readonly dueMs: number };
 
-/** The maximum number of queued bytes. Above it, the sender's own buffers fill up, as with any slow receiver. */
-const waitingBytesMax = 256 * 1024;
+/** The bytes that a link queues in addition to those in transit. */
+const bufferBytes = 256 * 1024;
+/** Bounds the memory that one direction of a connection takes, however long the delay is. */
+const inTransitBytesMax = 64 * 1024 * 1024;
 
-export function pipe(from: Socket, to: Socket, link: Link): void {
+export function pipe(from: Duplex, to: Duplex, link: Link): void {
   const queue: QueuedItem[] = [];
   let waitingBytes = 0;
   let [dueMs, linkFreeAtMs] = [0, 0];
@@ -56,17 +58,22 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
     else {
       waitingBytes -= chunk.length;
       link.notifyDelivery(chunk.length);
-      if (!to.destroyed && !to.write(chunk)) from.pause();
-      else if (waitingBytes < waitingBytesMax) from.resume();
+      if (!to.destroyed) to.write(chunk);
+      applyBackpressure();
     }
+  }
+
+  function applyBackpressure(): void {
+    if (to.writableNeedDrain || waitingBytes >= capacityBytes(link.state())) from.pause();
+    else from.resume();
   }
 
   from.on("data", (bytes: Buffer) => {
     waitingBytes += bytes.length;
-    if (waitingBytes >= waitingBytesMax) from.pause();
     enqueue(bytes);
+    applyBackpressure();
   });
-  to.on("drain", () => from.resume());
+  to.on("drain", applyBackpressure);
   from.on("end", () => enqueue("end"));
   from.on("close", () => enqueue("destroyed"));
   const unsubscribe = link.onChange(deliverDueChunks);
@@ -75,4 +82,15 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
     if (timer !== null) clearTimeout(timer);
     queue.length = 0;
   });
+}
+
+/**
+ * The maximum number of queued bytes. Above it, the sender's own buffers fill up, as with any slow receiver. It includes
+ * the bytes in transit, because a delay would otherwise limit the bandwidth to one buffer per delay.
+ */
+function capacityBytes({ isCut, delayMs, jitterMs, bytesPerSecond }: LinkState): number {
+  const transitMs = delayMs + jitterMs;
+  if (isCut || transitMs === 0) return bufferBytes;
+  const inTransitBytes = ((bytesPerSecond ?? Number.POSITIVE_INFINITY) * transitMs) / 1_000;
+  return bufferBytes + Math.min(inTransitBytes, inTransitBytesMax);
 }
