@@ -6,6 +6,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
 
 type Table = readonly (readonly string[])[];
 
@@ -94,11 +95,11 @@ function ratiosTable(): Table {
   ];
 }
 
-/** Pairs each dstack-cluster measurement with the etcd measurement for the same load. */
+/** Pairs each dstack-cluster measurement with the etcd measurement for the same load, if etcd can run it. */
 function readPairs(report: string): readonly { ours: Measurement; etcd: Measurement }[] {
   const { measurements } = readReport<{ measurements: readonly Measurement[] }>(report);
   return measurements
-    .filter(({ subject }) => subject !== "etcd")
+    .filter(({ subject, workload }) => subject !== "etcd" && !isRouteWorkload(workload))
     .map((ours) => {
       const etcd = measurements.find(
         ({ subject, workload, connections }) =>

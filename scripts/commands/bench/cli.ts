@@ -25,6 +25,8 @@ export type BenchOptions = {
   readonly recovery: number | null;
   /** The conditions of the chain under which the recovery test also kills the leader. */
   readonly chains: readonly ChainCondition[];
+  /** If set, only the test of distant members runs, with each of these round trips in milliseconds. */
+  readonly roundTrip: readonly number[] | null;
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
   /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
@@ -32,6 +34,8 @@ export type BenchOptions = {
 };
 
 const defaultConnections = [1, 16, 64, 256];
+/** Half of the election timeout of both systems. */
+const roundTripMsMax = 500;
 const defaultChains: readonly ChainCondition[] = [0.2, 2, 12, "stopped"];
 
 /** @throws UsageError; HelpWanted for `--help` */
@@ -57,6 +61,7 @@ export function command(): Command {
     examples: [
       ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
       ["bench --recovery --vs-etcd", "measures the downtime after a leader fails"],
+      ["bench --round-trip 0,20,80 --vs-etcd", "measures members that are far apart"],
       ["bench --overload", "sends five times the cluster's capacity"],
       ["bench --scale", "tests large stores, and etcd too if it is installed"],
       ["bench --scale keys,leases --size 0.01", "runs two of those tests at 1% of their size"],
@@ -114,6 +119,7 @@ export function command(): Command {
     )
       .argParser((text) => (text === "none" ? [] : text.split(",").map(parseChainCondition)))
       .default(defaultChains, defaultChains.join(",")),
+    roundTripOption(),
     new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
@@ -129,6 +135,29 @@ export function command(): Command {
   ];
   for (const option of options) bench.addOption(option);
   return bench;
+}
+
+function roundTripOption(): Option {
+  return new Option(
+    "--round-trip <list>",
+    "run only the test of distant members, with these round trips in ms between them; loads run for 3 seconds",
+  )
+    .argParser((text, earlier: readonly number[] | null) => {
+      const added = text.split(",").map((each) => wholeNumber(each, 0, roundTripMsMax));
+      return [...new Set([...(earlier ?? []), ...added])];
+    })
+    .default(null)
+    .implies({ seconds: 3 })
+    .conflicts([
+      "failovers",
+      "loads",
+      "connections",
+      "tls",
+      "token",
+      "overload",
+      "recovery",
+      "scale",
+    ]);
 }
 
 function parseWorkload(name: string): Workload {

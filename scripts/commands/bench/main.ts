@@ -17,6 +17,7 @@ import {
 } from "../../lab/bench/etcd.ts";
 import { enablePermissions } from "../../lab/bench/gateway.ts";
 import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interruption.ts";
+import { isRouteWorkload } from "../../lab/bench/load/etcd/workloads.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
@@ -26,6 +27,8 @@ import {
   measureRecovery,
 } from "../../lab/bench/recovery/measure.ts";
 import { formatRecovery } from "../../lab/bench/recovery/report.ts";
+import { measureRoundTrips } from "../../lab/bench/roundTrip/measure.ts";
+import { formatRoundTrips } from "../../lab/bench/roundTrip/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
 import { formatScale } from "../../lab/bench/scale/report.ts";
 import { runScale } from "../../lab/bench/scale/run.ts";
@@ -64,8 +67,10 @@ export async function main(args: readonly string[]): Promise<Result> {
     const etcd = program === null ? null : { program, version: readEtcdVersion(program) };
     if (etcd !== null) printError(describeEtcdVersion(etcd.version));
     const setup = { options, etcd, dataDir };
-    // This mode starts many clusters, and stops each one itself.
+    // These modes start many clusters, and stop each one themselves.
     if (options.scale !== null) return await runScaleTests(setup, options.scale, interrupted);
+    if (options.roundTrip !== null)
+      return await runRoundTrips(setup, options.roundTrip, interrupted);
     return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
     await Promise.all(systems.map((subject) => subject.stop()));
@@ -110,8 +115,11 @@ async function measureAll(
   const idleUsages = systems.map(readUsages);
   await warmUp(systems, options.warmUp);
   const measurements: Measurement[] = [];
-  for (const step of planSteps(options))
-    measurements.push(...(await measureAlternately(systems, step)));
+  for (const step of planSteps(options)) {
+    // Only the first system, which is dstack-cluster, has the routes.
+    const measured = isRouteWorkload(step.workload) ? systems.slice(0, 1) : systems;
+    measurements.push(...(await measureAlternately(measured, step)));
+  }
   const loadedUsages = systems.map(readUsages);
   const members = systems.flatMap((subject, subjectIndex) =>
     subject.members.map(({ name }, position): MemberUsage => {
@@ -178,6 +186,23 @@ async function runRecovery(
   const chains = await measureChainRecoveries(systems, { conditions, times }, printError);
   const figures = { times, measured, chains };
   return saveResults({ recovery: figures }, setup, formatRecovery(figures));
+}
+
+async function runRoundTrips(
+  setup: BenchSetup,
+  roundTripsMs: readonly number[],
+  signal: AbortSignal,
+): Promise<Result> {
+  const { options, etcd, dataDir } = setup;
+  const measurements = await measureRoundTrips({
+    roundTripsMs,
+    seconds: options.seconds,
+    warmUp: options.warmUp,
+    etcd: etcd?.program ?? null,
+    dataDir,
+    signal,
+  });
+  return saveResults({ roundTrips: measurements }, setup, formatRoundTrips(measurements));
 }
 
 async function runScaleTests(

@@ -30,6 +30,7 @@ export function formatReport({ measurements, failovers, members }: Figures): str
     ]),
     "CPU µs: CPU time per request, or per event delivered to a watcher",
     "lease: how late a lease expires, with puts running on this many connections",
+    "status, increment: GET /status and POST /increment at the leader, over HTTP/1.1",
     ...formatComparison(measurements),
     "",
     "failover: kill -9 of the leader to the next acknowledged write, ms",

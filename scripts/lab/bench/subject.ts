@@ -43,7 +43,7 @@ export type BenchSystem = {
    * @throws Error on timeout
    */
   ready(position: number): Promise<void>;
-  /** Can cut members off from each other; `null` if there is no proxy between them. */
+  /** Can cut or delay the links between members; `null` if there is no proxy between them. */
   readonly network: PeerNetwork | null;
   /** Absent if the system has no chain. */
   readonly chain?: BenchChain;

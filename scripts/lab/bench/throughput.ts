@@ -4,12 +4,12 @@ import { percentile } from "../../lib/percentile.ts";
 import { printError } from "../../lib/terminal.ts";
 import { readProcessUsage, type Usage } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
-import type { Workload } from "./load/etcd/workloads.ts";
-import { etcdLoad } from "./load/workers.ts";
+import { isRouteWorkload, type RoundTripWorkload, type Workload } from "./load/etcd/workloads.ts";
+import { closedLoop, etcdLoad } from "./load/workers.ts";
 import type { BenchSystem } from "./subject.ts";
 
 export type Step = {
-  readonly workload: Workload;
+  readonly workload: Workload | RoundTripWorkload;
   readonly connections: number;
   readonly seconds: number;
 };
@@ -57,8 +57,7 @@ export async function measure(system: BenchSystem, step: Step): Promise<Measurem
   if (leader < 0) throw new Error(`${system.name} has no leader`);
   const before = readUsages(system);
   const { workload, connections } = step;
-  const result = await etcdLoad({
-    ...step,
+  const result = await runLoad(step, {
     leader: urls[leader] ?? "",
     follower: urls[(leader + 1) % urls.length] ?? "",
   });
@@ -70,6 +69,16 @@ export async function measure(system: BenchSystem, step: Step): Promise<Measurem
   const all = micros.reduce((sum, each) => sum + each, 0);
   const cpuMicros = { leader: micros[leader] ?? Number.NaN, all };
   return { ...result, subject: system.name, workload, connections, cpuMicros };
+}
+
+function runLoad(
+  { workload, ...load }: Step,
+  urls: { readonly leader: string; readonly follower: string },
+): Promise<ClosedLoopResult> {
+  if (!isRouteWorkload(workload)) return etcdLoad({ workload, ...load, ...urls });
+  const method = workload === "status" ? "GET" : "POST";
+  const url = `${urls.leader}/${workload}`;
+  return closedLoop({ ...load, targets: [{ url, method, body: null }] });
 }
 
 /** The usage of each member, in their order; null for one that does not run. */

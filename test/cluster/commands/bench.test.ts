@@ -20,7 +20,7 @@ test("a short benchmark measures every workload, a failover and the members", as
   const figures = JSON.parse(readFileSync(file, "utf8"));
   rmSync(file);
   expect(figures.measurements).toMatchObject(
-    ["put", "txn", "range", "watch", "lease"].map((workload) => ({
+    ["put", "txn", "range", "watch", "lease", "status", "increment"].map((workload) => ({
       workload,
       connections: 4,
       failed: 0,
@@ -70,6 +70,24 @@ test.runIf(canFindSocketOwners)("--recovery runs only the recovery test", async 
     expect(recoveries[0].wholeMs).toBeGreaterThan(0);
   }
   expect(output).toContain("members connect through a proxy");
+});
+
+test("--round-trip measures five loads with each round trip", async () => {
+  // The proxy needs Linux, but a round trip of 0 has no proxy.
+  const roundTripsMs = canFindSocketOwners ? [0, 20] : [0];
+  const args = ["--round-trip", roundTripsMs.join(","), "--seconds", "1", "--warm-up", "1"];
+  const { code, stdout, stderr } = await tryCli(["bench", ...args, "--json"]);
+
+  expect(code, stdout + stderr).toBe(0);
+  const { file, roundTrips } = JSON.parse(stdout);
+  rmSync(file);
+  const workloads = ["steady-put", "steady-range", "put", "leader-range", "large-put"];
+  expect(roundTrips).toMatchObject(
+    roundTripsMs.flatMap((roundTripMs) => workloads.map((workload) => ({ roundTripMs, workload }))),
+  );
+  for (const { workload, perSecond, failed } of roundTrips) {
+    if (workload.startsWith("steady")) expect(perSecond + failed).toBe(200);
+  }
 });
 
 test.each([

@@ -1,12 +1,13 @@
 /**
- * Puts a proxy in every path between a cluster's members, so that a partition works in the same way for every system under test.
+ * Puts a proxy in every path between a cluster's members, so that a partition or a delay works in the same way for
+ * every system under test.
  *
  * Linux only: /proc shows which member opened a connection.
  */
 
 import { host } from "../../../clusterAccess/ports.ts";
 import { StartError } from "../../../lib/failure.ts";
-import { openLink } from "../../../local/network/link.ts";
+import type { LinkState } from "../../../local/network/link.ts";
 import { startPeerProxy } from "../../../local/network/peerProxy.ts";
 import { canFindSocketOwners, findSocketOwner } from "../../../local/network/socketOwner.ts";
 
@@ -18,8 +19,10 @@ export type PeerNetwork = {
    * network would retransmit.
    */
   isolate(position: number): void;
-  /** Restores all links. The buffered bytes are delivered in order. */
+  /** Ends the isolation. The buffered bytes are delivered in order. */
   heal(): void;
+  /** Delays the traffic between any two members by half of this time in each direction. */
+  setRoundTrip(roundTripMs: number): void;
   close(): Promise<void>;
 };
 
@@ -37,7 +40,7 @@ export async function openPeerNetwork(options: PeerNetworkOptions): Promise<Peer
   const { names, listensAt, processes } = options;
   if (!canFindSocketOwners)
     throw new StartError(
-      "--recovery needs Linux: it reads from /proc which member opened a connection",
+      "--recovery and --round-trip need Linux: they read from /proc which member opened a connection",
     );
   const proxy = await startPeerProxy({
     host,
@@ -54,18 +57,21 @@ export async function openPeerNetwork(options: PeerNetworkOptions): Promise<Peer
     },
   });
 
-  function setLinks(isCut: (from: number, to: number) => boolean): void {
+  function changeLinks(getChange: (from: number, to: number) => Partial<LinkState>): void {
     for (const from of names.keys()) {
       for (const to of names.keys()) {
-        if (from !== to) proxy.link(from, to).set({ ...openLink, isCut: isCut(from, to) });
+        const link = proxy.link(from, to);
+        if (from !== to) link.set({ ...link.state(), ...getChange(from, to) });
       }
     }
   }
 
   return {
     ports: proxy.ports,
-    isolate: (position) => setLinks((from, to) => from === position || to === position),
-    heal: () => setLinks(() => false),
+    isolate: (position) =>
+      changeLinks((from, to) => ({ isCut: from === position || to === position })),
+    heal: () => changeLinks(() => ({ isCut: false })),
+    setRoundTrip: (roundTripMs) => changeLinks(() => ({ delayMs: roundTripMs / 2 })),
     close: proxy.close,
   };
 }

@@ -1,5 +1,6 @@
 import type { RequestListener } from "node:http";
 import { connect, createServer as createTcpServer, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { parseBenchOptions } from "../../../../scripts/commands/bench/cli.ts";
@@ -183,7 +184,7 @@ test("the partition fault fails if there is no proxy between the members", async
 });
 
 test.runIf(canFindSocketOwners)(
-  "a partitioned member reaches no other member, and the other members still connect",
+  "a partition blocks only that member's links, and a round trip delays each direction by half",
   async () => {
     const received = ["", "", ""];
     const sockets: Socket[] = [];
@@ -224,6 +225,16 @@ test.runIf(canFindSocketOwners)(
     expect(received[1]).toBe("");
     network.heal();
     await vi.waitFor(() => expect(received[1]).toBe("held back"), patience);
+
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    network.setRoundTrip(80);
+    dial(2).write(" later");
+    while (vi.getTimerCount() === 0 && received[2] === "passes") await nextTurn();
+    const sentMs = performance.now();
+    vi.advanceTimersToNextTimer();
+    expect(performance.now() - sentMs).toBe(40);
+    await vi.waitFor(() => expect(received[2]).toBe("passes later"), patience);
   },
 );
 

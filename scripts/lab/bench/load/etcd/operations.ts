@@ -1,4 +1,5 @@
 /** The benchmark's requests, built before it begins: keys of 32 bytes, values of 100. */
+import { randomBytes } from "node:crypto";
 import { create } from "../../../../../node/src/stateMachine/etcd/message.ts";
 import {
   compare,
@@ -13,6 +14,7 @@ import {
 import { encode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import { noBytes, prefixInterval, toBytes } from "../../../../../node/src/store/bytes.ts";
 import { streamBody, unaryBody } from "./connection.ts";
+import { largeValueBytes } from "./workloads.ts";
 
 export type Operation = "put" | "txn" | "range";
 export const paths = {
@@ -31,9 +33,19 @@ const makeKey = (prefix: string, number: number) => toBytes(`${prefix}${number}`
 
 /** One body for each key, to be sent in turn. */
 export function encodeBodies(operation: Operation): readonly Buffer[] {
-  return Array.from({ length: keyCount }, (_, number) =>
-    unaryBody(encodeMessage(operation, number)),
-  );
+  return encodeMessages(operation).map(unaryBody);
+}
+
+/** One message for each key. */
+export function encodeMessages(operation: Operation): readonly Uint8Array[] {
+  return Array.from({ length: keyCount }, (_, number) => encodeMessage(operation, number));
+}
+
+/** The value is random, so that no system can compress it. */
+export function encodeLargePut(number: number): Uint8Array {
+  const largeValue = toBytes(randomBytes(largeValueBytes).toString("latin1"));
+  const put = { key: makeKey("large/", number), value: largeValue };
+  return encode(putRequest, create(putRequest, put));
 }
 
 function encodeMessage(operation: Operation, number: number): Uint8Array {
