@@ -10,7 +10,7 @@ services:
     # By digest, which `dstack-cluster release` writes here: the compose hash covers this text, not a
     # variable's value, and it is the digest in it that fixes the code which the contract admits.
     image: ${NODE_IMAGE:?an image by digest, name@sha256:...}
-    command: ["node", "--max-semi-space-size=32", "--no-incremental-marking-task", "node/src/main.js"]
+    command: ["node", "--max-semi-space-size=32", "--no-incremental-marking-task", "--no-allocation-site-pretenuring", "node/src/main.js"]
     read_only: true
     # The guest agent's socket belongs to root, the data's folder to the image's own user.
     user: "0:0"

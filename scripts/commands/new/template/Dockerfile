@@ -17,4 +17,4 @@ ENV DATA_DIR=/data SERVICES=/app/service.ts NODE_DISABLE_COMPILE_CACHE=1
 ENV GLIBC_TUNABLES=glibc.malloc.mmap_threshold=262144
 # The compose files of dstack-cluster start node/src/main.js in the working directory.
 WORKDIR /app/node_modules/dstack-cluster/dist
-CMD ["node", "--max-semi-space-size=32", "--no-incremental-marking-task", "node/src/main.js"]
+CMD ["node", "--max-semi-space-size=32", "--no-incremental-marking-task", "--no-allocation-site-pretenuring", "node/src/main.js"]
