@@ -160,9 +160,10 @@ export function toCallCommand(route: string, { params, query, body }: CallInputs
 export function toRequest(
   service: Pick<AnyService, "name">,
   command: Command,
-  origin: Pick<Request, "caller" | "idempotencyKey">,
+  { caller, idempotencyKey }: Pick<Request, "caller" | "idempotencyKey">,
 ): Request {
-  return { ...origin, service: handlerName(service), command: toUtf8(JSON.stringify(command)) };
+  const text = toUtf8(JSON.stringify(command));
+  return { caller, idempotencyKey, service: handlerName(service), command: text };
 }
 
 export type Result = { readonly status: number; readonly body: string };
@@ -329,13 +330,8 @@ function executeCommand(
     const caller = findUser(transaction);
     const sent = { route: fillRouteParams(route, params), body };
     const refuse = createRefuse(service, call, params);
-    const request = {
-      params,
-      caller,
-      refuse,
-      sent,
-      ...parseInputs(call, { query, body: resolved.body }),
-    };
+    const inputs = parseInputs(call, { query, body: resolved.body });
+    const request = { params, caller, refuse, sent, query: inputs.query, body: inputs.body };
     return encodeResult(call.run(Object.assign(context, request)), `${service.name}: ${route}`);
   }
   if (command[0] === "report") {

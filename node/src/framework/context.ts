@@ -12,6 +12,7 @@ import type { Effect, Timer } from "./service.ts";
 import {
   createTableAccessor,
   createValueAccessor,
+  type Field,
   fieldKey,
   type WritableCells,
 } from "./tables.ts";
@@ -86,13 +87,30 @@ export function createCommandContext(
 /** Pads a number with zeros to a fixed length, so that string order matches numeric order. */
 const padDigits = (value: number, length: number) => String(value).padStart(length, "0");
 
-export function bindFields({ name, fields }: AnyService, cells: WritableCells): object {
-  const entries = Object.entries(fields).map(([field, declared]) => {
-    const keyPrefix = fieldKey(name, field, declared);
+export function bindFields(service: AnyService, cells: WritableCells): object {
+  const accessors: Record<string, unknown> = {};
+  for (const { name, keyPrefix, declared } of locateFields(service)) {
     const bind = declared.kind === "table" ? createTableAccessor : createValueAccessor;
-    return [field, bind(keyPrefix, declared, cells)] as const;
-  });
-  return Object.fromEntries(entries);
+    accessors[name] = bind(keyPrefix, declared, cells);
+  }
+  return accessors;
+}
+
+type LocatedField = { readonly name: string; readonly keyPrefix: Bytes; readonly declared: Field };
+
+/** Cached, because every call binds all fields of its service. */
+const locatedFields = new WeakMap<AnyService, readonly LocatedField[]>();
+
+function locateFields(service: AnyService): readonly LocatedField[] {
+  const cached = locatedFields.get(service);
+  if (cached !== undefined) return cached;
+  const located = Object.entries(service.fields).map(([name, declared]) => ({
+    name,
+    keyPrefix: fieldKey(service.name, name, declared),
+    declared,
+  }));
+  locatedFields.set(service, located);
+  return located;
 }
 
 function createDraftCells(draft: Draft): WritableCells {

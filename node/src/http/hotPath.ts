@@ -1,13 +1,13 @@
 /**
- * A fast path for services' commands: straight from node:http, without the router and the Fetch API.
+ * A fast path for services' commands and `GET /status`: straight from node:http, without the router and the Fetch API.
  *
- * The cost of these calls limits the cluster's throughput. Only the usual form is handled here: a path without
- * parameters or query, and a body of known, bounded length. All others go through the router. Both ways use
- * `callCommand` and `problemResponse`, so their responses are the same.
+ * The cost of commands limits the cluster's throughput, and monitors and clients poll the status. Only the usual form is
+ * handled here: a path without parameters or query, and a body of known, bounded length. All others go through the
+ * router. Both ways use `callCommand`, `statusResponse` and `problemResponse`, so their responses are the same.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../framework/anyService.ts";
-import { handleError } from "./app.ts";
+import { corsHeaders, handleError } from "./app.ts";
 import { getRequestCredentials } from "./etcd/tokens.ts";
 import { bodyBytesMax, decodeBody } from "./message/body.ts";
 import { requireAllowedOrigin } from "./message/cors.ts";
@@ -15,6 +15,7 @@ import { writeResponse } from "./message/requestId.ts";
 import type { HttpResponse } from "./message/response.ts";
 import { callCommand, type DeclaredCall } from "./routes/calls.ts";
 import type { AppOptions } from "./routes/endpoint.ts";
+import { statusResponse } from "./routes/nodeRoutes.ts";
 
 export type HotCalls = ReadonlyMap<string, DeclaredCall>;
 
@@ -56,6 +57,29 @@ export function handleHotCall(
   request.on("end", () => respond(options, declared, request, response, Buffer.concat(pieces)));
   // The client disconnected before its body was complete, so nobody waits for a response.
   request.on("error", () => response.destroy());
+}
+
+/** A name or an IPv4 address, with an optional port from 1000 to 59999. The router validates all other hosts. */
+const usualHost = /^[a-z\d.-]+(?::[1-9]\d{3}|:[1-5]\d{4})?$/;
+
+export function isHotStatus({ method, url, headers }: IncomingMessage): boolean {
+  if (url !== "/status" || method !== "GET") return false;
+  const hasBody = "content-length" in headers || "transfer-encoding" in headers;
+  return !hasBody && usualHost.test(headers.host ?? "");
+}
+
+/** Handles a request that `isHotStatus` matched. */
+export async function handleHotStatus(
+  options: AppOptions,
+  { headers, socket }: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const path = "/status";
+  const result = await statusResponse(options, getRequestCredentials(headers, socket)).catch(
+    (error: unknown) => handleError(options.log, path, error, response),
+  );
+  options.count("http_requests_total", { path, status: String(result.status) });
+  writeResponse(response, result, corsHeaders);
 }
 
 const noBytes = new Uint8Array(0);

@@ -318,6 +318,8 @@ export type NodeApi = {
   readonly wasLeaderlessSince?: (sinceMs: number) => boolean;
   /** Whether this member has been without a leader for longer than an election should take. */
   isLeaderLost(): boolean;
+  /** The time since this node heard from the serving leader: 0 at the leader, null if none is known. */
+  leaderHeardAgoMs(): number | null;
   /** See `ReadPoint`. */
   stateAgeMs(): number | null;
   status(): NodeStatus;

@@ -183,6 +183,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
       return service.store.read(consistency, (...store) => runQuery(...store, seen));
     },
     isLeaderLost: () => false,
+    leaderHeardAgoMs: () => null,
     stateAgeMs: () => 0,
     status: () => status,
     position: () => ({

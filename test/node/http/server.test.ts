@@ -58,6 +58,35 @@ test("a failed increment gets the same response from the fast path and the route
   }
 });
 
+function failWithBug(): never {
+  throw new Error("a bug");
+}
+
+test.each([
+  ["no header", "host: node", {}, 200],
+  ["the site of a page", "host: node\r\norigin: https://elsewhere.example", {}, 200],
+  ["the node's own site", "host: localhost\r\norigin: http://localhost", {}, 200],
+  ["an impossible host", "host: a b", {}, 400],
+  ["an impossible port", "host: node:99999", {}, 400],
+  ["a bug in the node", "host: node", { status: failWithBug }, 500],
+])(
+  "/status with %s gets the same response from the fast path and the router",
+  async (_name, headers, overrides, status) => {
+    const responses: string[][] = [];
+    for (const target of ["/status", "/status?"]) {
+      const { open, counted } = await start(overrides);
+      const socket = await open();
+      socket.write(
+        `GET ${target} HTTP/1.1\r\n${headers}\r\nx-request-id: a\r\nconnection: close\r\n\r\n`,
+      );
+      const lines = (await readUntilClosed(socket)).toLowerCase().split("\r\n");
+      responses.push([...lines.filter((line) => !line.startsWith("date:")).sort(), ...counted]);
+    }
+    expect(responses[0]).toEqual(responses[1]);
+    expect(responses[0]).toContainEqual(expect.stringContaining(`http/1.1 ${status}`));
+  },
+);
+
 test("one connection carries many requests, for the fast path and the router", async () => {
   const { open } = await start();
   const socket = await open();

@@ -2,12 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createApp } from "../../../node/src/http/app.ts";
 import { CallError } from "../../../node/src/runtime/calls/calls.ts";
-import type {
-  Consistency,
-  LogRecord,
-  MemberStatus,
-  NodeApi,
-} from "../../../node/src/runtime/nodeApi.ts";
+import type { Consistency, LogRecord, NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import { loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { base64, client } from "../http/etcd/client.ts";
@@ -36,11 +31,10 @@ async function storeWithCounter(value: string): Promise<NodeApi["store"]> {
 
 test("/status of a follower names the leader and when it was last heard", async () => {
   stopClock();
-  const leader = { role: "leader", lastHeardMs: 250 } as MemberStatus;
   const follower: Partial<NodeApi> = {
     store: await storeWithCounter("7"),
     status: () => ({ ...status, role: "follower" }),
-    members: () => [leader],
+    leaderHeardAgoMs: () => 250,
   };
   expect(await get(follower, "/status")).toEqual({
     ...status,
@@ -64,7 +58,6 @@ test("/status of a starting node has null for what it does not know", async () =
   const starting: Partial<NodeApi> = {
     store: { ...loneStore(), read: async () => unavailable() },
     status: () => ({ ...status, role: "unregistered", leader: null, members: null, quorum: null }),
-    members: unavailable,
   };
   expect(await get(starting, "/status")).toMatchObject({
     is_leader: false,
@@ -107,6 +100,20 @@ test("/status shows the counter only to callers who may read it, and never asks 
     [7, null, null, null].map((value) => ({ role: "leader", counter_value: value })),
   );
   expect([...levels]).toEqual(["local"]);
+
+  const { server } = await start({ store });
+  const fastResponses = tokens.map(async (token) => {
+    const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
+    return (await fetch(`http://${host}:${server.port}/status`, { headers })).json();
+  });
+  expect(await Promise.all(fastResponses)).toEqual(await Promise.all(responses));
+});
+
+test("/status builds the node's status only once", async () => {
+  const getStatus = vi.fn(() => status);
+  const app = createApp(fixture({ store: await storeWithCounter("7"), status: getStatus }));
+  expect(await (await app.request("/status")).json()).toMatchObject({ counter_value: 7 });
+  expect(getStatus).toHaveBeenCalledOnce();
 });
 
 test("/increment has the same fields on the fast path, through the router and for a repeated key", async () => {

@@ -30,8 +30,15 @@ export function withInstance(reply: HttpResponse, response?: ServerResponse): Ht
 }
 
 /** Writes to node:http directly, without the router. */
-export function writeResponse(response: ServerResponse, result: HttpResponse): void {
+export function writeResponse(
+  response: ServerResponse,
+  result: HttpResponse,
+  extraHeaders?: HttpResponse["headers"],
+): void {
   const reply = withInstance(result, response);
-  response.writeHead(reply.status, { ...contentHeaders(reply), ...reply.headers });
+  response.writeHead(
+    reply.status,
+    Object.assign(contentHeaders(reply), reply.headers, extraHeaders),
+  );
   response.end(reply.body);
 }

@@ -1,10 +1,9 @@
 /** Adds the fields that services declare for clients of earlier systems (framework/addedFields.ts) to responses. */
-import { ClusterError } from "../../errors.ts";
 import type { AddedFieldsContext, RespondingNode } from "../../framework/addedFields.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { executeQuery } from "../../framework/query.ts";
 import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
-import type { NodeApi } from "../../runtime/nodeApi.ts";
+import type { NodeApi, NodeStatus } from "../../runtime/nodeApi.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 
 /** A request that this node is handling, with the caller's credentials. */
@@ -12,6 +11,8 @@ export type RouteRequest = {
   readonly service: NodeApi;
   readonly route: string;
   readonly credentials: RequestCredentials;
+  /** The node's status, if the route has already built it. */
+  readonly status?: NodeStatus;
 };
 
 /** @returns the fields that these services add to the route's response, except fields that the response already has */
@@ -25,8 +26,8 @@ export async function computeAddedFields(
     const declared = definition.options.addedFields?.[request.route];
     if (declared === undefined) continue;
     const fields = await declared.compute(response as never, createContext(definition, request));
-    for (const [name, value] of Object.entries(fields)) {
-      if (!Object.hasOwn(response, name)) added[name] = value;
+    for (const name of Object.keys(fields)) {
+      if (!Object.hasOwn(response, name)) added[name] = fields[name as keyof typeof fields];
     }
   }
   return added;
@@ -41,20 +42,25 @@ export async function withAddedFields(
   return { ...response, ...(await computeAddedFields(services, request, response)) };
 }
 
+/** Joins the texts of two JSON objects that have no name in common. This is cheaper than serialising a merged copy. */
+export function joinJsonObjects(first: string, second: string): string {
+  if (second === "{}") return first;
+  return first === "{}" ? second : `${first.slice(0, -1)},${second.slice(1)}`;
+}
+
 function createContext(definition: AnyService, request: RouteRequest): AddedFieldsContext {
   return {
-    node: () => describeNode(request.service),
+    node: () => describeNode(request.status ?? request.service.status()),
     leaderHeardAtMs() {
-      const ageMs = findLeaderAgeMs(request.service);
+      const ageMs = request.service.leaderHeardAgoMs();
       return ageMs === null ? null : Date.now() - ageMs;
     },
     // A route such as /status must respond whatever went wrong here. The query's own route reports the reason.
-    query: (route) => queryLocally(definition, { ...request, route }).catch(() => null),
+    query: (route) => queryLocally(definition, route, request).catch(() => null),
   };
 }
 
-function describeNode(service: NodeApi): RespondingNode {
-  const { node, role, leader, term, members, quorum } = service.status();
+function describeNode({ node, role, leader, term, members, quorum }: NodeStatus): RespondingNode {
   return {
     instanceId: node.instanceId,
     wallet: node.wallet,
@@ -66,28 +72,18 @@ function describeNode(service: NodeApi): RespondingNode {
   };
 }
 
-/** @returns the time since this node heard from the leader: 0 at the leader, null if none is known */
-function findLeaderAgeMs(service: NodeApi): number | null {
-  try {
-    return service.members().find(({ role }) => role === "leader")?.lastHeardMs ?? null;
-  } catch (error) {
-    // The node is starting or stopping.
-    if (error instanceof ClusterError) return null;
-    throw error;
-  }
-}
-
 /** Reads the store directly, because `service.query` waits for its turn behind other clients' calls. */
 async function queryLocally(
   definition: AnyService,
-  { service, route, credentials }: RouteRequest,
+  route: string,
+  { service, credentials, status: nodeStatus }: RouteRequest,
 ): Promise<unknown> {
   const call = definition.calls.find(
     (candidate) => candidate.kind === "query" && candidate.route === route,
   );
   if (call === undefined) return null;
   const caller = await identify(service, credentials, "local", { mayAskLeader: false });
-  const { term, appliedIndex } = service.status();
+  const { term, appliedIndex } = nodeStatus ?? service.status();
   const seen = {
     term: term ?? 0,
     index: appliedIndex ?? 0,

@@ -15,6 +15,7 @@ import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, getCertificateExpiryMs } from "../credentials/certificate.ts";
+import type { RequestCredentials } from "../etcd/tokens.ts";
 import { readBody } from "../message/body.ts";
 import { readFields, readStringFields } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
@@ -26,7 +27,7 @@ import {
   readQuery,
 } from "../message/query.ts";
 import { type HttpResponse, jsonResponse, textResponse } from "../message/response.ts";
-import { computeAddedFields, withAddedFields } from "./addedFields.ts";
+import { computeAddedFields, joinJsonObjects, withAddedFields } from "./addedFields.ts";
 import { consoleFileResponse, consolePageResponse, wantsPage } from "./console.ts";
 import { docsFile, swaggerUi } from "./docs.ts";
 import {
@@ -56,7 +57,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/status",
     about: "this node and its view of the cluster",
-    handle: status,
+    handle: (dependencies, context) => statusResponse(dependencies, getCredentials(context)),
   },
   {
     method: "GET",
@@ -215,9 +216,17 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
 ];
 
-async function status({ service, services }: AppOptions, context: Context): Promise<HttpResponse> {
-  const request = { service, route: "GET /status", credentials: getCredentials(context) };
-  return jsonResponse(await withAddedFields(services, request, service.status()));
+export async function statusResponse(
+  { service, services }: AppOptions,
+  credentials: RequestCredentials,
+): Promise<HttpResponse> {
+  const status = service.status();
+  const request = { service, route: "GET /status", credentials, status };
+  return appendFields(jsonResponse(status), await computeAddedFields(services, request, status));
+}
+
+function appendFields(response: HttpResponse, fields: object): HttpResponse {
+  return { ...response, body: joinJsonObjects(response.body, jsonResponse(fields).body) };
 }
 
 function members({ service }: AppOptions): HttpResponse {
@@ -261,11 +270,7 @@ async function log(
   const entries: LogRecord[] = [];
   const response = await jobs.inSteps(logSteps(read, (entry) => entries.push(entry)));
   const request = { service, route: "GET /log", credentials };
-  const addedFieldsJson = jsonResponse(
-    await computeAddedFields(services, request, { entries }),
-  ).body;
-  if (addedFieldsJson === "{}") return response;
-  return { ...response, body: `${response.body.slice(0, -1)},${addedFieldsJson.slice(1)}` };
+  return appendFields(response, await computeAddedFields(services, request, { entries }));
 }
 
 /**

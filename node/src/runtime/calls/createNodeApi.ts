@@ -22,7 +22,7 @@ import { getClusterTime, type NodeState, requireMemberServices } from "../nodeSt
 import type { CallFault, Count, PeerFault, PeerRequest, PeerResponse } from "../ports.ts";
 import { getFilesHealth } from "../report/filesHealth.ts";
 import { createLiveReporter } from "../report/live.ts";
-import { memberStatuses, peerStatuses } from "../report/memberReport.ts";
+import { leaderHeardAgoMs, memberStatuses, peerStatuses } from "../report/memberReport.ts";
 import { findMemberRecord, getHealth, getNodePosition, getNodeStatus } from "../report/report.ts";
 import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults } from "./calls.ts";
 import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
@@ -114,6 +114,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     },
     wasLeaderlessSince: (sinceMs) => lastRetryMs >= sinceMs,
     isLeaderLost: () => nodeState.member?.isLeaderLost() ?? false,
+    leaderHeardAgoMs: () => leaderHeardAgoMs(nodeState),
     stateAgeMs: () => getStateAge(nodeState.member),
     status: () => getNodeStatus(nodeState, nowMs()),
     position: () => getNodePosition(nodeState),

@@ -32,12 +32,24 @@ export const runWithServiceDeadline: Host["runInServiceScope"] = ({ name, option
 /** Commands that take more processor time are reported, as they block everything else on the leader. */
 const commandMsMax = 50;
 
+/** Reading the CPU time is a system call, and most commands take only microseconds. So a reading is reused this long. */
+const readingAgeMsMax = 1;
+
 /**
- * Returns this thread's CPU time. Unlike wall time, it excludes the time in which other processes had the processor.
+ * Creates a clock of this thread's CPU time. Unlike wall time, it excludes the time in which other processes had the
+ * processor.
  */
-function readProcessorMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1_000;
+function createProcessorClock(): () => number {
+  let readAtMs = Number.NEGATIVE_INFINITY;
+  let processorMs = 0;
+  return () => {
+    const nowMs = performance.now();
+    if (nowMs - readAtMs < readingAgeMsMax) return processorMs;
+    const { user, system } = process.threadCpuUsage();
+    readAtMs = nowMs;
+    processorMs = (user + system) / 1_000;
+    return processorMs;
+  };
 }
 
 export type FailureReporter = { readonly log: Pick<Log, "error">; readonly count: Count };
@@ -83,7 +95,7 @@ export function createServiceHost({
     leader: () => url,
     cluster,
     listOtherMembers,
-    nowMs: readProcessorMs,
+    nowMs: createProcessorClock(),
     runInServiceScope: runWithServiceDeadline,
     onFailure(service, what, error) {
       if (!isStoreFull(error)) reportServiceFailure({ log, count }, { service, what, error });

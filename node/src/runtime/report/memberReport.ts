@@ -7,6 +7,7 @@ import { servingLeaderId } from "../calls/currentLeader.ts";
 import type { MemberStatus, PeerStatus } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { MemberRecord } from "../ports.ts";
+import { findMemberRecord } from "./report.ts";
 
 /** @returns null until the contract has been read */
 export function memberStatuses(
@@ -30,6 +31,16 @@ export function memberStatuses(
     ...view.members.map((record) => row(record, false)),
     ...view.pending.map((record) => row(record, true)),
   ];
+}
+
+/** The leader's `lastHeardMs`, without the cost of the whole report. @returns null if no leader is known */
+export function leaderHeardAgoMs({ member, stopping }: NodeState): number | null {
+  if (member === null || stopping) return null;
+  const replica = member.runner.replica();
+  const leader = findMemberRecord(member.chainView()?.view ?? null, servingLeaderId(replica));
+  if (leader === undefined) return null;
+  if (leader.id === replica.setup.self.member) return 0;
+  return heardAgoMs(replica, findLastHeardBoot(replica, leader.id));
 }
 
 /** The traffic between this node and each other member. @returns null until the contract has been read */

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import {
   createHandlers,
@@ -122,6 +122,19 @@ test("a slow command is reported, except on its first run", () => {
   for (const ms of [200, 50, 51]) host.onDuration("rows", "POST /row", ms);
   host.onDuration("rows", "POST /looks", 200);
   expect(warnings).toEqual([{ service: "rows", what: "POST /row", ms: 51 }]);
+});
+
+test("the CPU time is read at most once a millisecond", () => {
+  const { host } = warningHost();
+  const now = vi.spyOn(performance, "now");
+  const usage = vi.spyOn(process, "threadCpuUsage");
+  onTestFinished(() => void vi.restoreAllMocks());
+  const readings = [10, 10.5, 11, 11.5, 70].map((timeMs) => {
+    now.mockReturnValue(timeMs);
+    usage.mockReturnValue({ user: timeMs * 1_000, system: 0 });
+    return host.nowMs();
+  });
+  expect(readings).toEqual([10, 10, 11, 11, 70]);
 });
 
 test("time spent off the CPU does not count towards a slow command", () => {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { BootKey } from "../../../../node/src/consensus/state/ids.ts";
+import type { Following, Peer } from "../../../../node/src/consensus/state/replica.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
@@ -13,6 +14,7 @@ import type {
 import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import {
   attestedCounts,
+  leaderHeardAgoMs,
   memberStatuses,
   peerStatuses,
 } from "../../../../node/src/runtime/report/memberReport.ts";
@@ -70,7 +72,7 @@ const traffic: PeerTraffic = {
 const names = createMemberNames();
 for (const { slot, tokenId } of records) names.add(tokenId, `node${slot + 1}`);
 
-function createNodeState(known: NodeState["verdicts"]): NodeState {
+function createNodeState(known: NodeState["verdicts"], current = replica): NodeState {
   const block = { number: 5n, hash: "0x", timestampMs: 0 };
   const view: ChainView = {
     view: replica.view ?? expect.unreachable(),
@@ -81,7 +83,7 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
     block,
   };
   const member: Partial<Member> = {
-    runner: { replica: () => replica } as Member["runner"],
+    runner: { replica: () => current } as Member["runner"],
     unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
     chainView: () => ({ view, readAtMs: nowMs }),
@@ -149,4 +151,29 @@ test("peer traffic is reported for each other member, under its name in the cont
   }));
   expect(peerStatuses(stateWithVerdicts)).toEqual(others);
   expect(peerStatuses({ ...stateWithVerdicts, member: null })).toBeNull();
+});
+
+test.each([
+  ["this node", 0, 0],
+  ["another member", 1, 250],
+])("the leader's age matches the list of members if %s leads", (_name, slot, ageMs) => {
+  const boot = { member: addressForSlot(slot), bootKey: getBootKey(slot) };
+  const peer: Peer = { boot, connected: true, isResponsive: true, heardAwakeMs: 50, report: null };
+  const nodeState = createNodeState(null, {
+    ...replica,
+    awakeMs: 300,
+    peers: new Map([[boot.bootKey, peer]]),
+    following: { leader: boot, active: true, mandate: replica.view?.mandate } as Following,
+  });
+  expect(leaderHeardAgoMs(nodeState)).toBe(ageMs);
+  expect(memberStatuses(nodeState, nowMs)?.[slot]).toMatchObject({
+    role: "leader",
+    lastHeardMs: ageMs,
+  });
+  expect(leaderHeardAgoMs({ ...nodeState, stopping: true })).toBeNull();
+});
+
+test("the leader's age is null while no leader is known", () => {
+  expect(leaderHeardAgoMs(stateWithVerdicts)).toBeNull();
+  expect(leaderHeardAgoMs({ ...stateWithVerdicts, member: null })).toBeNull();
 });
