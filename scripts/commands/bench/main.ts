@@ -17,7 +17,7 @@ import {
 } from "../../lab/bench/etcd.ts";
 import { enablePermissions } from "../../lab/bench/gateway.ts";
 import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interruption.ts";
-import { isRouteWorkload } from "../../lab/bench/load/etcd/workloads.ts";
+import { isRouteWorkload, type Workload } from "../../lab/bench/load/etcd/workloads.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
@@ -37,7 +37,6 @@ import {
   type Measurement,
   measureAlternately,
   readUsages,
-  type Step,
   warmUp,
 } from "../../lab/bench/throughput.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
@@ -115,11 +114,8 @@ async function measureAll(
   const idleUsages = systems.map(readUsages);
   await warmUp(systems, options.warmUp);
   const measurements: Measurement[] = [];
-  for (const step of planSteps(options)) {
-    // Only the first system, which is dstack-cluster, has the routes.
-    const measured = isRouteWorkload(step.workload) ? systems.slice(0, 1) : systems;
-    measurements.push(...(await measureAlternately(measured, step)));
-  }
+  for (const workload of options.loads)
+    measurements.push(...(await measureLoad(systems, workload, options)));
   const loadedUsages = systems.map(readUsages);
   const members = systems.flatMap((subject, subjectIndex) =>
     subject.members.map(({ name }, position): MemberUsage => {
@@ -143,10 +139,20 @@ async function measureAll(
   return { measurements, failovers, members };
 }
 
-function planSteps({ loads, connections, seconds }: BenchOptions): readonly Step[] {
-  return loads.flatMap((workload) =>
-    connections.map((each) => ({ workload, connections: each, seconds })),
-  );
+async function measureLoad(
+  systems: readonly BenchSystem[],
+  workload: Workload,
+  options: BenchOptions,
+): Promise<readonly Measurement[]> {
+  // Only the first system, which is dstack-cluster, has the routes. The puts have not warmed up their code.
+  const measured = isRouteWorkload(workload) ? systems.slice(0, 1) : systems;
+  if (isRouteWorkload(workload)) await warmUp(measured, options.warmUp, workload);
+  const measurements: Measurement[] = [];
+  for (const connections of options.connections) {
+    const step = { workload, connections, seconds: options.seconds };
+    measurements.push(...(await measureAlternately(measured, step)));
+  }
+  return measurements;
 }
 
 async function measureFailovers(

@@ -24,9 +24,13 @@ export type Measurement = ClosedLoopResult &
 /** The number of rounds per load when two systems are compared. They alternate: A B B A A B. */
 const alternatingRounds = 3;
 
-/** Puts keys for `seconds`, so that V8 optimizes the hot code before anything is measured. */
-export async function warmUp(systems: readonly BenchSystem[], seconds: number): Promise<void> {
-  const step: Step = { workload: "put", connections: 64, seconds };
+/** Runs a load for `seconds`, so that V8 optimizes the hot code before anything is measured. */
+export async function warmUp(
+  systems: readonly BenchSystem[],
+  seconds: number,
+  workload: Workload = "put",
+): Promise<void> {
+  const step: Step = { workload, connections: 64, seconds };
   for (const system of systems) await measure(system, step);
 }
 
