@@ -5,6 +5,7 @@ import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
+import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
 import {
   type Address,
   type Bytes32,
@@ -127,7 +128,7 @@ export async function planProvision(
       ),
     },
     ...(form === undefined ? {} : { form }),
-    kmsRoot: await readKmsRoot(rpc, given, deployment),
+    kmsRoot: await readAppKmsRoot(rpc, given, { deployment, isDeployed }),
     hasServed: recorded?.hasServed ?? false,
   };
   const { hash: composeHash } = await buildAppCompose(record, { ...deployment, hosting });
@@ -197,6 +198,20 @@ async function addDefaults(
     salt: Hex.random(32),
   };
   return { draftOptions, secrets };
+}
+
+/** A new contract's address is the app id of the CVMs, so it must be derived from the confirmed root. */
+async function readAppKmsRoot(
+  rpc: Endpoint,
+  options: DeployOptions,
+  { deployment, isDeployed }: Pick<ResolvedOptions, "deployment" | "isDeployed">,
+): Promise<Address> {
+  const root = await readKmsRoot(rpc, options, deployment);
+  if (isDeployed || isDerivedFrom(root, deployment)) return root;
+  const source = options.kmsRoot === undefined ? "it reports now" : "--kms-root names";
+  throw new Error(
+    `--rpc has reported another KMS root than ${root}, which ${source}: expected an endpoint that you trust, and the root that the KMS's operator names`,
+  );
 }
 
 /** The root signs the key to which the members' secrets are encrypted, so one endpoint's word for it is not enough. */

@@ -36,7 +36,7 @@ export async function confirmKmsRoot(
 }
 
 /** The address of a new contract was computed from an earlier response. */
-function isDerivedFrom(
+export function isDerivedFrom(
   kmsRoot: ChainState["kmsRoot"],
   { contract, creation, members }: DesiredState["deployment"],
 ): boolean {
