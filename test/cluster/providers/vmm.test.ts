@@ -49,3 +49,16 @@ test("three members on two hosts are refused", async () => {
   });
   expect(await countTransactions()).toBe(0);
 });
+
+test("hosts whose quotes show the same device are refused before a member is admitted", async () => {
+  const { deploy, cvms } = await createOperator(2, installCli());
+  const { create } = cvms;
+  cvms.create = async (settings) =>
+    Object.assign(await create({ ...settings, machine: "host1" }), { machine: settings.machine });
+  const { code, stdout, stderr } = await deploy("--members", "2");
+  expect({ code, stderr }).toEqual({
+    code: 2,
+    stderr: expect.stringContaining(`the same device, ${getDeviceId("host1")}`),
+  });
+  expect(stdout).not.toContain("Admission");
+});

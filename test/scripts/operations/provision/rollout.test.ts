@@ -1,0 +1,87 @@
+/** Requests to a provider whose outcome the command did not learn. */
+import { expect, test, vi } from "vitest";
+import {
+  readBootRecord,
+  recordBoot,
+} from "../../../../scripts/operations/provision/memberEnvironment.ts";
+import type { Cvm, Provider } from "../../../../scripts/operations/provision/provider.ts";
+import {
+  createCvm,
+  type Rollout,
+  updateMember,
+} from "../../../../scripts/operations/provision/rollout.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const [image] = productionImages;
+const address = `0x${"12".repeat(20)}` as const;
+const composeHash = `0x${"ab".repeat(32)}` as const;
+const gateway = "gateway.test";
+const machine = { name: "m1", region: null, device: null, gateway, hasRoom: true, images: [image] };
+const placement = { member: "node1", machine, image };
+const cvm: Cvm = {
+  id: "cvm1",
+  machine: "m1",
+  state: "running",
+  composeHash,
+  instanceId: null,
+  gateway,
+  bootError: null,
+};
+const created = { node1: { machine: "m1", cvm: "cvm1" } };
+
+function makeRollout(provider: Partial<Provider>): Rollout {
+  return {
+    provider: provider as Provider,
+    dir: temporaryFolder(),
+    environment: {},
+    values: { RPC_URLS: "https://rpc.example" },
+    members: ["node1"],
+    machines: [machine],
+    gateway,
+    contract: address,
+    owner: address,
+    kmsRoot: address,
+    appCompose: "{}",
+    composeHash,
+  };
+}
+
+function requestedAt(requestedMs: number) {
+  return { node1: { machine: "m1", cvm: null, requestedMs } };
+}
+
+test("a recent request for a CVM is waited for, and not repeated", async () => {
+  const listCvms = vi.fn().mockResolvedValueOnce([]).mockResolvedValue([cvm]);
+  const [create, save] = [vi.fn(), vi.fn()];
+  await createCvm(makeRollout({ listCvms, create }), requestedAt(Date.now()), placement, save);
+  expect(create).not.toHaveBeenCalled();
+  expect(save.mock.calls).toEqual([[created]]);
+});
+
+test("an old request without effect is repeated, and that is recorded first", async () => {
+  const [cvms, save] = [[] as Cvm[], vi.fn()];
+  const rollout = makeRollout({
+    listCvms: async () => cvms,
+    async create(_app, _placement, beforeRequest) {
+      await beforeRequest();
+      cvms.push(cvm);
+    },
+  });
+  await createCvm(rollout, requestedAt(Date.now() - 3_600_000), placement, save);
+  expect(save.mock.calls).toEqual([[requestedAt(expect.any(Number))], [created]]);
+});
+
+test("an update that fails does not count as the member's last boot", async () => {
+  const variables = { GATEWAY_DOMAIN: gateway };
+  const rollout = makeRollout({
+    listCvms: async () => [cvm],
+    async update() {
+      await recordBoot(rollout, "node1", variables, "0a");
+      throw new Error("bad gateway");
+    },
+  });
+  const member = { name: "node1", cvm, url: null, variables, hasOtherFile: true, isOutdated: true };
+  await expect(updateMember(rollout, created, member)).rejects.toThrow("bad gateway");
+  expect(readBootRecord(rollout, "node1", variables)).toBeNull();
+});
