@@ -51,14 +51,15 @@ test("three members on two hosts are refused", async () => {
 });
 
 test("hosts whose quotes show the same device are refused before a member is admitted", async () => {
-  const { deploy, cvms } = await createOperator(2, installCli());
+  const { deploy, cvms, dir } = await createOperator(2, installCli());
   const { create } = cvms;
   cvms.create = async (settings) =>
     Object.assign(await create({ ...settings, machine: "host1" }), { machine: settings.machine });
-  const { code, stdout, stderr } = await deploy("--members", "2");
+  const { code, stderr } = await deploy("--members", "2");
   expect({ code, stderr }).toEqual({
     code: 2,
     stderr: expect.stringContaining(`the same device, ${getDeviceId("host1")}`),
   });
-  expect(stdout).not.toContain("Admission");
+  const { members } = JSON.parse(readFileSync(join(dir, "deployment.json"), "utf8"));
+  expect(members).toEqual({ node1: null, node2: null });
 });
