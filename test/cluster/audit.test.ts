@@ -111,7 +111,10 @@ test("a cluster with every protection has one warning, about its owner", async (
   await rpc.call("anvil_setCode", [owner, "0x6202a3005f5260205ff3"]);
   const strict = await verify("--strict");
   expect(strict.stdout).toContain(`${owner}, a timelock that reports a delay of 2 days`);
-  expect(strict).toMatchObject({ code: 0, stdout: expect.stringMatching(/\nNo warnings\.\n$/) });
+  expect(strict).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/\nNo warnings\.\n.*\nVerified: all 3 members pass\.\n$/s),
+  });
 }, 600_000);
 
 test("verify and doctor report no permissions, another OS image, root scripts and a foreign KMS root", async () => {

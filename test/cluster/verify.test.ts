@@ -99,7 +99,8 @@ test("the command prints one line per member, and exits with 0", async () => {
   ]);
   expect(output).toMatch(/^root +"Simulated SGX Root CA": not Intel's, /m);
   expect(output.match(/^node\d(, leader)?: 0x[0-9a-f]{40} at http:.*: ok$/gm)).toHaveLength(3);
-  expect(output).toMatch(/\nVerified: all 3 members pass\.\nwarning: simulator: .*\n$/);
+  expect(output).toMatch(/^warning: simulator: /m);
+  expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
 });
 
 test("simulated quotes fail against Intel's root certificate, the default, and the output names the root that they chain to", async () => {
@@ -201,7 +202,7 @@ test("a member that is down fails verification, and --quorum tolerates one such 
   );
   expect(code).toBe(0);
   expect(output).toMatch(
-    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not respond\.\n/,
+    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not respond\.$/,
   );
 });
 

@@ -53,9 +53,10 @@ export function formatReport(report: Report): string {
     ...(given === null ? [] : formatGivenNode(given, report)),
     ...logs.forks.flatMap((fork) => ["", ...formatFork(fork)]),
     "",
+    ...(report.audit === undefined ? [] : [...formatAudit(report.audit), ""]),
     ...formatHints(report),
+    // Scripts read the verdict from the last line.
     formatSummary(report),
-    ...(report.audit === undefined ? [] : formatAudit(report.audit)),
   ]
     .map(printable)
     .join("\n");
@@ -68,7 +69,6 @@ function formatAudit({ summary, warnings }: Audit): readonly string[] {
   );
   if (facts.length === 0) return lines;
   return [
-    "",
     "What you still trust:",
     ...facts,
     "",
