@@ -127,10 +127,16 @@ export function checkDepth(depth: number): void {
 }
 
 /** A message with the given fields, and defaults for all other fields. */
-export function create<Value>({ empty }: Message<Value>, fields: Partial<Value>): Value {
-  const value: Record<string, unknown> = { ...empty };
+export function create<Value>(schema: Message<Value>, fields: Partial<Value>): Value {
+  const { empty } = schema;
+  const value = createEmpty(schema);
   for (const name in fields) {
     if (fields[name] !== undefined && name in empty) value[name] = fields[name];
   }
   return value as Value;
+}
+
+export function createEmpty({ empty }: Message<unknown>): Record<string, unknown> {
+  // A spread takes twice as long here, because it meets many types of message.
+  return Object.assign({}, empty);
 }

@@ -8,14 +8,7 @@ import type { Version } from "../../store/version.ts";
 import { numbersBytes, responseBytesMax } from "../limits.ts";
 import { EtcdError } from "./errors.ts";
 import { cacheSize, measureKeyValue, readValues, toKeyValue } from "./keyValues.ts";
-import { create } from "./message.ts";
-import {
-  header,
-  type KeyValue,
-  type RangeRequest,
-  type RangeResponse,
-  rangeResponse,
-} from "./schema.ts";
+import { createHeader, type KeyValue, type RangeRequest, type RangeResponse } from "./schema.ts";
 import { sortByValue } from "./sortByValue.ts";
 import { visibleIntervals } from "./visibleKeys.ts";
 
@@ -63,12 +56,12 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
   }
   try {
     const kvs = yield* readSelected(yield* selection.selectedVersions(), keys_only);
-    return create(rangeResponse, {
-      header: create(header, { revision: reading.revision }),
+    return {
+      header: createHeader(reading.revision),
       kvs,
       more: limit > 0 && selection.matchCount() > limit,
       count,
-    });
+    };
   } catch (error) {
     // After a compaction, garbage collection (cleaning.ts) may have deleted the files that held these values.
     const isCleaned = error instanceof ValueUnavailableError && !isKept(reading.data, revision);
@@ -148,13 +141,31 @@ function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
         select(version);
       }
     },
-    *selectedVersions(): Steps<readonly Version[]> {
-      let sorted: readonly Version[] = matches;
-      if (isByValue) sorted = yield* sortByValue(matches, sortSign(request));
-      else if (order !== null && !hasSmallLimit) sorted = yield* sortSteps(matches, order);
-      return sorted.slice(0, selectedMax);
-    },
+    selectedVersions: () =>
+      sortAndLimit(matches, {
+        valueSign: isByValue ? sortSign(request) : null,
+        order: hasSmallLimit ? null : order,
+        countMax: selectedMax,
+      }),
   };
+}
+
+type Sorting = {
+  /** Set if the versions are sorted by values that may be in files. */
+  readonly valueSign: number | null;
+  /** null if the versions are already in order. */
+  readonly order: Order | null;
+  readonly countMax: number;
+};
+
+function* sortAndLimit(
+  versions: readonly Version[],
+  { valueSign, order, countMax }: Sorting,
+): Steps<readonly Version[]> {
+  let sorted = versions;
+  if (valueSign !== null) sorted = yield* sortByValue(versions, valueSign);
+  else if (order !== null) sorted = yield* sortSteps(versions, order);
+  return sorted.slice(0, countMax);
 }
 
 type Order = (a: Version, b: Version) => number;

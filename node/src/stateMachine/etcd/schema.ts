@@ -27,6 +27,12 @@ export const header = message({
   revision: int(3),
   raft_term: int(4),
 });
+
+/** A header with only a revision. The member that responds adds its own fields. */
+export function createHeader(revision: number): Header {
+  return { cluster_id: 0n, member_id: 0n, revision, raft_term: 0 };
+}
+
 const headerField = { header: nested(1, () => header) };
 const emptyMessage = message({});
 const headerOnly = message(headerField);
@@ -143,7 +149,7 @@ export const compactionResponse = headerOnly;
 
 // ── Watches
 
-export const event = message({
+const event = message({
   type: oneOf(1, ["PUT", "DELETE"]),
   kv: nested(2, () => keyValue),
   prev_kv: nested(3, () => keyValue),

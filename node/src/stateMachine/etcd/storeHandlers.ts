@@ -30,8 +30,8 @@ import {
   alarmResponse,
   compactionRequest,
   compactionResponse,
+  createHeader,
   type Header,
-  header,
   leaseGrantRequest,
   leaseGrantResponse,
   leaseKeepAliveRequest,
@@ -72,8 +72,7 @@ export const storeHandlers = {
     if (put === null || readsPreviousValue(put) || checksLeasedKeys(transaction, put)) {
       return handleTxn(transaction, command, isRepeated);
     }
-    const result = withHeader(transaction, putResponse, executeSinglePut(transaction, put));
-    return applied(wrapPutResponse(encodeText(putResponse, result)));
+    return applied(wrapPutResponse(encodeText(putResponse, executeSinglePut(transaction, put))));
   },
   "etcd/compact": handler(compactionRequest, compactionResponse, (transaction, { revision }) => {
     transaction.rights.requireRoot();
@@ -203,7 +202,7 @@ function withHeader<Response extends WithHeader>(
   response: Message<Response>,
   result: Partial<Response>,
 ): Response {
-  return create(response, { ...result, header: create(header, { revision: store.data.revision }) });
+  return create(response, { ...result, header: createHeader(store.data.revision) });
 }
 
 function applied(result: string): Outcome {

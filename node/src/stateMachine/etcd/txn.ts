@@ -24,14 +24,13 @@ import { type ReadView, range, resolveRevision, sortsAll, toInterval } from "./r
 import { allRights, type Rights } from "./rights.ts";
 import {
   type Compare,
+  createHeader,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
   deleteRangeResponse,
-  header,
   type KeyValue,
   type PutRequest,
   type PutResponse,
-  putResponse,
   type RangeRequest,
   type RangeResponse,
   type RequestOp,
@@ -39,7 +38,6 @@ import {
   responseOp,
   type TxnRequest,
   type TxnResponse,
-  txnResponse,
 } from "./schema.ts";
 import { visibleIntervals } from "./visibleKeys.ts";
 
@@ -50,8 +48,8 @@ export type TxnExecutor = {
   readonly rights: Rights;
   /** Reads keys for the guards. */
   readonly readPage: (interval: Interval) => KeyPage;
-  /** Called before any operation reads these intervals. @throws EtcdError */
-  readonly checkScanLimit: (intervals: readonly Interval[], weightPerKey?: number) => void;
+  /** Called before any operation reads this interval. @throws EtcdError */
+  readonly checkScanLimit: (interval: Interval, weightPerKey: number) => void;
   /** @throws EtcdError */
   readonly checkPut: (request: PutRequest) => Steps<void>;
   /** @throws EtcdError */
@@ -68,27 +66,29 @@ export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnRespo
   collectWrites(request.failure);
   executor.rights.requireUser();
   requireRights(executor.rights, request);
-  executor.checkScanLimit(guardIntervals(request));
+  checkGuardScanLimit(executor, request);
   const chosen = yield* chooseBranch(executor, request);
   // Check all operations before anything is written. As in etcd, puts are checked first.
-  const ops = [...flattenOps(chosen)];
+  const ops = flattenOps(chosen);
   for (const { request_put } of ops)
     if (request_put !== null) yield* executor.checkPut(request_put);
   for (const { request_range } of ops) {
     if (request_range !== null) executor.checkRevision(request_range.revision);
   }
-  const ranges = ops.flatMap(({ request_range }) => request_range ?? []);
-  const [sorted, unsorted] = [ranges.filter(sortsAll), ranges.filter((each) => !sortsAll(each))];
-  executor.checkScanLimit(sorted.map(requestInterval), sortedKeyWeight);
-  executor.checkScanLimit(unsorted.map(requestInterval));
+  for (const { request_range } of ops) {
+    if (request_range === null) continue;
+    const interval = toInterval(request_range.key, request_range.range_end);
+    executor.checkScanLimit(interval, sortsAll(request_range) ? sortedKeyWeight : 1);
+  }
   return yield* executeBranch(executor, chosen);
 }
 
-/** The intervals that a transaction's guards read, including the guards of nested transactions. */
-function guardIntervals({ compare, success, failure }: TxnRequest): readonly Interval[] {
-  const nested = [...success, ...failure].flatMap(({ request_txn }) => request_txn ?? []);
-  const intervals = compare.map(({ key, range_end }) => toInterval(key, range_end));
-  return [...intervals, ...nested.flatMap(guardIntervals)];
+/** Counts the keys that a transaction's guards read, including the guards of nested transactions. */
+function checkGuardScanLimit(executor: TxnExecutor, request: TxnRequest): void {
+  for (const { key, range_end } of request.compare)
+    executor.checkScanLimit(toInterval(key, range_end), 1);
+  for (const { request_txn } of [...request.success, ...request.failure])
+    if (request_txn !== null) checkGuardScanLimit(executor, request_txn);
 }
 
 /**
@@ -115,11 +115,12 @@ function requireRights(rights: Rights, { compare, success, failure }: TxnRequest
   }
 }
 
-function* flattenOps({ ops }: ChosenBranch): Generator<RequestOp, void> {
+function flattenOps({ ops }: ChosenBranch, flattened: RequestOp[] = []): readonly RequestOp[] {
   for (const op of ops) {
-    if ("ops" in op) yield* flattenOps(op);
-    else yield op;
+    if ("ops" in op) flattenOps(op, flattened);
+    else flattened.push(op);
   }
+  return flattened;
 }
 
 /** Whether the transaction contains no writes, so that any member can serve it. */
@@ -155,24 +156,23 @@ function* executeBranch(
   for (const op of ops) {
     if ("ops" in op) {
       const nestedResponse = yield* executeBranch(executor, op);
-      const response_txn = { ...nestedResponse, header: create(header, {}) };
+      const response_txn = { ...nestedResponse, header: createHeader(0) };
       responses.push(create(responseOp, { response_txn }));
     } else responses.push(yield* executeOp(executor, op));
   }
-  return create(txnResponse, { succeeded, responses });
+  return { header: null, succeeded, responses };
 }
 
+/** @param op has exactly one request, which is not a transaction */
 function* executeOp(executor: TxnExecutor, op: RequestOp): Steps<ResponseOp> {
   const { request_range, request_put, request_delete_range } = op;
-  if (request_range !== null) {
-    return create(responseOp, { response_range: yield* executor.range(request_range) });
-  }
-  if (request_put !== null)
-    return create(responseOp, { response_put: yield* executor.put(request_put) });
-  if (request_delete_range === null) return create(responseOp, {});
-  return create(responseOp, {
-    response_delete_range: yield* executor.deleteRange(request_delete_range),
-  });
+  return {
+    response_range: request_range && (yield* executor.range(request_range)),
+    response_put: request_put && (yield* executor.put(request_put)),
+    response_delete_range:
+      request_delete_range && (yield* executor.deleteRange(request_delete_range)),
+    response_txn: null,
+  };
 }
 
 /** Every key in the interval must pass. If the interval has no keys, the guard is checked against zeros. */
@@ -240,14 +240,19 @@ function validateTxn({ compare, success, failure }: TxnRequest, opsLeft = opsMax
   if (nestedOpsLeft < 0) throw new EtcdError("tooManyOps");
   if (compare.some(({ key }) => key === "")) throw new EtcdError("emptyKey");
   for (const op of [...success, ...failure]) {
-    const requests = Object.values(op).filter((request) => request !== null);
-    if (requests.length === 0) throw new EtcdError("keyNotFound");
-    if (requests.length > 1) throw new EtcdError("severalRequests");
+    const requestCount = countRequests(op);
+    if (requestCount === 0) throw new EtcdError("keyNotFound");
+    if (requestCount > 1) throw new EtcdError("severalRequests");
     const keyed = op.request_delete_range ?? op.request_range;
     if (keyed?.key === "") throw new EtcdError("emptyKey");
     if (op.request_put !== null) checkPut(op.request_put);
     if (op.request_txn !== null) validateTxn(op.request_txn, nestedOpsLeft);
   }
+}
+
+function countRequests(op: RequestOp): number {
+  const requests = [op.request_range, op.request_put, op.request_delete_range, op.request_txn];
+  return requests.reduce((count, request) => (request === null ? count : count + 1), 0);
 }
 
 /** The keys and intervals that operations may write. */
@@ -264,9 +269,9 @@ type WrittenKeys = { readonly puts: ReadonlySet<Bytes>; readonly deletions: read
  */
 function collectWrites(ops: readonly RequestOp[]): WrittenKeys {
   const puts = new Set<Bytes>();
-  const deletions = ops.flatMap(({ request_delete_range: deleted }) =>
-    deleted === null ? [] : [deletionInterval(deleted)],
-  );
+  const deletions: Interval[] = [];
+  for (const { request_delete_range: deleted } of ops)
+    if (deleted !== null) deletions.push(deletionInterval(deleted));
   const add = (key: Bytes, allowedDuplicates: ReadonlySet<Bytes>): void => {
     const isDuplicate = puts.has(key) && !allowedDuplicates.has(key);
     if (isDuplicate || deletions.some((interval) => isWithin(key, interval))) {
@@ -287,8 +292,6 @@ function collectWrites(ops: readonly RequestOp[]): WrittenKeys {
 
 const noKeys: ReadonlySet<Bytes> = new Set();
 
-const requestInterval = ({ key, range_end }: RangeRequest) => toInterval(key, range_end);
-
 function deletionInterval({ key, range_end }: DeleteRangeRequest): Interval {
   return range_end === "" ? singleKey(key) : { from: key, to: range_end };
 }
@@ -299,7 +302,11 @@ function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest)
   if (ignore_lease && lease !== 0n) throw new EtcdError("leaseProvided");
 }
 
-/** Executes operations that write to the store. */
+/**
+ * Executes operations that write to the store.
+ *
+ * The generator functions are declared outside, because V8 builds a new prototype for each closure of one.
+ */
 export function createWriteExecutor(transaction: Transaction): TxnExecutor {
   const { store, compacted } = transaction;
   const { data } = store;
@@ -310,36 +317,48 @@ export function createWriteExecutor(transaction: Transaction): TxnExecutor {
   return {
     rights: transaction.rights,
     readPage: (interval) => readKeyPage(data, interval, Number.POSITIVE_INFINITY),
-    checkScanLimit(intervals, weightPerKey = 1) {
+    checkScanLimit(interval, weightPerKey) {
       // An interval that ends before it begins has a negative count.
-      for (const each of intervals.flatMap(visibleIntervals)) {
+      for (const each of visibleIntervals(interval)) {
         keysLeft -= Math.max(0, transaction.count("data", each)) * weightPerKey;
       }
       if (keysLeft < 0) throw new EtcdError("tooManyKeys");
     },
-    *checkPut(request) {
-      requireNoAlarm(transaction);
-      requireLease(transaction, request);
-      // Check each lease only once. Otherwise every put would check all keys of its lease again.
-      if (checksLeasedKeys(transaction, request) && !checkedLeases.has(request.lease)) {
-        yield* requireWriteOnLeaseKeys(transaction, encodeLeaseId(request.lease));
-        checkedLeases.add(request.lease);
-      }
-      requireExistingKey(transaction, request);
-    },
+    checkPut: (request) => checkPutInStore(transaction, request, checkedLeases),
     checkRevision: (revision) => requireReadableRevision(currentView(), revision),
     range: (request) => rangeWithinLimit(checkResponseSize, currentView(), request),
-    *put(request) {
-      if (readsPreviousValue(request)) yield* loadValues([transaction.get("data", request.key)]);
-      const response = put(transaction, request);
-      if (response.prev_kv !== null) {
-        checkResponseSize(response.prev_kv);
-        yield* readValues([response.prev_kv]);
-      }
-      return { ...response, header: createHeader(data.revision) };
-    },
+    put: (request) => putWithinLimit(transaction, request, checkResponseSize),
     deleteRange: (request) => deleteRange(transaction, request, checkResponseSize),
   };
+}
+
+/** @param checkedLeases each lease is checked only once. Otherwise every put would check all keys of its lease again. */
+function* checkPutInStore(
+  transaction: Transaction,
+  request: PutRequest,
+  checkedLeases: Set<bigint>,
+): Steps<void> {
+  requireNoAlarm(transaction);
+  requireLease(transaction, request);
+  if (checksLeasedKeys(transaction, request) && !checkedLeases.has(request.lease)) {
+    yield* requireWriteOnLeaseKeys(transaction, encodeLeaseId(request.lease));
+    checkedLeases.add(request.lease);
+  }
+  requireExistingKey(transaction, request);
+}
+
+function* putWithinLimit(
+  transaction: Transaction,
+  request: PutRequest,
+  checkResponseSize: (kv: KeyValue) => void,
+): Steps<PutResponse> {
+  if (readsPreviousValue(request)) yield* loadValues([transaction.get("data", request.key)]);
+  const prev_kv = put(transaction, request);
+  if (prev_kv !== null) {
+    checkResponseSize(prev_kv);
+    yield* readValues([prev_kv]);
+  }
+  return { header: createHeader(transaction.store.data.revision), prev_kv };
 }
 
 /**
@@ -358,7 +377,8 @@ export function executeSinglePut(transaction: Transaction, request: PutRequest):
   requireNoAlarm(transaction);
   requireLease(transaction, request);
   requireExistingKey(transaction, request);
-  return put(transaction, request);
+  const prev_kv = put(transaction, request);
+  return { header: createHeader(transaction.store.data.revision), prev_kv };
 }
 
 /** Within a transaction, a negative revision counts as compacted once the store has been compacted. */
@@ -391,7 +411,8 @@ function requireExistingKey(
     throw new EtcdError("keyNotFound");
 }
 
-function put(transaction: Transaction, request: PutRequest): PutResponse {
+/** @returns the previous version, if the request asks for it */
+function put(transaction: Transaction, request: PutRequest): KeyValue | null {
   const { key, prev_kv, ignore_value, ignore_lease } = request;
   const previous = transaction.get("data", key);
   const value = ignore_value ? (previous?.value ?? noBytes) : request.value;
@@ -402,9 +423,7 @@ function put(transaction: Transaction, request: PutRequest): PutResponse {
     detach(transaction, previousLease, key);
     if (lease !== "") attach(transaction, lease, key);
   }
-  return create(putResponse, {
-    prev_kv: prev_kv && previous !== null ? toKeyValue(previous) : null,
-  });
+  return prev_kv && previous !== null ? toKeyValue(previous) : null;
 }
 
 function* deleteRange(
@@ -434,8 +453,6 @@ function* deleteRange(
     prev_kvs: previous,
   });
 }
-
-const createHeader = (revision: number) => create(header, { revision });
 
 /**
  * Limits the total response size of a transaction's operations. Without a limit, operations that each read one large

@@ -16,7 +16,14 @@ import {
 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
-import { checkDepth, clampToInt, type Field, type Message, type Names } from "./message.ts";
+import {
+  checkDepth,
+  clampToInt,
+  createEmpty,
+  type Field,
+  type Message,
+  type Names,
+} from "./message.ts";
 
 export class MalformedError extends Error {
   override readonly name = "MalformedError";
@@ -220,8 +227,9 @@ type Span = {
   readonly depth: number;
 };
 
-function readMessage(input: Span, { byNumber, empty }: Message<unknown>): unknown {
-  const value: Record<string, unknown> = { ...empty };
+function readMessage(input: Span, schema: Message<unknown>): unknown {
+  const { byNumber } = schema;
+  const value = createEmpty(schema);
   while (input.offset < input.end) {
     const tag = readVarint(input);
     const wireType = tag % 8;
@@ -282,12 +290,13 @@ function readScalar(input: Span, { type, kind, number }: Field): unknown {
   const value = readVarint(input);
   if (kind === "bool") return value !== 0;
   if ((kind === "int" || kind === "uint32") && value <= Number.MAX_SAFE_INTEGER) return value;
-  input.offset = start;
-  const bits = readBits(input);
-  if (kind === "uint64") return bits;
-  const signed = BigInt.asIntN(64, bits);
-  if (kind === "int64") return signed;
-  if (kind === "int") return clampToInt(signed);
+  if (kind === "int" || kind === "int64" || kind === "uint64") {
+    input.offset = start;
+    const bits = readBits(input);
+    if (kind === "uint64") return bits;
+    const signed = BigInt.asIntN(64, bits);
+    return kind === "int64" ? signed : clampToInt(signed);
+  }
   const name = (type as Names)[value];
   if (name === undefined) throw new MalformedError(`field ${number} has no value ${value}`);
   return name;

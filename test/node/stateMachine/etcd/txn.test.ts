@@ -6,12 +6,19 @@ import { attach, grant } from "../../../../node/src/stateMachine/etcd/leases.ts"
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { allRights, type Rights } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import {
+  compare,
   putRequest,
+  rangeRequest,
   requestOp,
   txnRequest,
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { createWriteExecutor, txn } from "../../../../node/src/stateMachine/etcd/txn.ts";
-import { beginTransaction, noLeaseTimers } from "../../../../node/src/stateMachine/transaction.ts";
+import { scannedKeysMax, sortedKeyWeight } from "../../../../node/src/stateMachine/limits.ts";
+import {
+  beginTransaction,
+  noLeaseTimers,
+  type Transaction,
+} from "../../../../node/src/stateMachine/transaction.ts";
 import { sha256Bytes } from "../../../../node/src/storage/digest.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
@@ -19,10 +26,9 @@ import { emptyStore } from "../../../../node/src/store/store.ts";
 
 const existingKeyCount = 100;
 
-/** Puts 50 keys on a lease that has a hundred. @returns how often the lease's keys were iterated */
-function putOnLease(rights: Rights): number {
+function begin(): Transaction {
   const position = { index: 1, term: term(1), timeMs: 0 };
-  const transaction = beginTransaction(emptyStore(), position, {
+  return beginTransaction(emptyStore(), position, {
     writes: [],
     makeSalt: () => toBytes("s".repeat(16)),
     leaseTimes: noLeaseTimers,
@@ -33,6 +39,11 @@ function putOnLease(rights: Rights): number {
     sha256: sha256Bytes,
     guardedIntervals: [],
   });
+}
+
+/** Puts 50 keys on a lease that has a hundred. @returns how often the lease's keys were iterated */
+function putOnLease(rights: Rights): number {
+  const transaction = begin();
   const lease = encodeLeaseId(7n);
   grant(transaction, lease, 60);
   for (let at = 0; at < existingKeyCount; at += 1) attach(transaction, lease, toBytes(`k${at}`));
@@ -74,3 +85,34 @@ test("a caller who may not write one key of a lease cannot attach keys to it", (
   };
   expect(() => putOnLease({ ...allRights, requireWrite })).toThrow("permission denied");
 });
+
+const key = toBytes("a");
+const guards = [create(compare, { key })];
+const read = create(requestOp, { request_range: create(rangeRequest, { key }) });
+const sortedRead = create(requestOp, {
+  request_range: create(rangeRequest, { key, sort_target: "MOD" }),
+});
+const nestedGuard = create(requestOp, { request_txn: create(txnRequest, { compare: guards }) });
+
+test.each([
+  ["a guard", { compare: guards }, 1],
+  ["a nested guard in each branch", { success: [nestedGuard], failure: [nestedGuard] }, 2],
+  ["the reads of the chosen branch", { success: [read, read], failure: [read] }, 2],
+  ["a sorted read", { success: [sortedRead] }, sortedKeyWeight],
+])("the limit on scanned keys counts %s", (_name, fields, weight) => {
+  function runWithKeys(keyCount: number): void {
+    const executor = createWriteExecutor({ ...begin(), count: () => keyCount });
+    finish(txn(executor, create(txnRequest, fields)));
+  }
+  expect(() => runWithKeys(scannedKeysMax / weight)).not.toThrow();
+  expect(() => runWithKeys(scannedKeysMax / weight + 1)).toThrow(new EtcdError("tooManyKeys"));
+});
+
+test.each(["checkPut", "put"] as const)(
+  "the steps of %s have the same prototype in all transactions, so that V8 can optimise them",
+  (name) => {
+    const findPrototype = () =>
+      Object.getPrototypeOf(createWriteExecutor(begin())[name](create(putRequest, { key })));
+    expect(findPrototype()).toBe(findPrototype());
+  },
+);
