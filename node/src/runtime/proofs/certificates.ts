@@ -5,7 +5,11 @@
  * Safety does not depend on this file, because clients check every proof. This code only prevents a member that sends
  * invalid signatures from making this node return invalid proofs.
  */
-import type { Certificate } from "../../consensus/checkpoints/checkpoint.ts";
+import {
+  type Certificate,
+  isSameCheckpoint,
+  type SignedCheckpoint,
+} from "../../consensus/checkpoints/checkpoint.ts";
 import { isNewestLog } from "../../consensus/state/beginning.ts";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import { isQuorumOfEach } from "../../consensus/state/quorum.ts";
@@ -38,9 +42,11 @@ export function createCertificates({
 
   return {
     async newest() {
-      const { certificate: received } = replica().certification;
+      const { certification, setup } = replica();
+      const { certificate: received, ownSigned } = certification;
       if (received !== null && received !== newest?.received) {
-        newest = { received, verified: dropInvalidSignatures(received, recoverCheckpointSigner) };
+        const recover = skipOwnSignature(recoverCheckpointSigner, setup.self.member, ownSigned);
+        newest = { received, verified: dropInvalidSignatures(received, recover) };
       }
       const verified = newest === null ? null : await newest.verified;
       if (verified !== null && isAcceptable(replica(), verified)) lastValid = verified;
@@ -61,6 +67,18 @@ export function createCertificates({
       };
     },
   };
+}
+
+/** A recovery blocks the thread for milliseconds, and this node knows the signer of what it has signed itself. */
+function skipOwnSignature(
+  recover: RecoverCheckpointSigner,
+  self: MemberId,
+  own: SignedCheckpoint | null,
+): RecoverCheckpointSigner {
+  return async (checkpoint, signature) =>
+    own?.signature === signature && isSameCheckpoint(own.checkpoint, checkpoint)
+      ? self
+      : recover(checkpoint, signature);
 }
 
 /** Removes signatures that are not the member's own, as the core does not check them. */
