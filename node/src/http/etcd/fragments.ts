@@ -24,5 +24,7 @@ export function* splitIntoFragments(events: readonly Event[]): Generator<Fragmen
 }
 
 export function measureEvent({ kv, prev_kv }: Event): number {
-  return [kv, prev_kv].reduce((sum, pair) => sum + (pair === null ? 0 : measureKeyValue(pair)), 0);
+  return (
+    (kv === null ? 0 : measureKeyValue(kv)) + (prev_kv === null ? 0 : measureKeyValue(prev_kv))
+  );
 }

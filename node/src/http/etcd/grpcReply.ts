@@ -16,6 +16,7 @@ import {
   reset,
   type Stream,
   send,
+  sendWhole,
   writeMessageHead,
 } from "../http2/stream.ts";
 import type { Failure } from "./context.ts";
@@ -154,7 +155,7 @@ export function replyHead(stream: Stream): void {
 export function sendMessage(channel: ReplyChannel, message: Uint8Array): boolean {
   const { stream } = channel;
   countSent(channel, message);
-  if (send(stream, frameMessage(message))) return true;
+  if (sendWhole(stream, message) || send(stream, frameMessage(message))) return true;
   sendBacklog.track(stream, {
     address: stream.wire.address,
     bytes: countQueuedBytes(stream),

@@ -5,9 +5,8 @@
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
-import { readValues } from "../../stateMachine/etcd/keyValues.ts";
-import { create } from "../../stateMachine/etcd/message.ts";
-import { watchResponse } from "../../stateMachine/etcd/schema.ts";
+import { isUnread, readValues } from "../../stateMachine/etcd/keyValues.ts";
+import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type Moment, runUnlessCompacted } from "../../store/store.ts";
@@ -98,12 +97,9 @@ function* deliver(
     return changesPerResponse;
   }
   const { responses } = stream;
-  const [cursor, history] = [
-    { options, intervals, readRevision },
-    { data, revision, pendingChanges },
-  ];
+  const cursor = { options, intervals, readRevision };
   const builtMax = responses.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
-  let batch = yield* collectEvents(cursor, { ...history, builtMax });
+  let batch = yield* collectEvents(cursor, { data, revision, pendingChanges, builtMax });
   if (batch === null) return 1;
   const reservation =
     batch.count > builtMax ? responses.reserve?.(batch.count * heldEventBytes) : undefined;
@@ -111,37 +107,26 @@ function* deliver(
     if (reservation !== undefined) {
       batch = null;
       if (reservation.ready !== null) yield* waitFor(reservation.ready);
-      batch = isEnded(stream) ? null : yield* collectEvents(cursor, history);
+      batch = isEnded(stream)
+        ? null
+        : yield* collectEvents(cursor, { data, revision, pendingChanges });
       if (batch === null) return 1;
     }
-    return yield* sendBatch(stream, watch, batch, { data, revisions, readRevision });
+    if (!isLong(batch) && batch.events.some(hasUnreadValue)) {
+      const values = readValues(batch.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
+      const position = { store: { data }, at: { data: readRevision } };
+      if ((yield* runUnlessCompacted(values, position)) === null) return 1;
+    }
+    sendEvents(stream, watch, batch, revisions);
+    feed.advance(watch, batch.upTo);
+    return changesPerResponse + batch.scanned + batch.bytes / bytesPerChange;
   } finally {
     reservation?.release();
   }
 }
 
-type ReadPosition = {
-  readonly data: Keyspace;
-  readonly revisions: Moment;
-  readonly readRevision: number;
-};
-
-function* sendBatch(
-  stream: WatchStream,
-  watch: Watch,
-  batch: EventBatch,
-  { data, revisions, readRevision }: ReadPosition,
-): Steps<number> {
-  if (!isLong(batch)) {
-    const values = readValues(batch.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
-    if (
-      (yield* runUnlessCompacted(values, { store: { data }, at: { data: readRevision } })) === null
-    )
-      return 1;
-  }
-  sendEvents(stream, watch, batch, revisions);
-  stream.feed.advance(watch, batch.upTo);
-  return changesPerResponse + batch.scanned + batch.bytes / bytesPerChange;
+function hasUnreadValue({ kv, prev_kv }: Event): boolean {
+  return isUnread(kv) || isUnread(prev_kv);
 }
 
 function sendEvents(stream: WatchStream, watch: Watch, batch: EventBatch, revisions: Moment): void {
@@ -149,9 +134,20 @@ function sendEvents(stream: WatchStream, watch: Watch, batch: EventBatch, revisi
   const { events } = batch;
   if (events.length === 0 || watches.get(watch.id) !== watch || isEnded(stream)) return;
   watch.sentMs = performance.now();
-  for (const fragment of watch.options.fragment ? splitIntoFragments(events) : [{ events }]) {
-    const header = createResponseHeader(call, revisions.data);
-    const response = create(watchResponse, { header, watch_id: watch.id, ...fragment });
+  const fragments = watch.options.fragment
+    ? splitIntoFragments(events)
+    : [{ events, fragment: false }];
+  for (const fragment of fragments) {
+    const response: WatchResponse = {
+      header: createResponseHeader(call, revisions.data),
+      watch_id: watch.id,
+      created: false,
+      canceled: false,
+      compact_revision: 0,
+      cancel_reason: "",
+      fragment: fragment.fragment,
+      events: fragment.events,
+    };
     if (isLong(batch) && responses.sendLong !== undefined) {
       stream.isLagging = true;
       const isReserved = events.length > unreservedEventsMax;

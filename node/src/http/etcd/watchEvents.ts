@@ -1,8 +1,7 @@
 /** Builds a watch's next events from the store's changes. */
 
 import { toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
-import { create } from "../../stateMachine/etcd/message.ts";
-import { type Event, event, type WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
+import type { Event, WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
 import { changesAfter, isKept, type Keyspace, versionAt } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -85,11 +84,11 @@ export function* collectEvents(
 }
 
 function toEvent(version: Version, previous: Version | null): Event {
-  return create(event, {
+  return {
     type: version.version === 0 ? "DELETE" : "PUT",
     kv: toKeyValue(version),
     prev_kv: previous === null ? null : toKeyValue(previous),
-  });
+  };
 }
 
 /** Whether one large revision has made the events too many to encode at once. */
