@@ -6,8 +6,11 @@
  * router. Both ways use `callCommand`, `statusResponse` and `problemResponse`, so their responses are the same.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { AnyService } from "../framework/anyService.ts";
+import { coalesce } from "../runtime/lib/coalesce.ts";
 import { corsHeaders, handleError } from "./app.ts";
+import { isAnonymous } from "./credentials/certificate.ts";
 import { getRequestCredentials } from "./etcd/tokens.ts";
 import { bodyBytesMax, decodeBody } from "./message/body.ts";
 import { requireAllowedOrigin } from "./message/cors.ts";
@@ -69,17 +72,34 @@ export function isHotStatus({ method, url, headers }: IncomingMessage): boolean 
 }
 
 /** Handles a request that `isHotStatus` matched. */
-export async function handleHotStatus(
-  options: AppOptions,
-  { headers, socket }: IncomingMessage,
+export type HotStatusHandler = (
+  request: IncomingMessage,
   response: ServerResponse,
-): Promise<void> {
+) => Promise<void>;
+
+/**
+ * The anonymous requests of one turn of the event loop share a response. It is built after the last of them has arrived,
+ * so it is as fresh as one of their own.
+ */
+export function createHotStatusHandler(options: AppOptions): HotStatusHandler {
   const path = "/status";
-  const result = await statusResponse(options, getRequestCredentials(headers, socket)).catch(
-    (error: unknown) => handleError(options.log, path, error, response),
+  const anonymousStatus = coalesce(() =>
+    statusResponse(options, { token: undefined, socket: null }),
   );
-  options.count("http_requests_total", { path, status: String(result.status) });
-  writeResponse(response, result, corsHeaders);
+  let lastSocket: Socket | null = null;
+  return async ({ headers, socket }, response) => {
+    const credentials = getRequestCredentials(headers, socket);
+    // A client that polls alone would wait for the end of the turn in vain.
+    const isAlone = socket === lastSocket;
+    lastSocket = socket;
+    const isShared = !isAlone && credentials.token === undefined && isAnonymous(credentials.socket);
+    const pending = isShared ? anonymousStatus() : statusResponse(options, credentials);
+    const result = await pending.catch((error: unknown) =>
+      handleError(options.log, path, error, response),
+    );
+    options.count("http_requests_total", { path, status: String(result.status) });
+    writeResponse(response, result, corsHeaders);
+  };
 }
 
 const noBytes = new Uint8Array(0);

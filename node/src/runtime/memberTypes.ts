@@ -146,6 +146,8 @@ export type Sweeper = { sweep(serving: ServingLeader | null): void };
 export type StateAge = {
   /** In milliseconds. Only valid for a boot that has caught up. */
   ageMs(): number;
+  /** Like `ageMs`, but it does not make the member measure the age more often. */
+  peekAgeMs(): number;
   /** Call this when a linearizable read that began at `sinceMs` may be answered. */
   confirm(sinceMs: number): void;
   /** Call this several times a second. */

@@ -320,7 +320,7 @@ export type NodeApi = {
   isLeaderLost(): boolean;
   /** The time since this node heard from the serving leader: 0 at the leader, null if none is known. */
   leaderHeardAgoMs(): number | null;
-  /** See `ReadPoint`. */
+  /** See `ReadPoint`. Unlike a query, this causes no extra messages between the members. */
   stateAgeMs(): number | null;
   status(): NodeStatus;
   /** The part of the status that every response of etcd's API carries. It is cheap to read. */

@@ -115,7 +115,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     wasLeaderlessSince: (sinceMs) => lastRetryMs >= sinceMs,
     isLeaderLost: () => nodeState.member?.isLeaderLost() ?? false,
     leaderHeardAgoMs: () => leaderHeardAgoMs(nodeState),
-    stateAgeMs: () => getStateAge(nodeState.member),
+    stateAgeMs: () => findStateAge(nodeState.member)?.peekAgeMs() ?? null,
     status: () => getNodeStatus(nodeState, nowMs()),
     position: () => getNodePosition(nodeState),
     members: () => requireReport(nodeState, () => memberStatuses(nodeState, nowMs())),
@@ -309,12 +309,12 @@ function getReadPoint(member: Member, consistency: Consistency): ReadPoint {
     term: leadership?.term ?? following?.term ?? promised?.term ?? 0,
     index: member.replicated.appliedIndex(),
     consistency,
-    ageMs: getStateAge(member),
+    ageMs: findStateAge(member)?.ageMs() ?? null,
   };
 }
 
-function getStateAge(member: Member | null): number | null {
-  return member?.isCaughtUp() === true ? member.stateAge.ageMs() : null;
+function findStateAge(member: Member | null): Member["stateAge"] | null {
+  return member?.isCaughtUp() === true ? member.stateAge : null;
 }
 
 /**

@@ -31,11 +31,14 @@ export function trackStateAge({ replica, nowMs, catchUp }: StateAgeOptions): Sta
     confirmedMs = Math.max(confirmedMs, sinceMs);
   }
 
+  const peekAgeMs = () => Math.round(nowMs() - confirmedMs);
+
   return {
     ageMs() {
       isRequested = true;
-      return Math.round(nowMs() - confirmedMs);
+      return peekAgeMs();
     },
+    peekAgeMs,
     confirm,
     sweep() {
       const [current, sinceMs] = [replica(), nowMs()];

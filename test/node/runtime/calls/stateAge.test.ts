@@ -84,6 +84,8 @@ test("a member measures its state age once per SUSPECT_AFTER_MS, and once per he
   expect(probes).toHaveLength(0);
   pass(1);
   pass(heartbeatMs);
+  expect(age.peekAgeMs()).toBe(suspectAfterMs + heartbeatMs);
+  pass(0);
   expect(probes).toHaveLength(1);
   age.ageMs();
   pass(0);
