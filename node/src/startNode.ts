@@ -37,6 +37,7 @@ import { monitorTimings, trackTimings } from "./startup/timings.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
+import { createVerifierProcess } from "./tee/quote/verifierProcess.ts";
 import { withCountLogging } from "./telemetry/debugLog.ts";
 import { registerNodeGauges } from "./telemetry/gauges.ts";
 import { registerUploadsGauge } from "./telemetry/uploadsGauge.ts";
@@ -84,6 +85,9 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     durability: config.durability,
     acceptedDamageIds: config.acceptedDamageIds,
   });
+  // This boot's own quote is verified in a moment.
+  const signatures = createVerifierProcess();
+  signatures.prepare();
   const quotas = await findQuotas(config, log);
   const stopController = new AbortController();
   const { signal } = stopController;
@@ -95,6 +99,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     tlsKey,
     journal,
     quotas,
+    signatures,
     nodeState,
     elections,
     signal,
@@ -135,7 +140,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   nodeState.endpoint = fillPlaceholders(config.endpoint, enclave);
   if (isControlledByHost(context, enclave)) return;
 
-  const { chain, confirmed } = await findContract(context, enclave);
+  const { chain, confirmed, firstAdmission } = await findContract(context, enclave);
   const { chainId: id, contract, disagreeingEndpoints, funds } = chain;
   const { hasPermits, canExcuseFormerMembers } = chain;
   nodeState.chain = {
@@ -149,7 +154,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   context.callContract = chain.callContract;
 
   const knowledge = trackKnowledge(context, enclave, chain, confirmed);
-  const secrets = await openSecrets(context, enclave, chain, knowledge);
+  const secrets = await openSecrets(context, enclave, chain, knowledge, firstAdmission);
   context.readAppSecret = createAppSecretReader(secrets.shared, enclave.secret);
   const member = await createMember(context, enclave, chain, secrets);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
@@ -201,7 +206,7 @@ function haltStart({ onHalt, signal }: NodeContext, error: unknown): void {
 }
 
 async function stop(
-  { nodeState, journal, log, attestation }: NodeContext,
+  { nodeState, journal, log, signatures }: NodeContext,
   http: HttpServer,
   stopController: AbortController,
   joining: Promise<void>,
@@ -214,7 +219,7 @@ async function stop(
   await joining;
   await member?.stop();
   await member?.peers()?.close();
-  attestation?.close();
+  signatures.close();
   await journal.close();
 }
 

@@ -34,6 +34,7 @@ import { type Endpoints, failover } from "./endpoints/failover.ts";
 import { readWithQuorum } from "./endpoints/quorumRead.ts";
 import { withLagRetries, withRateLimitRetries } from "./endpoints/retries.ts";
 import { classifyError, createRpcEndpoint, type Endpoint } from "./endpoints/rpc.ts";
+import { withSharedBlockReads } from "./endpoints/sharedBlockReads.ts";
 import { createFeeEstimator } from "./wallet/fees.ts";
 import { type Funds, watchFunds } from "./wallet/funds.ts";
 import { createSharedWallets } from "./wallet/sharedWallet.ts";
@@ -59,6 +60,8 @@ export type ChainOptions = {
    * Called at start-up after every failed attempt to reach the chain, with the reason why the node is still waiting.
    */
   readonly onWaiting?: (reason: string) => void;
+  /** Lets the caller read while the contract is identified. The results count only if that first attempt succeeds. */
+  readonly onFirstAttempt?: (readAdmission: ReadAdmission) => void;
   readonly identifyWithoutChain?: IdentifyOptions["identifyWithoutChain"];
   readonly signal?: AbortSignal;
   readonly callTimeoutMs?: number;
@@ -110,7 +113,9 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const contract = options.contract.toLowerCase();
   const openEndpoint = (url: string, position: number) =>
     withLagRetries(
-      withMetrics(createRpcEndpoint(url, position, callTimeoutMs), count, options.log),
+      withSharedBlockReads(
+        withMetrics(createRpcEndpoint(url, position, callTimeoutMs), count, options.log),
+      ),
     );
   let assumedId: number | null = null;
   const plainEndpoints = rpcUrls.map((url, position) =>
@@ -124,11 +129,14 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ),
   );
   const identification = { endpoints, quorum: rpcQuorum, contract, getReader, log };
+  const { record: recordResults, disagreeing } = createDisagreementLog(log, count);
+  const views = createViews({ ...identification, confirmations, onSettled: recordResults });
+  const { newestBlockNumber } = views;
+  const readAdmission = createAdmissionReader({ ...identification, newestBlockNumber });
+  options.onFirstAttempt?.(readAdmission);
   const identified = await identifyChain({ ...options, ...identification });
   const { chainId, contractVersion } = identified;
   if (identified.isAssumed) assumedId = chainId;
-  const { record: recordResults, disagreeing } = createDisagreementLog(log, count);
-  const views = createViews({ ...identification, confirmations, onSettled: recordResults });
   const currentFees = createFeeEstimator(endpoints, rpcQuorum);
   const { address } = wallet;
   const funds = watchFunds({
@@ -196,10 +204,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
       },
       openEndpoint,
     ),
-    readAdmission: createAdmissionReader({
-      ...identification,
-      newestBlockNumber: views.newestBlockNumber,
-    }),
+    readAdmission,
     policyChanged: createPolicyChangeCheck(endpoints, contract),
     readMandates: createMandateReader(failover(plainEndpoints), contract),
     findTokenNames: createTokenNameFinder(failover(plainEndpoints), contract),

@@ -16,7 +16,7 @@ const pccsOutageImpact =
 
 /** Proves this boot to members and clients, and verifies the proofs that they present. */
 export function startAttestation(
-  { config, files, identity, tlsKey, nodeState, log, metrics, signal }: NodeContext,
+  { config, files, identity, tlsKey, nodeState, signatures, log, metrics, signal }: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
   member: Member,
@@ -31,6 +31,7 @@ export function startAttestation(
       policy: { tcbStatusesAllowed, tcbGraceMs, osMeasurements: files.osMeasurements },
     },
     enclave,
+    signatures,
     bootKey: identity.bootKey,
     tlsKey,
     chain,

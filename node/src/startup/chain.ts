@@ -3,7 +3,7 @@ import { createRegistration } from "../chain/contract/registration.ts";
 import { type Watch, watchChain } from "../chain/contract/watch.ts";
 import { fillPlaceholders } from "../config/placeholders.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
-import type { ProveBoot, Verdicts } from "../runtime/attestation.ts";
+import type { Admission, ProveBoot, Verdicts } from "../runtime/attestation.ts";
 import { isStable } from "../runtime/calls/currentLeader.ts";
 import { trackMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
@@ -18,6 +18,7 @@ import { sha256Chain } from "../storage/digest.ts";
 import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
+import { noMachine } from "./secrets.ts";
 import { type ConfirmedView, confirmViewOnDisk, type Knowledge } from "./storedView.ts";
 
 const weiPerGwei = 1_000_000_000n;
@@ -36,19 +37,24 @@ function trackChainDependency({
   return nodeState.dependencies.add("chain", affects);
 }
 
+export type FoundContract = {
+  readonly chain: ClusterChain;
+  /** null if the endpoints have responded. */
+  readonly confirmed: ConfirmedView | null;
+  /** The contract's response about `noMachine`, if it could be read at once. */
+  readonly firstAdmission: Admission | null;
+};
+
 /**
  * Resolves once the endpoints agree that the contract exists, or the members have confirmed the view on this disk.
  *
- * @returns `confirmed` is null if the endpoints have responded
  * @throws ChainError chain.wrongContract
  */
-export async function findContract(
-  context: NodeContext,
-  enclave: Enclave,
-): Promise<{ readonly chain: ClusterChain; readonly confirmed: ConfirmedView | null }> {
+export async function findContract(context: NodeContext, enclave: Enclave): Promise<FoundContract> {
   const { config, log, metrics, nodeState, onWaiting, signal } = context;
   const { wallet, keyProof } = enclave;
   let confirmed: ConfirmedView | null = null;
+  let firstAdmission: Promise<Admission | null> | null = null;
   let storedViewProblem = "";
   onWaiting("the chain");
   const reportProblem = trackChainDependency({ config, nodeState });
@@ -63,7 +69,11 @@ export async function findContract(
     digest: sha256Chain,
     log: log.child({ part: "chain" }),
     count: metrics.count,
+    onFirstAttempt(readAdmission) {
+      firstAdmission = readAdmission(noMachine).catch(() => null);
+    },
     onWaiting(reason) {
+      firstAdmission = null;
       reportProblem(reason);
       onWaiting(`the chain: ${reason}; it cannot start from a stored view: ${storedViewProblem}`);
     },
@@ -82,7 +92,7 @@ export async function findContract(
     signal,
   });
   if (confirmed === null) reportProblem(null);
-  return { chain, confirmed };
+  return { chain, confirmed, firstAdmission: confirmed === null ? await firstAdmission : null };
 }
 
 /** Gives the member the view from the disk. Call this before attestation starts. */

@@ -12,6 +12,7 @@ import type { Journal, Log } from "../runtime/ports.ts";
 import type { ElectionLog } from "../runtime/report/electionLog.ts";
 import type { ReadAppSecret } from "../runtime/secrets/appSecrets.ts";
 import type { AttestationServices } from "../tee/attestation.ts";
+import type { VerifierProcess } from "../tee/quote/verifierProcess.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
 import type { Files } from "./configuredFiles.ts";
@@ -34,6 +35,7 @@ export type NodeContext = NodeOptions & {
   readonly tlsKey: string;
   readonly journal: Journal;
   readonly quotas: Quotas;
+  readonly signatures: VerifierProcess;
   readonly nodeState: NodeState;
   readonly elections: ElectionLog;
   /** Sets what the node waits for, which clients can see; null for nothing. */

@@ -1,7 +1,7 @@
 /** Connects the keyring to the guest agent, the disk, the contract and the other members. */
 import type { ClusterChain } from "../chain/chain.ts";
 import type { Boot } from "../consensus/state/ids.ts";
-import type { Admission, ReadAdmission } from "../runtime/attestation.ts";
+import type { Admission, Machine, ReadAdmission } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import { secretPath } from "../runtime/hosting/serviceSecrets.ts";
 import { createKeyring } from "../runtime/secrets/keyring.ts";
@@ -33,15 +33,19 @@ export type NodeSecrets = {
 };
 
 const sweepMs = 500;
+const zeros = "00".repeat(32);
+/** For reads of the KMS roots and the app epochs, which are the same for every machine. */
+export const noMachine: Machine = { composeHash: zeros, deviceId: zeros, osImageHash: null };
 
 export async function openSecrets(
   context: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
   { confirmed }: Knowledge,
+  firstAdmission: Admission | null,
 ): Promise<NodeSecrets> {
   const { nodeState, onWaiting, signal } = context;
-  const admissions = trackAdmissions(chain, confirmed?.admissions[0]?.admission);
+  const admissions = trackAdmissions(chain, confirmed?.admissions[0]?.admission ?? firstAdmission);
   const { readAdmission } = admissions;
   const readRoots = async () => toKmsRoots(await admissions.readLatest());
   function lastRoots() {
@@ -127,10 +131,10 @@ function openKeyring({ config, files, log }: NodeContext, enclave: Enclave, ownR
 /**
  * Keeps the contract's latest response about any machine, because each has the KMS roots and the app epochs.
  *
- * @param confirmed after a start without the chain, an admission that the members have confirmed
+ * @param first was read at the start, or confirmed by the members after a start without the chain
  */
-function trackAdmissions(chain: ClusterChain, confirmed: Admission | undefined) {
-  let latest = confirmed ?? null;
+function trackAdmissions(chain: ClusterChain, first: Admission | null) {
+  let latest = first;
   let [startedCount, newestApplied] = [0, 0];
   let reading: Promise<Admission> | null = null;
 
@@ -146,12 +150,9 @@ function trackAdmissions(chain: ClusterChain, confirmed: Admission | undefined) 
   };
 
   async function readAgain(): Promise<Admission> {
-    const zeros = "00".repeat(32);
-    reading ??= readAdmission({ composeHash: zeros, deviceId: zeros, osImageHash: null }).finally(
-      () => {
-        reading = null;
-      },
-    );
+    reading ??= readAdmission(noMachine).finally(() => {
+      reading = null;
+    });
     const admission = await reading;
     return latest ?? admission;
   }

@@ -74,6 +74,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
 
   async function expectFresh(proof: BootProof): Promise<void> {
     const proofBlockNumber = BigInt(proof.blockNumber);
+    const earlyRead = blockAt(proofBlockNumber).catch(() => null);
     const headBlock = await tryRead(head);
     if (headBlock === null) {
       log.warn(
@@ -85,7 +86,10 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     recordHead(headBlock);
     // This does not use `tryRead`: an endpoint that returns the newest block is reachable. If it cannot or will not
     // return this block, as with very old ones, the proof cannot be verified.
-    const block = await blockAt(proofBlockNumber);
+    const earlyBlock = await earlyRead;
+    // The block may have arrived between the two reads.
+    const block =
+      earlyBlock?.hash === proof.blockHash ? earlyBlock : await blockAt(proofBlockNumber);
     if (block?.hash !== proof.blockHash) throw blockUnknown(proof);
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
     const isRecentBlock = headBlock.timestampMs - block.timestampMs <= ageMsMax;

@@ -13,6 +13,7 @@ import { membershipAbi } from "../abi/membership.abi.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
 import { readAppEpochs } from "./appEpochs.ts";
+import { type BlockCache, createBlockCache } from "./blockCache.ts";
 import { readNewestBlock } from "./contractReader.ts";
 import { readKmsRoots } from "./kmsRoots.ts";
 import { createViewCalls, type ViewCalls } from "./viewCalls.ts";
@@ -42,14 +43,15 @@ export type AdmissionOptions = {
 /** The returned function throws ChainError chain.unreachable, chain.disputed. */
 export function createAdmissionReader(options: AdmissionOptions): ReadAdmission {
   const { endpoints, quorum, contract, newestBlockNumber } = options;
+  const caches = new Map<Endpoint, BlockCache<unknown>>();
   return async (request) => {
     const { admission } = await readWithQuorum(endpoints, quorum, {
       query: async (endpoint) => {
         const block = await readNewestBlock(endpoint);
-        return {
-          block,
-          admission: await readAdmissionAt(createViewCalls(endpoint, contract), request, block),
-        };
+        const cache = caches.get(endpoint) ?? createBlockCache();
+        caches.set(endpoint, cache);
+        const calls = createViewCalls(endpoint, contract);
+        return { block, admission: await readAdmissionAt(calls, cache, request, block) };
       },
       toKey: ({ admission }) => JSON.stringify(admission),
       isPreferred: ({ block }) => block.number >= newestBlockNumber(),
@@ -58,19 +60,21 @@ export function createAdmissionReader(options: AdmissionOptions): ReadAdmission 
   };
 }
 
+/** Most of these reads are the same for all machines, so they share `cache`. */
 async function readAdmissionAt(
   calls: ViewCalls,
+  cache: BlockCache<unknown>,
   { composeHash, deviceId, osImageHash }: Machine,
   { hash: blockHash }: Block,
 ): Promise<Admission> {
   const { callAt, decodeOrThrow } = calls;
-  const callView = async <T>(
-    definition: AbiFunction.AbiFunction,
-    parameters: readonly unknown[],
-  ): Promise<T> => {
-    const data = await callAt(definition, parameters, { blockHash });
-    return decodeOrThrow(() => AbiFunction.decodeResult(definition, data) as T);
-  };
+  const readOnce = <T>(key: string, read: () => Promise<T>) =>
+    cache(blockHash, key, read) as Promise<T>;
+  const callView = <T>(definition: AbiFunction.AbiFunction, parameters: readonly string[]) =>
+    readOnce(`${definition.name} ${parameters}`, async () => {
+      const data = await callAt(definition, parameters, { blockHash });
+      return decodeOrThrow(() => AbiFunction.decodeResult(definition, data) as T);
+    });
   const [
     appId,
     kmsRoot,
@@ -91,8 +95,8 @@ async function readAdmissionAt(
     callView<bigint>(functions.osImageCount, []),
     osImageHash !== null && callView<boolean>(functions.allowedOsImages, [`0x${osImageHash}`]),
     callView<boolean>(functions.requireTcbUpToDate, []),
-    readKmsRoots(calls, { blockHash }),
-    readAppEpochs(calls, { blockHash }),
+    readOnce("kmsRoots", () => readKmsRoots(calls, { blockHash })),
+    readOnce("appEpochs", () => readAppEpochs(calls, { blockHash })),
   ]);
   const osImagesRestricted = osImageCount > 0n;
   return {

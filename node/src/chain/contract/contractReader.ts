@@ -20,6 +20,7 @@ import { membershipAbi } from "../abi/membership.abi.ts";
 import { lagRetryDelaysMs } from "../endpoints/retries.ts";
 import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
+import { createBlockCache } from "./blockCache.ts";
 import { createViewCalls, hexSchema } from "./viewCalls.ts";
 import { readWorkloads, workloadsContract } from "./workloads.ts";
 
@@ -87,11 +88,17 @@ export function createContractReader(
   digest: Digest,
 ): ContractReader {
   const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
+  const snapshots = createBlockCache<Snapshot>();
   let lastSnapshot: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
     const header = await readNewestHeader(endpoint, lastSnapshot?.state.block.number ?? 0n);
     if (lastSnapshot?.state.block.hash === header.hash) return lastSnapshot;
+    lastSnapshot = await snapshots(header.hash, "snapshot", () => readSnapshot(header));
+    return lastSnapshot;
+  }
+
+  async function readSnapshot(header: Header): Promise<Snapshot> {
     const block = toBlock(header);
     const blockSelector = { blockHash: block.hash };
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
@@ -114,12 +121,11 @@ export function createContractReader(
       typeof value === "bigint" ? value.toString() : value,
     );
     const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
-    lastSnapshot = {
+    return {
       state: { ...state, owner, workloads, block },
       parentHash: header.parentHash,
       text,
     };
-    return lastSnapshot;
   }
 
   async function readMandateAt(number: bigint): Promise<string> {

@@ -68,6 +68,10 @@ async function fetchIdentity(
   endpoint: Endpoint,
   { contract, getReader }: IdentifyOptions,
 ): Promise<ChainIdentity> {
+  // All requests leave at once. The failures of these two count only if the checks before them pass.
+  const identifying = identifyContract(endpoint, contract);
+  const reading = getReader(endpoint).snapshot();
+  void Promise.allSettled([identifying, reading]);
   const [id, code] = await Promise.all([
     endpoint.call("eth_chainId", []),
     endpoint.call("eth_getCode", [contract, "latest"]),
@@ -78,8 +82,8 @@ async function fetchIdentity(
     const causes = "it is behind, or CONTRACT_ADDRESS is on another chain";
     throw unreachable(`${endpoint.name} has no code at ${contract} on chain ${chainId}: ${causes}`);
   }
-  const identified = await identifyContract(endpoint, contract);
+  const identified = await identifying;
   // The node starts only once the contract's state can be read too.
-  if ("version" in identified) await getReader(endpoint).snapshot();
+  if ("version" in identified) await reading;
   return { chainId, identified };
 }

@@ -13,6 +13,8 @@ import { program, ready, role, type VerifyResponse } from "./quoteSignaturesMain
 export type VerifierProcess = {
   /** Rejects when the process fails, or stops responding. */
   readonly verify: VerifySignatures;
+  /** Starts the process ahead of a request, so that it loads the library while the caller waits for something else. */
+  prepare(): void;
   close(): void;
 };
 
@@ -58,7 +60,7 @@ export function createVerifierProcess(
     };
     const child = forkFromThread(verifier, {
       onMessage(message) {
-        if (currentChild === child) restartSilenceTimer(child);
+        if (currentChild === child && pendingRequests.size > 0) restartSilenceTimer(child);
         if (message === ready) return;
         const { id, result } = message as VerifyResponse;
         settle(id, (pending) =>
@@ -91,8 +93,17 @@ export function createVerifierProcess(
     complete(pending);
     if (pendingRequests.size > 0) return;
     clearTimeout(silenceTimer);
+    restartIdleTimer();
+  }
+
+  function restartIdleTimer(): void {
     clearTimeout(idleTimer);
     idleTimer = setTimeout(close, idleMs).unref();
+  }
+
+  function prepare(): void {
+    currentChild ??= start();
+    if (pendingRequests.size === 0) restartIdleTimer();
   }
 
   function close(): void {
@@ -113,5 +124,5 @@ export function createVerifierProcess(
     return promise;
   }
 
-  return { verify, close };
+  return { verify, prepare, close };
 }

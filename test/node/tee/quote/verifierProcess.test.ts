@@ -111,3 +111,17 @@ test("the verifier process inherits no environment variables", async () => {
     reason: expect.stringMatching(/^NODE_CHANNEL_\w+(,NODE_CHANNEL_\w+)*$|^$/),
   });
 });
+
+test("a prepared verifier process starts before any request, and serves the first one", async () => {
+  const starts = join(temporaryFolder(), "starts");
+  const { prepare, verify } = startVerifier(
+    `(await import("node:fs")).appendFileSync(${JSON.stringify(starts)}, "x");
+    process.on("message", ({ id }) => process.send({ id, result: { kind: "accepted" } }));`,
+    { idleMs: patience.timeout },
+  );
+  prepare();
+  await expect.poll(() => existsSync(starts), patience).toBe(true);
+  prepare();
+  expect(await verify(request)).toEqual({ kind: "accepted" });
+  expect(readFileSync(starts, "utf8")).toBe("x");
+});
