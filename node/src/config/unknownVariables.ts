@@ -30,10 +30,16 @@ export function findUnknownVariables(
     // Truncate the name: all known names are much shorter, and computing the distance takes time in proportion to both
     // lengths.
     const upper = name.slice(0, 64).toUpperCase();
-    const nearest = known
+    const isOwn = ownPrefixes.test(upper);
+    // Most variables are other programs', and their length alone rules out most candidates.
+    const candidates = known.filter(
+      (candidate) =>
+        isOwn || Math.abs(candidate.length - upper.length) <= typingErrorsMax(candidate),
+    );
+    if (candidates.length === 0) continue;
+    const nearest = candidates
       .map((candidate) => ({ candidate, distance: editDistance(upper, candidate) }))
       .reduce((best, other) => (other.distance < best.distance ? other : best));
-    const isOwn = ownPrefixes.test(upper);
     if (nearest.distance > typingErrorsMax(nearest.candidate) && !isOwn) continue;
     const message = `${name}: unknown variable; did you mean ${nearest.candidate}?`;
     (isOwn ? problems : warnings).push(message);

@@ -170,6 +170,19 @@ test.each([
     () => service("a", {}).effect("e", z.preprocess(Number, z.int()), async () => 1),
     "a: the effect e: its schema transforms",
   ],
+  ...[
+    z.array(transformingSchema),
+    z.tuple([z.int()], transformingSchema),
+    z.record(z.string(), transformingSchema),
+    z.object({}).catchall(transformingSchema),
+    z.union([z.json(), z.lazy(() => transformingSchema)]),
+    z.intersection(z.unknown(), transformingSchema.nullable()),
+    z.unknown().pipe(z.array(transformingSchema)),
+    z.stringbool(),
+  ].map((schema): [() => never, string] => [
+    () => service("a", { rows: table(schema) }) as never,
+    "a: rows: its schema transforms",
+  ]),
 ])("an invalid service declaration throws with the reason (%#)", (declare, reason) => {
   expect(declare).toThrow(reason);
 });

@@ -9,6 +9,14 @@ import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
+// The library builds a table at its first multiplication. With its default window of 8 bits, that takes three times as
+// long, and saves a quarter of the additions of each signature.
+secp256k1.Point.BASE.precompute(6);
+
+/** A recovery takes milliseconds, and members' key proofs share signatures, which are checked again and again. */
+const recoveredKeys = new Map<string, Uint8Array>();
+const recoveredKeysMax = 256;
+
 /** @param privateKey 32 bytes; stored only in the returned closure */
 export function createWallet(privateKey: Uint8Array): Wallet {
   return {
@@ -28,11 +36,17 @@ export function createWallet(privateKey: Uint8Array): Wallet {
 export function recoverPublicKey(hash: Uint8Array, signature: Uint8Array): Uint8Array | null {
   const recovery = signature[64];
   if (signature.length !== 65 || (recovery !== 0 && recovery !== 1)) return null;
+  const input = bytesToHex(concatBytes(signature, hash));
   try {
-    return secp256k1.Signature.fromCompact(signature.subarray(0, 64))
-      .addRecoveryBit(recovery)
-      .recoverPublicKey(hash)
-      .toRawBytes(false);
+    const key =
+      recoveredKeys.get(input) ??
+      secp256k1.Signature.fromCompact(signature.subarray(0, 64))
+        .addRecoveryBit(recovery)
+        .recoverPublicKey(hash)
+        .toRawBytes(false);
+    if (recoveredKeys.size >= recoveredKeysMax) recoveredKeys.clear();
+    recoveredKeys.set(input, key);
+    return key.slice();
   } catch {
     return null; // r or s out of range, or no point has that r
   }
