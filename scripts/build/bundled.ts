@@ -2,8 +2,8 @@
  * Runs tests with bundled programs: `node scripts/build/bundled.ts vitest run --project cluster`.
  *
  * The cluster tests start a few thousand processes, and each would spend a third of its start-up time finding and
- * loading modules. Without this wrapper the tests run the sources, as `npm start` does. The Docker images and the npm
- * package are not bundled.
+ * loading modules. Without this wrapper the tests run the sources, as `npm start` does. The node is the bundle that the
+ * npm package ships. The simulator and the command line are bundled only for tests.
  */
 import { spawnSync } from "node:child_process";
 import { dirname, join, relative, resolve } from "node:path";
@@ -16,13 +16,7 @@ import { bundleName } from "../lib/bundles.ts";
 const root = join(import.meta.dirname, "../..");
 /** Always the same folder, so that Node.js's compile cache stays valid. */
 const folder = join(root, "node_modules/.cache/bundles");
-const programs = [
-  "node/src/main.ts",
-  "node/src/tee/quote/forkedAside.ts",
-  "node/src/tee/quote/quoteSignaturesMain.ts",
-  "simulator/src/main.ts",
-  "scripts/main.ts",
-];
+const programs = ["simulator/src/main.ts", "scripts/main.ts"];
 
 /**
  * Each program is bundled separately. Otherwise it would load the code that it shares with other programs from many
@@ -77,6 +71,7 @@ function rewriteModuleUrls(code: string, path: string): string {
 
 const [command, ...args] = process.argv.slice(2);
 if (command === undefined) throw new Error("expected the command that runs the tests");
+await import("./package.ts");
 await makeFolder(folder);
 for (const program of programs) await bundle(program);
 const env = { ...process.env, DSTACK_CLUSTER_BUNDLES: folder };

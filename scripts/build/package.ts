@@ -2,7 +2,7 @@
  * Builds `dist/`, the code that the npm package ships. Run by `npm ci` and `npm pack`.
  *
  * Node.js does not run TypeScript inside `node_modules`. So `dist/` mirrors the project's folders in JavaScript, with
- * types for the modules that `package.json` exports.
+ * types for the modules that `package.json` exports. The node in it is bundled.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -24,6 +24,8 @@ const programs = [
 const template = "scripts/commands/new/template";
 /** Holds the hash of the sources from which `dist/` was built. */
 const hashFile = "sources.sha256";
+/** After `npm ci --omit=dev` it is missing, and the node loads its modules one by one. */
+const hasBundler = existsSync(join(root, "node_modules/rolldown"));
 
 // Skip the build if the sources are unchanged: npm also triggers one when npx runs a command in a clone, and two when
 // it installs from git.
@@ -57,17 +59,18 @@ async function buildInto(folder: string): Promise<void> {
   for (const path of ["package.json", template]) {
     await cp(join(root, path), join(folder, path), { recursive: true });
   }
+  if (hasBundler) run("scripts/operations/release/bundle.ts", folder);
   vendorPackages(folder);
   writeFileSync(join(folder, hashFile), hash);
   await chmod(folder, 0o755);
 }
 
 function hashSources(): string {
-  const patterns = ["{node,scripts,simulator,compose}/**", "package.json", "tsconfig*.json"];
+  const patterns = ["{node,scripts,simulator,compose}/**", "package*.json", "tsconfig*.json"];
   const files = globSync(patterns, { cwd: root, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(root, resolve(root, parentPath, name)));
-  const hasher = createHash("sha256");
+  const hasher = createHash("sha256").update(String(hasBundler));
   for (const file of files.toSorted()) {
     hasher.update(`\0${file}\0`).update(readFileSync(join(root, file)));
   }

@@ -11,7 +11,9 @@ const setting = (name: string) =>
 
 test("the unit starts the node, and does not restart it after an exit that needs an operator", () => {
   const [, command = ""] = /^CMD (.*)$/m.exec(read("Dockerfile")) ?? [];
-  const [, ...args] = JSON.parse(command.replace("main.js", "main.ts")) as readonly string[];
+  const [, ...args] = JSON.parse(
+    command.replace("node/src/", "dist/node/src/"),
+  ) as readonly string[];
   expect(setting("ExecStart")?.slice(1)).toEqual(args);
   expect(setting("Restart")).toEqual(["always"]);
   expect(setting("RestartPreventExitStatus")?.map(Number)).toEqual([

@@ -17,6 +17,7 @@ type Layers = readonly (readonly string[])[];
 const node = "node/src";
 const nodeLayers: Layers = [
   ["main"],
+  ["runNode"],
   ["startNode"],
   ["startup", "testing"],
   ["chain", "config", "http", "storage", "tee", "telemetry", "transport"],
@@ -139,11 +140,11 @@ test("the pure modules import no package", () => {
   expect(packages).toEqual([]);
 });
 
-test("only main.ts reads the environment variables", () => {
+test("only runNode.ts reads the environment variables", () => {
   const readers = listSources(node).filter((file) =>
     readFileSync(file, "utf8").includes("process.env"),
   );
-  expect(readers).toEqual([`${node}/main.ts`]);
+  expect(readers).toEqual([`${node}/runNode.ts`]);
 });
 
 describe("the core of the node knows no service", () => {

@@ -3,7 +3,7 @@
 import type { DockerOutput } from "../../clusterAccess/docker/docker.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
 
-/** The first line of each boot, as `node/src/main.ts` writes it. */
+/** The first line of each boot, as `node/src/runNode.ts` writes it. */
 const startLine = /^\{.*"msg":"starting"\}$/;
 
 /**

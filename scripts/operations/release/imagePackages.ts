@@ -23,11 +23,15 @@ const core = [
   "zod",
 ];
 
-export const packageLists: Readonly<Record<"core" | "node" | "single", readonly string[]>> = {
+export const packageLists: Readonly<
+  Record<"core" | "node" | "single" | "bundler", readonly string[]>
+> = {
   core,
   node: [...core, "hpke", "ipfs-unixfs-importer", "pg"],
   /** Images copy single files or folders of these. */
   single: ["commander", "swagger-ui-dist"],
+  /** Only the build runs it. */
+  bundler: ["rolldown"],
 };
 
 type Ranges = Readonly<Record<string, string>>;
@@ -35,6 +39,7 @@ type LockEntry = {
   readonly version: string;
   readonly dependencies?: Ranges;
   readonly devDependencies?: Ranges;
+  readonly optionalDependencies?: Ranges;
   readonly peerDependencies?: Ranges;
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>;
 };
@@ -45,14 +50,19 @@ export type LockFile = {
   readonly packages: Readonly<Record<string, LockEntry>>;
 };
 
-/** The flags say why the whole project needs a package. Optional dependencies are left out. */
-const omittedFields = ["dev", "optional", "devOptional", "peer", "optionalDependencies"];
+/** The flags say why the whole project needs a package. */
+const flags = ["dev", "devOptional", "peer"];
 
 /**
+ * @param keepsOptional for packages that have their native code in an optional dependency for each platform
  * @returns the lock file of a project that depends on only these packages
  * @throws Error if the lock file lacks a package
  */
-export function pruneLockFile(lock: LockFile, names: readonly string[]): LockFile {
+export function pruneLockFile(
+  lock: LockFile,
+  names: readonly string[],
+  keepsOptional = false,
+): LockFile {
   const { version = "", dependencies, devDependencies } = lock.packages[""] ?? {};
   const declared = { ...devDependencies, ...dependencies };
   const ranges = names.map((name) => {
@@ -65,8 +75,11 @@ export function pruneLockFile(lock: LockFile, names: readonly string[]): LockFil
   ]);
   // The map grows during the loop.
   for (const [path, entry] of kept) {
-    for (const name of listRequired(entry)) kept.set(...resolvePackage(lock, path, name));
+    const optional = keepsOptional ? Object.keys(entry.optionalDependencies ?? {}) : [];
+    for (const name of [...listRequired(entry), ...optional])
+      kept.set(...resolvePackage(lock, path, name));
   }
+  const omittedFields = keepsOptional ? flags : [...flags, "optional", "optionalDependencies"];
   const packages = [...kept].map(([path, entry]) => {
     const fields = Object.entries(entry).filter(([field]) => !omittedFields.includes(field));
     return [path, Object.fromEntries(fields) as LockEntry] as const;
@@ -100,7 +113,11 @@ if (import.meta.main) {
   const names = new Map(Object.entries(packageLists)).get(list);
   if (names === undefined || output === undefined)
     throw new Error(`expected one of ${Object.keys(packageLists).join(", ")}, and a new folder`);
-  const lock = pruneLockFile(JSON.parse(readFileSync("package-lock.json", "utf8")), names);
+  const lock = pruneLockFile(
+    JSON.parse(readFileSync("package-lock.json", "utf8")),
+    names,
+    list === "bundler",
+  );
   mkdirSync(output);
   writeFileSync(join(output, "package.json"), JSON.stringify(lock.packages[""]));
   writeFileSync(join(output, "package-lock.json"), JSON.stringify(lock));
