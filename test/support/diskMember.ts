@@ -35,6 +35,7 @@ export async function openDiskMember(
   const { journal, lines, counted } = await openTestJournal(directory, { segmentBytesMax: 65_536 });
   const { snapshot, entries } = journal.recovered;
   const files = journal.openStoreFiles({
+    listOffered: () => [],
     sealKeys,
     inMemoryKeys: [],
     fetchValues: async () => {},

@@ -70,6 +70,7 @@ function openMember(
     retrier: createWriteRetrier(directory, log),
     log,
     count: ignore,
+    listOffered: () => [],
     durableFiles: [],
     sealKeys: { current: () => sealKey, accepted: () => [sealKey] },
     inMemoryKeys: [prefixInterval(toBytes(internalPrefix))],

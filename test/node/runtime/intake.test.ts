@@ -5,7 +5,12 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import { batchMax, createIntake, uncommittedBytesMax } from "../../../node/src/runtime/intake.ts";
 import { makeEntries } from "../consensus/support.ts";
 
-const leadership = { term: term(2), stage: "active", wasActiveBefore: false };
+const leadership = {
+  term: term(2),
+  stage: "active",
+  wasActiveBefore: false,
+  readRounds: [] as unknown,
+};
 const leader = { leadership, log: logAfter(origin), commitIndex: 0 } as Replica;
 const follower = { leadership: null } as Replica;
 const wasActiveBefore = {
@@ -16,13 +21,17 @@ const wasActiveBefore = {
 const none = new Uint8Array();
 
 function setUp() {
-  const log = { underWay: 0, isReady: true, isOverloaded: false };
+  const log = { underWay: 0, isReady: true, isOverloaded: false, nowMs: 0 };
+  const load = { isBusy: false, pauseMsPerByte: 0 };
   const givenUp = new Set<number>();
   const intake = createIntake({
     wallMs: () => 7,
+    monotonicMs: () => log.nowMs,
     uncommitted: () => log.underWay,
     isReady: () => log.isReady,
     isOverloaded: () => log.isOverloaded,
+    isBusy: () => load.isBusy,
+    pauseAfter: (bytes) => bytes * load.pauseMsPerByte,
     isAwaited: (ticket) => !givenUp.has(ticket),
   });
   const propose = (count: number) => {
@@ -33,7 +42,7 @@ function setUp() {
     intake
       .takeCalls(replica)
       .reduce((sum, each) => sum + (each.kind === "propose" ? each.commands.length : 0), 0);
-  return { log, givenUp, intake, propose, taken };
+  return { log, load, givenUp, intake, propose, taken };
 }
 
 test("a single command is proposed immediately", () => {
@@ -61,11 +70,61 @@ test("5.11 an overloaded leader accepts 1 MB of commands per second, and all rea
 
 test("commands are held back while more commands are in flight than are waiting", () => {
   const { log, propose, taken } = setUp();
-  log.underWay = 10;
+  propose(10);
+  log.underWay = taken(leader);
   propose(9);
   expect(taken(leader)).toBe(0);
   propose(1);
   expect(taken(leader)).toBe(10);
+});
+
+test("commands are held back for at most two milliseconds after the last batch", () => {
+  const { log, intake, propose, taken } = setUp();
+  propose(10);
+  log.underWay = taken(leader);
+  log.nowMs = 0.5;
+  propose(1);
+  expect([taken(leader), intake.dueInMs()]).toEqual([0, 1.5]);
+  log.nowMs = 2;
+  expect([taken(leader), intake.dueInMs()]).toEqual([1, null]);
+});
+
+test("a busy member holds commands back for at most ten milliseconds", () => {
+  const { log, load, propose, taken } = setUp();
+  load.isBusy = true;
+  propose(10);
+  log.underWay = taken(leader);
+  log.nowMs = 9;
+  propose(1);
+  expect(taken(leader)).toBe(0);
+  log.nowMs = 10;
+  expect(taken(leader)).toBe(1);
+});
+
+test("6.6 a throttled leader pauses after each batch of commands, but serves reads", () => {
+  const { log, load, intake, propose, taken } = setUp();
+  load.pauseMsPerByte = 10 / 1_024;
+  propose(3);
+  expect(taken(leader)).toBe(3);
+  propose(1);
+  intake.read(9);
+  log.nowMs = 29;
+  expect(intake.takeCalls(leader)).toEqual([{ kind: "read", tickets: [9] }]);
+  expect(intake.dueInMs()).toBe(1);
+  log.nowMs = 30;
+  expect(taken(leader)).toBe(1);
+});
+
+test("reads are held back in the same way", () => {
+  const { log, intake } = setUp();
+  const readRounds = [{ tickets: [1, 2] }];
+  const reading = { ...leader, leadership: { ...leadership, readRounds } as unknown } as Replica;
+  intake.read(1);
+  intake.takeCalls(leader);
+  intake.read(3);
+  expect([intake.takeCalls(reading), intake.dueInMs()]).toEqual([[], 2]);
+  log.nowMs = 2;
+  expect(intake.takeCalls(reading)).toEqual([{ kind: "read", tickets: [3] }]);
 });
 
 test("abandoned commands take no room in a batch", () => {
@@ -80,6 +139,7 @@ test("each event loop turn proposes one batch, in the order of the calls", () =>
   const { intake, propose } = setUp();
   propose(batchMax + 5);
   const [first] = intake.takeCalls(leader);
+  expect(intake.dueInMs()).toBe(0);
   const [second] = intake.takeCalls(leader);
   if (first?.kind !== "propose" || second?.kind !== "propose") throw new Error("no commands");
   expect(first.commands).toHaveLength(batchMax);
@@ -88,10 +148,10 @@ test("each event loop turn proposes one batch, in the order of the calls", () =>
   );
 });
 
-test("further commands wait while two full batches are in flight", () => {
+test("further commands wait while eight full batches are in flight", () => {
   const { log, propose, taken } = setUp();
   propose(10 * batchMax);
-  log.underWay = 2 * batchMax;
+  log.underWay = 8 * batchMax;
   expect(taken(leader)).toBe(0);
   log.underWay -= 1;
   expect(taken(leader)).toBe(batchMax);

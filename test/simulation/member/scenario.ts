@@ -57,6 +57,8 @@ export function drawScenario(random: Random): Scenario {
       chunkBytesMax: random.pick([2_048, 1_048_576]),
       retainedEntries: random.pick([5, 50]),
       checkpointEvery: random.pick([50, 1_000]),
+      batchesInFlightMax: random.pick([2, 128]),
+      ...(random.chance(0.3) ? { retainedBytesMax: 32_768 } : {}),
     },
   };
   if (hasSmallDisks || hasOneBadDisk || memberCount === 1 || !random.chance(0.3))

@@ -105,7 +105,7 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/reads.ts",
-        find: "!isQuorumOfEach([leadership.roster], confirmedBy(replica, leadership, round))",
+        find: "!isQuorumOfEach([roster], confirmedBy(replica, leadership, round))",
         replace: "false",
       },
     ],

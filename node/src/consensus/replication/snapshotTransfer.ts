@@ -36,10 +36,11 @@ import {
 import type { Snapshot } from "../state/snapshot.ts";
 import { haltIfReplaced, updateStatus } from "./commit.ts";
 import { recordLeaderContact } from "./follow.ts";
+import { oldestNeededIndex, retainedBytesLimit } from "./lag.ts";
 import { membershipAt } from "./mergeEntries.ts";
 
-/** A transfer may take one suspicion time per chunk, plus this many suspicion times, since it may have to restart. */
-const transferTimeouts = 10;
+/** A transfer may take one suspicion time per chunk, plus this many suspicion times for its files and for restarts. */
+const transferTimeouts = 30;
 
 /**
  * The runtime captured the state at `index`. The snapshot replaces the entries up to that index. The same state may be
@@ -71,11 +72,6 @@ export function onStateCaptured(replica: Replica, { index, state }: StateCapture
   );
 }
 
-/** Maximum size of the entries kept from before a snapshot, for followers that lag a little. */
-function retainedBytesLimit({ retainedBytesMax = 64 * 1_024 * 1_024 }: Replica["setup"]): number {
-  return retainedBytesMax;
-}
-
 function retainedAfter({ log, setup }: Replica, index: number): number {
   let after = index;
   let bytes = 0;
@@ -87,36 +83,17 @@ function retainedAfter({ log, setup }: Replica, index: number): number {
   return after;
 }
 
-/**
- * Entries after a snapshot are kept until the follower that received the snapshot has caught up, or else it would need
- * another snapshot. A follower that is too slow, or too far behind `index`, does need another snapshot, because the
- * leader's log must fit in memory.
- */
-function oldestNeededIndex(replica: Replica, index: number): number {
-  const { log, nowMs, setup } = replica;
-  const neededBytesMax = 2 * retainedBytesLimit(setup);
-  const needed = [...(asLeader(replica)?.progress.values() ?? [])]
-    .filter(({ keptUntilMs, ackedMs }) => {
-      return nowMs < keptUntilMs && nowMs - ackedMs < setup.suspectAfterMs;
-    })
-    .map(({ transfer, matchIndex }) => transfer?.snapshot.at.index ?? matchIndex);
-  return Math.min(...needed.filter((after) => bytesBetween(log, after, index) <= neededBytesMax));
-}
-
-/** Infinite if the log no longer holds all these entries. */
-function bytesBetween(log: Log, after: number, last: number): number {
-  if (after < log.before.index) return Number.POSITIVE_INFINITY;
-  return sliceEntries(log, after, last).reduce((sum, { bytes }) => sum + bytes.length, 0);
-}
-
-/** Starts to send the newest snapshot, or restarts the current transfer if it has not timed out. */
+/** Starts to send the newest snapshot, or offers the current one again while the entries after it are kept. */
 export function sendSnapshot(replica: Replica, key: BootKey): Step {
-  const { nowMs, setup, snapshot } = replica;
+  const { log, nowMs, setup, snapshot } = replica;
   const leadership = asLeader(replica);
   const follower = leadership?.progress.get(key);
   if (leadership === null || follower === undefined || snapshot === null) return stay(replica);
   const chunks = Math.ceil(snapshot.state.length / setup.chunkBytesMax);
-  const isRetry = follower.transfer !== null && nowMs < follower.keptUntilMs;
+  const isRetry =
+    follower.transfer !== null &&
+    nowMs < follower.keptUntilMs &&
+    follower.transfer.snapshot.at.index >= log.before.index;
   const current: Progress = {
     ...follower,
     transfer: { snapshot: isRetry ? follower.transfer.snapshot : snapshot, offset: 0 },

@@ -12,6 +12,7 @@ export function initialProgress(replica: Replica, { boot, report }: Peer): Progr
     mode: "stream",
     round: 0,
     inFlight: [],
+    windowGrowth: 0,
     sentMs: replica.nowMs,
     ackedMs: Number.NEGATIVE_INFINITY,
     transfer: null,

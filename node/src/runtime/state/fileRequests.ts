@@ -28,6 +28,7 @@ import { findVersion, type Keyspace } from "../../store/keyspace.ts";
 import { StoredVersion } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import type { Peers } from "../ports.ts";
+import { limitPieces } from "./pieceWindow.ts";
 import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 
 /** A service name whose messages the node handles itself. */
@@ -112,6 +113,16 @@ export function createFileClient(
     return response?.kind === "service" ? response.answer : null;
   }
 
+  async function fetchPiece(member: Boot, ...[piece]: Parameters<FetchPiece>) {
+    const request = beginRequest("piece");
+    writeText(request, piece.name);
+    writeNumber(request, piece.offset, 6);
+    writeNumber(request, piece.length, 4);
+    writeText(request, piece.hash);
+    const body = await send(member, request, pieceMsMax);
+    return body?.[0] === 1 ? body.subarray(1) : null;
+  }
+
   /** @returns the versions that this member has not supplied */
   async function fetchValuesFrom(member: Boot, ...[versions, onValue]: Parameters<FetchValues>) {
     const missing: StoredVersion[] = [];
@@ -132,17 +143,11 @@ export function createFileClient(
   }
 
   return {
-    fetchPieceFrom:
-      (member) =>
-      async ({ name, offset, length, hash }) => {
-        const request = beginRequest("piece");
-        writeText(request, name);
-        writeNumber(request, offset, 6);
-        writeNumber(request, length, 4);
-        writeText(request, hash);
-        const body = await send(member, request, pieceMsMax);
-        return body?.[0] === 1 ? body.subarray(1) : null;
-      },
+    fetchPieceFrom: (member) =>
+      limitPieces(
+        (piece) => fetchPiece(member, piece),
+        () => performance.now(),
+      ),
     async fetchValues(versions, onValue) {
       let missing = versions;
       for (const member of listConnectedMembers())

@@ -4,7 +4,7 @@ import type { FilesFetched } from "../../consensus/input.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
 import { sliceEntries } from "../../consensus/state/log.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
-import type { Replica } from "../../consensus/state/replica.ts";
+import { asLeader, type Replica } from "../../consensus/state/replica.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { listServiceKeys } from "../../framework/command.ts";
 import type { Journal, Log, Peers } from "../ports.ts";
@@ -46,6 +46,7 @@ export function openMemberFiles(
     inMemoryKeys: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
     readOwnState: () => readOwnState(replica, replicated()),
+    listOffered: () => listOffered(replica()),
   });
   return {
     files,
@@ -66,6 +67,11 @@ export function openMemberFiles(
       log,
     }),
   };
+}
+
+function listOffered(replica: Replica): readonly Uint8Array[] {
+  const followers = [...(asLeader(replica)?.progress.values() ?? [])];
+  return followers.flatMap(({ transfer }) => (transfer === null ? [] : [transfer.snapshot.state]));
 }
 
 const pollMs = 20;

@@ -45,6 +45,8 @@ export type StoreFilesOptions = {
   readonly fetchValues: FetchValues;
   /** Resolves once no snapshot is being read. */
   readonly readOwnState: () => Promise<OwnState>;
+  /** The states of the snapshots that this member offers to its followers. */
+  readonly listOffered: () => readonly Uint8Array[];
 };
 
 /** The state that another member's snapshot would replace. */

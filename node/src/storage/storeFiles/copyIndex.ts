@@ -7,6 +7,7 @@ import { reader } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import { StoredVersion, type ValueFile } from "../../store/storedValues.ts";
 import type { Disk } from "../disk.ts";
+import { copyPieces } from "./copyPieces.ts";
 import { FileReader, writeInto } from "./dataFile.ts";
 import { type RecordLocation, readRecord, relocateRecord } from "./indexRecords.ts";
 import { type IndexFile, listPieces, type Piece } from "./manifest.ts";
@@ -36,17 +37,14 @@ export async function fetchIndex(file: IndexFile, source: IndexSource): Promise<
   }
   content.close();
   if (missing.length === 0) return true;
-  const request = (piece?: Piece) => piece && source.fetchPiece({ ...piece, name: file.name });
-  return await writeInto(source.disk, content.path, async (write) => {
-    let pending = request(missing[0]);
-    for (const [position, piece] of missing.entries()) {
-      const bytes = await pending;
-      if (bytes == null || !matchesPiece(piece, bytes)) return false;
-      pending = request(missing[position + 1]);
+  return await writeInto(source.disk, content.path, (write) =>
+    copyPieces(missing, async (piece) => {
+      const bytes = await source.fetchPiece({ ...piece, name: file.name });
+      if (bytes === null || !matchesPiece(piece, bytes)) return false;
       await write(bytes, piece.offset);
-    }
-    return true;
-  });
+      return true;
+    }),
+  );
 }
 
 /**

@@ -12,6 +12,7 @@ import { StoredVersion, sizeInFile, splitIntoBatches } from "../../store/storedV
 import { decodeOpenWrites, isSealed, readSealedValues } from "../../store/writes.ts";
 import { isSystemError } from "../faults.ts";
 import { batchesInFileOrder } from "./cleaning.ts";
+import { copyPieces } from "./copyPieces.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 import { getOpenFile, matchesValueHash, type OnValue, readFromMemory } from "./valueReader.ts";
 import { requestBytesMax } from "./valueRepair.ts";
@@ -32,8 +33,6 @@ export type CopyValuesOptions = {
 const pieceBytes = 1_048_576;
 /** Fetching this many unneeded bytes between two values is cheaper than another request. */
 const gapBytesMax = 65_536;
-/** Kept low, because the connection also carries heartbeats, which queue behind these pieces. */
-const filesAtOnce = 3;
 
 type Found = Map<StoredVersion, Uint8Array>;
 
@@ -42,45 +41,24 @@ type Found = Map<StoredVersion, Uint8Array>;
  * @returns false if the sender is unreachable, or no longer has a file
  * @throws the error of a write
  */
-export async function copyValues(
+export function copyValues(
   files: Iterable<StoredVersion[]>,
   options: CopyValuesOptions,
 ): Promise<boolean> {
-  const queue = [...files];
-  let isComplete = true;
-  async function work(): Promise<void> {
-    for (let versions = queue.shift(); versions && isComplete; versions = queue.shift()) {
-      let isCopied = false;
-      try {
-        isCopied = await copyFile(versions, options);
-      } finally {
-        isComplete &&= isCopied;
-      }
-    }
-  }
-  // Wait for all workers, so that no write is in flight when the next attempt begins.
-  for (const result of await Promise.allSettled(Array.from({ length: filesAtOnce }, work))) {
-    if (result.status === "rejected") throw result.reason;
-  }
-  return isComplete;
+  return copyPieces(listPieces(files), async ({ piece, fileBytes }) => {
+    const found = await collectPiece(piece, fileBytes, options);
+    if (found === null || options.isCancelled()) return false;
+    await store(found, options);
+    for (const version of piece) if (!found.has(version)) options.onMissing(version);
+    return true;
+  });
 }
 
-async function copyFile(versions: StoredVersion[], options: CopyValuesOptions): Promise<boolean> {
-  const pieces = splitIntoPieces(versions);
-  const fileBytes = versions[0] === undefined ? 0 : getOpenFile(versions[0]).content.readSize();
-  let pending = collectPiece(pieces[0] ?? [], fileBytes, options);
-  try {
-    for (const [position, piece] of pieces.entries()) {
-      const found = await pending;
-      if (found === null || options.isCancelled()) return false;
-      pending = collectPiece(pieces[position + 1] ?? [], fileBytes, options);
-      await store(found, options);
-      for (const version of piece) if (!found.has(version)) options.onMissing(version);
-    }
-    return true;
-  } finally {
-    // The files are closed after this attempt, so no read may outlast it.
-    await pending;
+/** `fileBytes` is the size of the piece's file on this disk, before this attempt has written to it. */
+function* listPieces(files: Iterable<StoredVersion[]>) {
+  for (const versions of files) {
+    const fileBytes = versions[0] === undefined ? 0 : getOpenFile(versions[0]).content.readSize();
+    for (const piece of splitIntoPieces(versions)) yield { piece, fileBytes };
   }
 }
 

@@ -146,7 +146,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
         phase = "running";
         deleteUnneeded();
       }
-      transfer.forgetIfAbandoned();
+      transfer.releaseUnneeded();
       // Until snapshots are manifests, files emptied by cleaning can be deleted at once.
       const mayClean = !writer.isRewriteDue() || writer.lastManifest() === null;
       if (phase !== "running") return;
@@ -161,7 +161,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   return {
     files,
     markDurable(state) {
-      transfer.keepForFetchers(durableFiles);
+      transfer.keepOffered();
       durableFiles = listFiles(parseManifest(state));
       retention.markDurable(state, durableFiles);
       staged.markDurable(parseManifest(state));

@@ -1,10 +1,15 @@
 /** Both sides of the transfer of a snapshot's files. */
 import { hash } from "node:crypto";
 import type { Log } from "../../runtime/ports.ts";
-import type { FetchPiece, SealKeys, StoreFiles } from "../../runtime/state/storeFiles.ts";
+import type {
+  FetchPiece,
+  SealKeys,
+  StoreFiles,
+  StoreFilesOptions,
+} from "../../runtime/state/storeFiles.ts";
 import { isSystemError } from "../faults.ts";
 import { dataFileName, FileReader } from "./dataFile.ts";
-import { isSealed, parseManifest, pieceBytesMax, sealManifest } from "./manifest.ts";
+import { isSealed, listFiles, parseManifest, pieceBytesMax, sealManifest } from "./manifest.ts";
 import { createSnapshotCopy, type SnapshotCopyOptions } from "./snapshotCopy.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
@@ -14,14 +19,15 @@ export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
    * @returns whether it is the fetched snapshot, and all its values are verified
    */
   finish(state: Uint8Array): boolean;
-  /** Releases the fetched files, if no snapshot has been offered for a while. */
-  forgetIfAbandoned(): void;
-  /** Call this with the files of a snapshot that is being replaced. A member may be fetching them. */
-  keepForFetchers(names: readonly string[]): void;
+  /** Releases the files of offers that have ended, and the fetched files if no snapshot has been offered for a while. */
+  releaseUnneeded(): void;
+  /** Keeps the files of the snapshots that this member offers to others, and releases those of earlier offers. */
+  keepOffered(): void;
 };
 
 export type TransferOptions = SnapshotCopyOptions & {
   readonly sealKeys: SealKeys;
+  readonly listOffered: StoreFilesOptions["listOffered"];
   readonly values: Pick<ValueFiles, "find">;
   readonly log: Pick<Log, "info" | "error">;
   /** Called with the outcome of writing: null if all writes succeeded. */
@@ -29,20 +35,15 @@ export type TransferOptions = SnapshotCopyOptions & {
   readonly onDamaged: (name: string) => void;
 };
 
-/**
- * How long a replaced snapshot's files are kept for members that fetch them. It is longer than a leader keeps offering
- * one snapshot.
- */
-const keptMs = 15_000;
 const abandonedMs = 30_000;
 
 export function createTransfer(options: TransferOptions): Transfer {
-  const { directory, values, retention, log, count } = options;
+  const { directory, values, log, count } = options;
   const snapshotCopy = createSnapshotCopy(options);
   let fetched: { readonly state: Uint8Array; readonly missing: number } | null = null;
   /** Infinite while files are being fetched, and while no fetched files are kept. */
   let keptUntilMs = Number.POSITIVE_INFINITY;
-  let lastServedMs = Number.NEGATIVE_INFINITY;
+  const keepOffered = trackOffers(options);
   let loggedIndex = 0;
 
   function release(): void {
@@ -88,7 +89,6 @@ export function createTransfer(options: TransferOptions): Transfer {
 
   const readPiece: Transfer["readPiece"] = async ({ name, offset, length, hash: expected }) => {
     if (!dataFileName.test(name) || length > pieceBytesMax) return null;
-    lastServedMs = performance.now();
     if (name.endsWith(".values")) {
       const bytesRead = await values.find(name)?.content.read(offset, length);
       if (bytesRead === undefined || bytesRead.length === length) return bytesRead ?? null;
@@ -114,12 +114,25 @@ export function createTransfer(options: TransferOptions): Transfer {
       release();
       return isVerified;
     },
-    forgetIfAbandoned() {
+    releaseUnneeded() {
+      keepOffered();
       if (performance.now() >= keptUntilMs) release();
     },
-    keepForFetchers(names) {
-      if (performance.now() - lastServedMs > keptMs) return;
-      setTimeout(retention.keep(names), keptMs).unref();
-    },
+    keepOffered,
+  };
+}
+
+function trackOffers({ listOffered, retention }: TransferOptions): Transfer["keepOffered"] {
+  /** For each offered snapshot, the function that releases its files. */
+  const offers = new Map<Uint8Array, () => void>();
+  return () => {
+    const offered = listOffered();
+    for (const state of offered)
+      if (!offers.has(state)) offers.set(state, retention.keep(listFiles(parseManifest(state))));
+    for (const [state, release] of offers) {
+      if (offered.includes(state)) continue;
+      offers.delete(state);
+      release();
+    }
   };
 }

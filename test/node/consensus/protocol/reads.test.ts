@@ -75,8 +75,19 @@ test("9.1 a deposed leader serves no reads", () => {
   expect(findEffects(cluster.effects(a), "declined")).toEqual([{ kind: "declined", tickets: [1] }]);
 });
 
-test("9.2 reads that arrive during a heartbeat round share the next round", () => {
+test("9.2 a read does not wait for an earlier round, and an ack confirms only the rounds up to its own", () => {
   const cluster = createServingCluster([a, b, c]);
+  cluster.cut(b, c);
+  const rounds = [1, 2, 3].map(
+    (ticket) => findMessages(cluster.take(a, read(ticket)), "append", b).at(-1)?.round,
+  );
+  expect(rounds).toEqual([1, 2, 3]);
+  cluster.take(a, receive(b, ackIn(cluster, 2)));
+  expect(getServedReads(cluster).map(({ tickets }) => tickets)).toEqual([[1], [2]]);
+});
+
+test("9.2 while the number of rounds is at its limit, reads share the next round", () => {
+  const cluster = createServingCluster([a, b, c], { batchesInFlightMax: 1 });
   cluster.cut(b, c);
   cluster.take(a, read(1));
   const later = [...cluster.take(a, read(2)), ...cluster.take(a, read(3))];

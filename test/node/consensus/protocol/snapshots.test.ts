@@ -2,7 +2,9 @@
 import { expect, test } from "vitest";
 import { emptyFrontier, extend } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import type { SnapshotChunk } from "../../../../node/src/consensus/message.ts";
+import { entryOverheadBytes } from "../../../../node/src/consensus/replication/lag.ts";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import { origin, positionAt } from "../../../../node/src/consensus/state/log.ts";
 import { membershipAfter, noMembership } from "../../../../node/src/consensus/state/membership.ts";
 import { boot } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
@@ -166,6 +168,47 @@ test("6.2 a stalled transfer restarts with the same snapshot", () => {
   expect(chunks.map(({ at, offset }) => [at.index, offset])).toEqual([[2, 0]]);
 });
 
+test("6.2 a newer snapshot is offered once the entries after the current one are gone", () => {
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, retainedBytesMax: 1 });
+  cluster.cut(c);
+  cluster.take(a, propose(1));
+  cluster.deliver();
+  cluster.take(a, captured(2));
+  cluster.take(
+    a,
+    receive(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+  );
+  cluster.take(a, propose(2));
+  cluster.deliver();
+  cluster.take(a, captured(3));
+  cluster.forget();
+  cluster.pass(1_100);
+  expect(findMessages(cluster.effects(a), "snapshot-chunk", c)).toMatchObject([
+    { at: { index: 3 } },
+  ]);
+});
+
+test("6.2 a leader retains its log for a follower that is catching up, for as long as that makes progress", () => {
+  const cluster = createServingCluster([a, b, c], {
+    retainedEntries: 0,
+    batchesInFlightMax: 1,
+    batchBytesMax: 1,
+  });
+  cluster.cut(c);
+  for (let byte = 0; byte < 60; byte += 1) cluster.take(a, propose(byte));
+  cluster.deliver();
+  const logBeginsAfter = (matchIndexes: readonly number[]) => {
+    for (const index of matchIndexes) {
+      cluster.pass(500);
+      cluster.take(a, receive(c, makeAck(1, positionAt(cluster.replica(a).log, index) ?? origin)));
+    }
+    cluster.take(a, captured(cluster.replica(a).commitIndex));
+    return cluster.replica(a).log.before.index;
+  };
+  expect(logBeginsAfter(Array.from({ length: 40 }, (_, at) => at + 2))).toBe(41);
+  expect(logBeginsAfter(Array(21).fill(41))).toBe(cluster.replica(a).commitIndex);
+});
+
 test("6.2 a leader retains its log only for a limited time for a transfer that never ends", () => {
   const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
@@ -191,8 +234,8 @@ test("6.2 a leader retains its log only for a limited time for a transfer that n
     cluster.take(a, captured(cluster.replica(a).commitIndex));
     return cluster.replica(a).log.before.index;
   };
-  expect(logBeginsAfter(10_000)).toBe(2);
-  expect(logBeginsAfter(10_000)).toBeGreaterThan(2);
+  expect(logBeginsAfter(30_000)).toBe(2);
+  expect(logBeginsAfter(5_000)).toBeGreaterThan(2);
   cluster.mend(c);
   cluster.pass(1_500);
   expect(cluster.replica(c).commitIndex).toBe(cluster.replica(a).commitIndex);
@@ -239,7 +282,7 @@ test.each([
     cluster.take(a, propose(2, 3));
     cluster.deliver();
     const leader = cluster.replica(a);
-    const bytes = new Uint8Array(entryMiB * 2 ** 20);
+    const bytes = new Uint8Array(entryMiB * 2 ** 20 - entryOverheadBytes);
     const log = {
       ...leader.log,
       sharedEntries: leader.log.sharedEntries.map((entry) => ({ ...entry, bytes })),

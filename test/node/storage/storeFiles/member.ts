@@ -111,6 +111,8 @@ export async function openMember(options: MemberOptions = {}) {
   const resident = [prefixInterval(toBytes("service/"))];
   /** Commands in this member's log that it has not applied. */
   const unapplied: Uint8Array[] = [];
+  /** The states of the snapshots that this member offers. */
+  const offered: Uint8Array[] = [];
   const storeFiles: StoreFiles = journal.openStoreFiles({
     sealKeys: {
       current: () => sealKey,
@@ -119,6 +121,7 @@ export async function openMember(options: MemberOptions = {}) {
     inMemoryKeys: resident,
     fetchValues: client.fetchValues,
     readOwnState: async () => ({ data: machine.store().data, listCommands: () => unapplied }),
+    listOffered: () => offered,
   });
   const { files, localize } = rememberFetched(storeFiles);
   const machine = createStateMachine({ ...storeOptions, ...options.quota, values: files.values });
@@ -170,6 +173,7 @@ export async function openMember(options: MemberOptions = {}) {
     others,
     followers,
     unapplied,
+    offered,
     localize,
     restore,
     execute,

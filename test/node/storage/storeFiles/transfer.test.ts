@@ -82,3 +82,34 @@ test.each(["promises", "../snapshot", "00000001.segment", `${"0".repeat(24)}.ind
     expect(await leader.files.readPiece({ name, offset: 0, length: 8, hash: "" })).toBeNull();
   },
 );
+
+test("the pieces of one file are requested together, and may arrive in any order", async () => {
+  const { leader, snapshot } = await startLeader();
+  const follower = await openMember();
+  const held: (() => void)[] = [];
+  const fetched = follower.files.fetch(snapshot, async (request) => {
+    if (request.name.endsWith(".values")) await new Promise<void>((resolve) => held.push(resolve));
+    return await leader.files.readPiece(request);
+  });
+  await expect.poll(() => held.length).toBe(4);
+  held.pop()?.();
+  await expect.poll(() => follower.measure(".values")).toBeGreaterThan(3 * mebibyte);
+  for (const release of held.toReversed()) release();
+  expect(await fetched).not.toBeNull();
+  await expectSameStore(follower, leader, snapshot);
+});
+
+test("the files of a replaced snapshot are kept for as long as it is offered", async () => {
+  const { leader, snapshot } = await startLeader();
+  const [offeredIndex] = leader.list(".index");
+  leader.files.maintain(leader.machine.store());
+  leader.offered.push(snapshot.state);
+  // A request with the wrong hash makes the leader write a whole new index.
+  await leader.files.readPiece({ name: offeredIndex ?? "", offset: 0, length: 8, hash: "" });
+  await leader.snapshot();
+  const follower = await openMember();
+  expect(await fetch(follower, leader, snapshot)).not.toBeNull();
+  leader.offered.pop();
+  leader.files.maintain(leader.machine.store());
+  await expect.poll(() => leader.list(".index")).not.toContain(offeredIndex);
+});
