@@ -20,7 +20,7 @@ export async function connectToPeers(
   member: Member,
   { respond }: Knowledge,
 ): Promise<Peers> {
-  const { config, identity, log, metrics } = context;
+  const { config, identity, log, metrics, signatures } = context;
   // Import this before opening the peers: peer events must not fire before the caller has received the peers.
   const needsStreams = hasStreams(config) || config.dockerSocket !== null;
   const streams = needsStreams ? await import("./streams.ts") : null;
@@ -35,7 +35,14 @@ export async function connectToPeers(
     prove,
     verify: verdicts.verify,
     respondWithView: respond,
-    events: member.peerEvents,
+    events: {
+      ...member.peerEvents,
+      disconnected(boot) {
+        member.peerEvents.disconnected(boot);
+        // The member may be restarting, and then soon presents a new quote.
+        signatures.prepare();
+      },
+    },
     log: log.child({ part: "peers" }),
     count: metrics.count,
     observe: metrics.observe,

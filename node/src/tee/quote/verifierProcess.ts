@@ -7,13 +7,16 @@
  */
 import { getCompileCacheDir } from "node:module";
 import { type Forked, forkFromThread } from "./forkedAside.ts";
-import type { SignatureResult, VerifySignatures } from "./quoteSignatures.ts";
+import type { SignatureRequest, SignatureResult, VerifySignatures } from "./quoteSignatures.ts";
 import { program, ready, role, type VerifyResponse } from "./quoteSignaturesMain.ts";
 
 export type VerifierProcess = {
   /** Rejects when the process fails, or stops responding. */
   readonly verify: VerifySignatures;
-  /** Starts the process ahead of a request, so that it loads the library while the caller waits for something else. */
+  /**
+   * Starts the process ahead of a request. A new process also repeats the last accepted request, and its result is
+   * discarded. The first quote takes several times as long as later ones, which share most of its certificates.
+   */
   prepare(): void;
   close(): void;
 };
@@ -25,6 +28,9 @@ type PendingRequest = {
 
 /** Enough memory for the objects of one quote at a time. */
 const memoryFlags = ["--max-old-space-size=64", "--max-semi-space-size=1"];
+
+/** How long a prepared process waits for its first request. That is enough for a member to restart on a busy machine. */
+const preparedMs = 20_000;
 
 export function createVerifierProcess(
   options: {
@@ -40,6 +46,8 @@ export function createVerifierProcess(
   const pendingRequests = new Map<number, PendingRequest>();
   let currentChild: Forked | null = null;
   let lastId = 0;
+  let expectsRequest = false;
+  let lastAccepted: SignatureRequest | null = null;
   let idleTimer: NodeJS.Timeout | undefined;
   let silenceTimer: NodeJS.Timeout | undefined;
 
@@ -98,10 +106,12 @@ export function createVerifierProcess(
 
   function restartIdleTimer(): void {
     clearTimeout(idleTimer);
-    idleTimer = setTimeout(close, idleMs).unref();
+    idleTimer = setTimeout(close, expectsRequest ? preparedMs : idleMs).unref();
   }
 
   function prepare(): void {
+    if (currentChild === null && lastAccepted !== null) verify(lastAccepted).catch(() => undefined);
+    expectsRequest = true;
     currentChild ??= start();
     if (pendingRequests.size === 0) restartIdleTimer();
   }
@@ -110,15 +120,20 @@ export function createVerifierProcess(
     if (currentChild !== null) abandon(currentChild, "the node is stopping");
   }
 
-  function verify(request: Parameters<VerifySignatures>[0]): Promise<SignatureResult> {
+  function verify(request: SignatureRequest): Promise<SignatureResult> {
     clearTimeout(idleTimer);
+    expectsRequest = false;
     currentChild ??= start();
     const child = currentChild;
     const id = lastId;
     lastId += 1;
     const { promise, resolve, reject } = Promise.withResolvers<SignatureResult>();
     if (pendingRequests.size === 0) restartSilenceTimer(child);
-    pendingRequests.set(id, { settle: resolve, fail: reject });
+    function onResult(result: SignatureResult): void {
+      if (result.kind === "accepted") lastAccepted = request;
+      resolve(result);
+    }
+    pendingRequests.set(id, { settle: onResult, fail: reject });
     // If the request cannot be delivered, the process's exit or the timer ends the call.
     child.send({ id, request });
     return promise;

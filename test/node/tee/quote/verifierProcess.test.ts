@@ -125,3 +125,22 @@ test("a prepared verifier process starts before any request, and serves the firs
   expect(await verify(request)).toEqual({ kind: "accepted" });
   expect(readFileSync(starts, "utf8")).toBe("x");
 });
+
+test("a new process that is prepared repeats the last accepted request, and each caller gets its own result", async () => {
+  const quotes = join(temporaryFolder(), "quotes");
+  const { prepare, verify, close } = startVerifier(
+    `import { appendFileSync } from "node:fs";
+    process.on("message", ({ id, request: { quote } }) => {
+      appendFileSync(${JSON.stringify(quotes)}, quote + " ");
+      process.send({ id, result: { kind: quote === "00" ? "accepted" : "refused" } });
+    });`,
+    { idleMs: patience.timeout },
+  );
+  await verify(request);
+  await verify({ ...request, quote: "01" });
+  close();
+  prepare();
+  prepare();
+  expect(await verify({ ...request, quote: "02" })).toEqual({ kind: "refused" });
+  expect(readFileSync(quotes, "utf8")).toBe("00 01 00 02 ");
+});
