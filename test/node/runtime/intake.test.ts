@@ -22,7 +22,7 @@ const none = new Uint8Array();
 
 function setUp() {
   const log = { underWay: 0, isReady: true, isOverloaded: false, nowMs: 0 };
-  const load = { isBusy: false, pauseMsPerByte: 0 };
+  const load = { pauseMsPerByte: 0 };
   const givenUp = new Set<number>();
   const intake = createIntake({
     wallMs: () => 7,
@@ -30,7 +30,6 @@ function setUp() {
     uncommitted: () => log.underWay,
     isReady: () => log.isReady,
     isOverloaded: () => log.isOverloaded,
-    isBusy: () => load.isBusy,
     pauseAfter: (bytes) => bytes * load.pauseMsPerByte,
     isAwaited: (ticket) => !givenUp.has(ticket),
   });
@@ -87,18 +86,6 @@ test("commands are held back for at most two milliseconds after the last batch",
   expect([taken(leader), intake.dueInMs()]).toEqual([0, 1.5]);
   log.nowMs = 2;
   expect([taken(leader), intake.dueInMs()]).toEqual([1, null]);
-});
-
-test("a busy member holds commands back for at most ten milliseconds", () => {
-  const { log, load, propose, taken } = setUp();
-  load.isBusy = true;
-  propose(10);
-  log.underWay = taken(leader);
-  log.nowMs = 9;
-  propose(1);
-  expect(taken(leader)).toBe(0);
-  log.nowMs = 10;
-  expect(taken(leader)).toBe(1);
 });
 
 test("6.6 a throttled leader pauses after each batch of commands, but serves reads", () => {

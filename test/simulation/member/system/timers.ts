@@ -65,10 +65,6 @@ export function replaceGlobals(): void {
     spend(stepMs);
     return nowMs() - startedMs;
   };
-  // A node is busy in every other second.
-  performance.eventLoopUtilization = () => {
-    return { idle: 0, active: 0, utilization: Math.floor(nowMs() / 1_000) % 2 };
-  };
   Date.now = () => Math.floor(epochMs + nowMs() + currentProcess().wallClock.errorMs);
   Math.random = () => random().float();
   AbortSignal.timeout = (delayMs) => {
