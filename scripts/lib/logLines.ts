@@ -8,10 +8,11 @@ const commonFields = new Set(["level", "time", "pid", "hostname", "version", "pa
 /**
  * Returns the last warnings and errors of a JSON log, or the last lines of any other log.
  *
+ * @param offset where the output of the process begins, after that of earlier ones
  * @returns at most six lines; an empty list if there is no log
  */
-export function lastLines(logFile: string): readonly string[] {
-  const lines = readLog(logFile)
+export function lastLines(logFile: string, offset = 0): readonly string[] {
+  const lines = readLog(logFile, offset)
     .split("\n")
     .filter((line) => line !== "");
   return lines
@@ -45,9 +46,9 @@ function parseEntry(line: string): Readonly<Record<string, unknown>> | null {
   }
 }
 
-function readLog(file: string): string {
+function readLog(file: string, offset: number): string {
   try {
-    return readFileSync(file, "utf8");
+    return readFileSync(file).toString("utf8", offset);
   } catch {
     return "";
   }

@@ -1,4 +1,5 @@
 /** Starts named services, tracks their processes, reports unexpected exits, and stops them all. */
+import { statSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Child, type Command, describeExit, type ExitStatus, run } from "./child.ts";
 import { StartError } from "./failure.ts";
@@ -43,7 +44,13 @@ export type SupervisorEvents = {
   readonly report: (line: string) => void;
 };
 
-type Entry = { readonly service: Service; readonly child: Child; isExitExpected: boolean };
+type Entry = {
+  /** The size of the log before this process began to write to it. */
+  readonly logOffset: number;
+  readonly service: Service;
+  readonly child: Child;
+  isExitExpected: boolean;
+};
 
 const restartsMax = 5;
 const restartWindowMs = 60_000;
@@ -58,7 +65,9 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     if (closed) throw new StartError(`${service.name} was not started: the cluster is stopping`);
     if (findRunning(service.name) !== null)
       throw new StartError(`${service.name} is already running`);
-    const entry: Entry = { service, child: await run(service.command), isExitExpected: closed };
+    const logOffset = statSync(service.command.logFile, { throwIfNoEntry: false })?.size ?? 0;
+    const child = await run(service.command);
+    const entry: Entry = { service, child, logOffset, isExitExpected: closed };
     if (closed) entry.child.signal("SIGKILL");
     entries.set(service.name, entry);
     events.onProcessesChanged();
@@ -75,7 +84,7 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
       return;
     }
     if (!reportsExits) return;
-    events.report(describeUnexpectedExit(entry.service, exitStatus, true));
+    events.report(describeUnexpectedExit(entry, exitStatus, true));
   }
 
   function findRunning(name: string): Entry | null {
@@ -117,10 +126,10 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     },
     isRunning: (name) => findRunning(name) !== null,
     requireRunning(name) {
-      const { child, service } = entries.get(name) ?? {};
-      const exitStatus = child?.exitStatus();
-      if (service && exitStatus)
-        throw new StartError(describeUnexpectedExit(service, exitStatus, reportsExits));
+      const entry = entries.get(name);
+      const exitStatus = entry?.child.exitStatus();
+      if (entry && exitStatus)
+        throw new StartError(describeUnexpectedExit(entry, exitStatus, reportsExits));
     },
     processes: () => [...entries.values()].filter(isLive).map(toRecord),
   };
@@ -163,7 +172,7 @@ async function killAfterGrace(runningEntries: readonly Entry[], graceMs: number)
  * be restarted by itself.
  */
 function describeUnexpectedExit(
-  { name, command, restartCommand }: Service,
+  { service: { name, command, restartCommand }, logOffset }: Entry,
   exitStatus: ExitStatus,
   areOthersRunning: boolean,
 ): string {
@@ -174,6 +183,6 @@ function describeUnexpectedExit(
   const remedy = restartCommand === undefined ? "" : `; ${restartAdvice}`;
   const summary = `${name} ${describeExit(exitStatus)}${remedy}`;
   // The log of a process that was killed from outside does not say why.
-  const lines = exitStatus.signal === null ? lastLines(logFile) : [];
+  const lines = exitStatus.signal === null ? lastLines(logFile, logOffset) : [];
   return [`${summary}; its log is ${logFile}`, ...lines.map((line) => `  ${line}`)].join("\n");
 }

@@ -2,7 +2,7 @@
  * The services of this node: the built-in services, and the services named in the configuration, which may replace
  * built-in services.
  */
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
@@ -42,11 +42,22 @@ export async function loadServices(
 
 async function loadServiceFile(file: string): Promise<readonly AnyService[]> {
   const exported = await import(pathToFileURL(resolve(file)).href).catch((error: unknown) => {
-    throw servicesError(`${file} cannot be loaded: ${getErrorMessage(error)}`);
+    throw servicesError(
+      `${file} cannot be loaded: ${getErrorMessage(error)}${describeLine(error, file)}`,
+    );
   });
   const exportedServices = new Set(Object.values(exported).filter(isService));
   if (exportedServices.size > 0) return [...exportedServices];
   throw servicesError(`${file} exports no service: expected an export created with service()`);
+}
+
+/** A stack names the file by its path or by its URL, after any links are resolved. */
+function describeLine(error: unknown, file: string): string {
+  const stack = error instanceof Error ? (error.stack ?? "") : "";
+  const names = [basename(file), basename(pathToFileURL(file).pathname)];
+  const isInFile = ([, name = ""]: RegExpExecArray) => names.includes(name);
+  const position = stack.matchAll(/[/\\]([^/\\\n]+?):(\d+)/g).find(isInFile);
+  return position === undefined ? "" : ` (line ${position[2]})`;
 }
 
 function isService(exported: unknown): exported is AnyService {

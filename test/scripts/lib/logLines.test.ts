@@ -21,6 +21,8 @@ test("the last warnings of a JSON log are shown in readable form", async () => {
     '03:04:05 error: the disk is full (path: /data, needed: {"bytes":5})',
     "Error: at the very end",
   ]);
+  const lastOffset = lines.slice(0, -1).join("\n").length;
+  expect(lastLines(log, lastOffset)).toEqual(["Error: at the very end"]);
   expect(lastLines(join(log, "none"))).toEqual([]);
 });
 
