@@ -105,6 +105,20 @@ export function command(): Command {
       .preset("5")
       .default(null)
       .conflicts(["vsEtcd", "failovers", "loads", "connections", "recovery"]),
+    roundTripOption(),
+    new Option(
+      "--scale [parts]",
+      "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
+    )
+      .argParser((text) => [...new Set(text.split(",").map(parsePart))])
+      .preset(parts.join(","))
+      .default(null)
+      .implies({ seconds: 3 })
+      .conflicts(["failovers", "loads", "connections", "tls", "token", "overload", "recovery"]),
+    new Option("--size <factor>", "multiplies the numbers of keys, watchers and leases of --scale")
+      .argParser(parseSizeFactor)
+      .default(1),
+    // This comes after the options that imply --seconds, so that a conflict with them names them.
     new Option(
       "--recovery [times]",
       "run only the recovery test: kill, pause and partition the leader this often",
@@ -119,19 +133,6 @@ export function command(): Command {
     )
       .argParser((text) => (text === "none" ? [] : text.split(",").map(parseChainCondition)))
       .default(defaultChains, defaultChains.join(",")),
-    roundTripOption(),
-    new Option(
-      "--scale [parts]",
-      "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
-    )
-      .argParser((text) => [...new Set(text.split(",").map(parsePart))])
-      .preset(parts.join(","))
-      .default(null)
-      .implies({ seconds: 3 })
-      .conflicts(["failovers", "loads", "connections", "tls", "token", "overload", "recovery"]),
-    new Option("--size <factor>", "multiplies the numbers of keys, watchers and leases of --scale")
-      .argParser(parseSizeFactor)
-      .default(1),
   ];
   for (const option of options) bench.addOption(option);
   return bench;
@@ -140,7 +141,7 @@ export function command(): Command {
 function roundTripOption(): Option {
   return new Option(
     "--round-trip <list>",
-    "run only the test of distant members, with these round trips in ms between them; loads run for 3 seconds",
+    `run only the test of distant members, with these round trips of up to ${roundTripMsMax} ms between them; loads run for 3 seconds`,
   )
     .argParser((text, earlier: readonly number[] | null) => {
       const added = text.split(",").map((each) => wholeNumber(each, 0, roundTripMsMax));

@@ -43,7 +43,9 @@ test.each(["20ms", "501", "20,", "0.5"])("--round-trip refuses %s", (text) => {
 });
 
 test.each(["--tls", "--recovery", "--scale"])("--round-trip cannot be used with %s", (option) => {
-  expect(() => parseBenchOptions(["--round-trip", "20", option])).toThrow("cannot be used with");
+  expect(() => parseBenchOptions(["--round-trip", "20", option])).toThrow(
+    `'--round-trip <list>' cannot be used with option '${option}`,
+  );
 });
 
 test("a steady load makes all its calls without waiting for a response, and counts refusals", async () => {
