@@ -56,7 +56,7 @@ function describeLine(error: unknown, file: string): string {
   const stack = error instanceof Error ? (error.stack ?? "") : "";
   const names = [basename(file), basename(pathToFileURL(file).pathname)];
   const isInFile = ([, name = ""]: RegExpExecArray) => names.includes(name);
-  const position = stack.matchAll(/[/\\]([^/\\\n]+?):(\d+)/g).find(isInFile);
+  const position = [...stack.matchAll(/[/\\]([^/\\\n]+?):(\d+)/g)].find(isInFile);
   return position === undefined ? "" : ` (line ${position[2]})`;
 }
 
