@@ -142,6 +142,8 @@ test("a member that lost its disk after a reorganisation can follow again", () =
     const { leadership } = stage.process(a).replica();
     return leadership?.mandate === mandate && leadership.stage === "active";
   });
+  // Otherwise E may read the reorganised chain first, and A loses the quorum with which it continues.
+  stage.until("E follows A", () => stage.process(e).replica().following?.mandate === mandate);
 
   chain.reorganise(64, 1);
   removeAtOnce(stage, e);
