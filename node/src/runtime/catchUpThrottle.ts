@@ -2,7 +2,7 @@
  * Halves a leader's rate of writes while a follower cannot catch up otherwise (protocol.md, 6.6).
  *
  * That happens when clients use all of the follower's processor or link. The time for it comes from a budget, so a
- * follower that is always too slow, or whose host makes it so, costs the cluster a twentieth of its writes at most.
+ * follower that is always too slow, or whose host makes it so, slows the cluster for a tenth of the time at most.
  */
 import { lagBytesLimit, measureLag, neededAfter } from "../consensus/replication/lag.ts";
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
@@ -26,9 +26,10 @@ const gainWithinMs = 10_000;
 const standstillMs = 3_000;
 /** Throttling begins only with `startMs` in the budget, because a moment of it would not help. */
 const budgetRule = { maxMs: 60_000, startMs: 15_000, earnedPerMs: 1 / 9 };
-const bytesPerMsMin = 1_000;
+/** Only a load that has been at least this high for this long is slowed down. By then its average has settled. */
+const loadMin = { bytesPerMs: 2_000, forMs: 4_000 };
 /** The rate of writes is averaged over about this time. */
-const averageMs = 2_000;
+const averageMs = 1_000;
 
 type Lag = {
   readonly member: MemberId;
@@ -46,21 +47,18 @@ export function createCatchUpThrottle(
   readReplica: () => Replica,
 ): CatchUpThrottle {
   let lags = new Map<BootKey, Lag>();
-  let helped: BootKey | null = null;
+  let episode: { readonly helped: BootKey; readonly bytesPerMsMax: number } | null = null;
   let budgetMs = budgetRule.maxMs;
   let sweptMs: number | null = null;
-  /** `bytesPerMs` stays as it was while the leader is throttled. */
-  let [bytesPerMs, newBytes] = [0, 0];
+  let [bytesPerMs, newBytes, loadedMs] = [0, 0, 0];
 
   function account(elapsedMs: number): void {
-    if (helped === null) {
-      budgetMs = Math.min(budgetMs + elapsedMs * budgetRule.earnedPerMs, budgetRule.maxMs);
-      bytesPerMs = (bytesPerMs * averageMs + newBytes) / (averageMs + elapsedMs);
-    } else {
-      budgetMs -= elapsedMs;
-      count("catch_up_throttled_seconds_total", undefined, elapsedMs / 1_000);
-    }
+    bytesPerMs = (bytesPerMs * averageMs + newBytes) / (averageMs + elapsedMs);
     newBytes = 0;
+    loadedMs = episode === null && bytesPerMs >= loadMin.bytesPerMs ? loadedMs + elapsedMs : 0;
+    const earnedMs = episode === null ? elapsedMs * budgetRule.earnedPerMs : -elapsedMs;
+    budgetMs = Math.min(budgetMs + earnedMs, budgetRule.maxMs);
+    if (episode !== null) count("catch_up_throttled_seconds_total", undefined, elapsedMs / 1_000);
   }
 
   return {
@@ -69,21 +67,23 @@ export function createCatchUpThrottle(
       account(replica.nowMs - (sweptMs ?? replica.nowMs));
       sweptMs = replica.nowMs;
       lags = listLags(replica, lags);
-      if (helped !== null) {
-        const lag = lags.get(helped);
-        if (budgetMs > 0 && lag !== undefined && isAdvancing(replica, lag)) return;
-        helped = null;
+      if (episode !== null) {
+        const lag = lags.get(episode.helped);
+        const isLoaded = bytesPerMs >= episode.bytesPerMsMax / 2;
+        if (budgetMs > 0 && isLoaded && lag !== undefined && isAdvancing(replica, lag)) return;
+        episode = null;
         log.info({}, "writes are no longer slowed down");
       }
+      if (budgetMs < budgetRule.startMs || loadedMs < loadMin.forMs) return;
       const found = [...lags].find(([, lag]) => needsHelp(replica, lag));
-      if (found === undefined || budgetMs < budgetRule.startMs) return;
-      const [key, { member, bytes }] = found;
-      helped = key;
+      if (found === undefined) return;
+      const [helped, { member, bytes }] = found;
+      episode = { helped, bytesPerMsMax: bytesPerMs / 2 };
       log.info({ member, lagBytes: bytes }, "slowing down writes, so that a member can catch up");
     },
     pauseAfter(bytes) {
       newBytes += bytes;
-      return helped === null ? 0 : bytes / Math.max(bytesPerMs / 2, bytesPerMsMin);
+      return episode === null ? 0 : bytes / episode.bytesPerMsMax;
     },
   };
 }

@@ -19,10 +19,13 @@ type Follower = {
   /** Until then it fetches a snapshot, and takes no entries. */
   readonly snapshotMs?: number;
   readonly isSilent?: boolean;
+  /** The clients stop at this time. */
+  readonly idleMs?: number;
 };
 
 /** The follower starts after ten seconds of writes. One that falls out of the log starts again, as after a snapshot. */
-function play(durationMs: number, { speed, behind, snapshotMs = 0, isSilent = false }: Follower) {
+function play(durationMs: number, follower: Follower) {
+  const { speed, behind, snapshotMs = 0, isSilent = false, idleMs = durationMs } = follower;
   const sharedEntries: Entry[] = [];
   const seen = { throttledMs: 0, fewestEntries: entriesPerStep, lostLogCount: 0 };
   let [nowMs, matchIndex, pausedUntilMs] = [-10_000, 0, Number.NEGATIVE_INFINITY];
@@ -49,7 +52,7 @@ function play(durationMs: number, { speed, behind, snapshotMs = 0, isSilent = fa
   for (; nowMs < durationMs; nowMs += stepMs) {
     const before = sharedEntries.length;
     for (let atMs = nowMs; atMs < nowMs + stepMs; atMs += stepMs / entriesPerStep) {
-      if (atMs < pausedUntilMs) continue;
+      if (atMs < pausedUntilMs || atMs >= idleMs) continue;
       sharedEntries.push(entry);
       pausedUntilMs = atMs + Math.round(throttle.pauseAfter(entryBytes));
     }
@@ -81,6 +84,11 @@ test("6.6 a follower that is always too slow has writes slowed down for a tenth 
   expect(throttledMs).toBeGreaterThan(60_000);
   expect(throttledMs).toBeLessThanOrEqual(60_000 + 180_000);
   expect(fewestEntries).toBe(5);
+});
+
+test("6.6 an idle leader is not throttled, so that a later burst is not limited by its low rate", () => {
+  expect(play(30_000, { speed: 1, behind: 800, idleMs: -5_000 }).throttledMs).toBe(0);
+  expect(play(30_000, { speed: 1, behind: 800, idleMs: 2_000 }).throttledMs).toBeLessThan(4_000);
 });
 
 test.each([
