@@ -200,11 +200,12 @@ test("all admission calls to an endpoint read the same block, even if the chain 
   const { readAdmission } = await open(1, [proxy.url]);
   await sendAsOwner("addComposeHash", `0x${listed}`);
   // The list changes after the newest block was read, and before the first call for that block.
-  let changed = false;
+  // All calls wait for that: while anvil mines a block, it may answer a call for the previous one from the new state.
+  let changing: Promise<void> | undefined;
   proxy.tamper(async (call, answer) => {
-    if (call.method === "eth_call" && !changed) {
-      changed = true;
-      await sendAsOwner("removeComposeHash", `0x${listed}`);
+    if (call.method === "eth_call") {
+      changing ??= sendAsOwner("removeComposeHash", `0x${listed}`);
+      await changing;
     }
     return await answer();
   });
