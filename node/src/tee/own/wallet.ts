@@ -9,10 +9,6 @@ import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
-// The library builds a table at its first multiplication. With its default window of 8 bits, that takes three times as
-// long, and saves a quarter of the additions of each signature.
-secp256k1.Point.BASE.precompute(6);
-
 /** A recovery takes milliseconds, and members' key proofs share signatures, which are checked again and again. */
 const recoveredKeys = new Map<string, Uint8Array>();
 const recoveredKeysMax = 256;
