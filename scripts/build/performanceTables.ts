@@ -7,6 +7,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
+import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
+import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
 
 type Table = readonly (readonly string[])[];
 
@@ -47,6 +49,7 @@ export const pagePath = join(root, "docs/performance.md");
 const tables: Readonly<Record<string, () => Table>> = {
   calls: callsTable,
   ratios: ratiosTable,
+  "round-trips": roundTripsTable,
   recovery: () => recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
   scale: scaleTable,
   large: largeStoreTable,
@@ -114,6 +117,22 @@ function readPairs(report: string): readonly { ours: Measurement; etcd: Measurem
 
 function listFigures({ perSecond, latencyMs, cpuMicros }: Measurement): readonly number[] {
   return [perSecond, latencyMs.p50, latencyMs.p99, cpuMicros.all];
+}
+
+function roundTripsTable(): Table {
+  const { roundTrips } = readReport<{ roundTrips: readonly RoundTripMeasurement[] }>("round-trips");
+  const byLoad = Map.groupBy(roundTrips, ({ roundTripMs, workload }) => roundTripMs + workload);
+  const rows = [...byLoad.values()].map(([ours, etcd]) => {
+    if (ours === undefined || etcd === undefined)
+      throw new Error("round-trips.json has no figures for etcd. Run bench with --vs-etcd.");
+    return [
+      `${ours.roundTripMs} ms`,
+      describeFigure(ours),
+      ...[ours, etcd].map((each) => formatNumber(readFigure(each), isLatency(each) ? 1 : 0)),
+      formatNumber(readFigure(ours) / readFigure(etcd), 2),
+    ];
+  });
+  return [["round trip", "figure", "dstack-cluster", "etcd", "ratio"], ...rows];
 }
 
 export function recoveryTable({ measured, chains = [] }: RecoveryReport): Table {

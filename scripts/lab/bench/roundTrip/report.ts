@@ -25,20 +25,27 @@ function toRow(
   ours: RoundTripMeasurement,
   all: readonly RoundTripMeasurement[],
 ): readonly string[] {
-  const isLatency = ours.workload === "steady-put" || ours.workload === "steady-range";
-  const figures = all.map((each) => (isLatency ? each.latencyMs.p50 : each.perSecond));
+  const figures = all.map(readFigure);
   const [ourFigure = Number.NaN, ...otherFigures] = figures;
   return [
     String(ours.roundTripMs),
     describeFigure(ours),
-    ...figures.map((figure) => formatNumber(figure, isLatency ? 1 : 0)),
+    ...figures.map((figure) => formatNumber(figure, isLatency(ours) ? 1 : 0)),
     ...otherFigures.map((figure) => `${formatNumber(ourFigure / figure, 2)}×`),
     all.map(({ cpuMicros }) => formatNumber(cpuMicros.all, 0)).join(", "),
     all.map(({ failed }) => failed).join(", "),
   ];
 }
 
-function describeFigure({ workload, connections }: RoundTripMeasurement): string {
+export function isLatency({ workload }: RoundTripMeasurement): boolean {
+  return workload === "steady-put" || workload === "steady-range";
+}
+
+export function readFigure(measurement: RoundTripMeasurement): number {
+  return isLatency(measurement) ? measurement.latencyMs.p50 : measurement.perSecond;
+}
+
+export function describeFigure({ workload, connections }: RoundTripMeasurement): string {
   switch (workload) {
     case "steady-put":
       return `p50 of a put at ${steadyPerSecond}/s, ms`;
