@@ -25,6 +25,7 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
     uncommitted: () => 0,
     isReady: () => true,
     isOverloaded,
+    pauseAfter: () => 0,
     isAwaited: () => true,
     clock: () => ({ monotonicMs: 0, wallMs: 0 }),
     tickMs: 2 ** 30,
