@@ -58,7 +58,7 @@ export function createCommandContext(
         service: service.name,
         name: effect,
         input: schema.parse(input),
-        dueMs: 0,
+        dueMs: position.timeMs,
       }),
     at: <Input>(
       timeMs: number,

@@ -4,9 +4,10 @@
  * Invariant: on one chain, a service's wallet never uses a nonce for two effects, or for two transactions (`nth`) of one effect.
  */
 import { prefixInterval, toBytes } from "../store/bytes.ts";
-import { type Keyspace, versionAt } from "../store/keyspace.ts";
+import { type Keyspace, versionAt, visitKeys } from "../store/keyspace.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import type { Draft } from "./draft.ts";
+import { type Duty, findStoredDuty } from "./duties.ts";
 import { refuse } from "./refusal.ts";
 
 /** The signed versions of one transaction: more than one if it was replaced at a higher price. */
@@ -59,6 +60,24 @@ export function recordTransaction(
 /** Deletes an effect's transaction records. Called when the effect itself is deleted. */
 export function deleteTransactions(draft: Draft, id: string): void {
   draft.delete("system", prefixInterval(toBytes(`service/sent/${id}/`)));
+}
+
+/** The transactions of a service's pending effects on one chain, whether they are mined or not. */
+export function listTransactions<Signed>(
+  system: Keyspace,
+  revision: number,
+  { service, chain }: { readonly service: string; readonly chain: ChainId },
+): readonly { readonly effect: Duty; readonly signed: readonly Signed[] }[] {
+  const transactions: { effect: Duty; signed: readonly Signed[] }[] = [];
+  visitKeys(system, prefixInterval(toBytes("service/sent/")), revision, ({ key, value }) => {
+    const [, , id = "", nth] = key.split("/");
+    if (value === null || key !== signedVersionsKey(id, Number(nth), chain)) return true;
+    const effect = findStoredDuty({ kind: "effect", id }, system, revision);
+    if (effect?.service === service)
+      transactions.push({ effect, signed: JSON.parse(fromUtf8(value) ?? "") });
+    return true;
+  });
+  return transactions;
 }
 
 /** The lowest nonce above every recorded nonce of the service's wallet on that chain. */

@@ -15,6 +15,7 @@ import { type CommandBudget, createCommandBudget } from "./calls/commandBudget.t
 import { handleKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts";
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { toVoteStatement } from "./contract/statements.ts";
+import { effectsService } from "./hosting/effectsReport.ts";
 import type { Member, MemberOptions } from "./memberTypes.ts";
 import type {
   ChainView,
@@ -61,7 +62,8 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
 export function createPeerEvents(
   runner: Runner,
   calls: Calls,
-  options: MemberOptions & Pick<Member, "clock" | "peers" | "files" | "replicated" | "execute">,
+  options: MemberOptions &
+    Pick<Member, "clock" | "peers" | "files" | "replicated" | "execute" | "duties">,
 ): PeerEvents {
   const { log, pollViewFaster, refreshView, recoverVoter, count, execute } = options;
   const budget = createCommandBudget();
@@ -123,6 +125,7 @@ export function createPeerEvents(
       if (request.service === keepAliveService) return handleKeepAlives(request.payload, execute);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };
+      if (request.service === effectsService) return toServiceResponse(encodeEffects(options));
       if (request.service === filesService) {
         const data = options.replicated.read((store) => store.data);
         return toServiceResponse(
@@ -157,6 +160,10 @@ function findViewForVote(replica: Replica, vote: NoConfidence | Removal): Contra
   const election = vote.kind === "no-confidence" ? findElection(replica, vote) : undefined;
   if (view === null || election === undefined) return view;
   return { ...view, mandate: election.mandate, leader: election.leader };
+}
+
+async function encodeEffects({ duties }: Pick<Member, "duties">): Promise<Uint8Array> {
+  return Buffer.from(JSON.stringify(await duties.report()));
 }
 
 async function toServiceResponse(result: Promise<Uint8Array>): Promise<PeerResponse> {

@@ -15,6 +15,7 @@ import type { LeaderLoss } from "./calls/leaderLoss.ts";
 import type { ClusterClock } from "./clock/clusterClock.ts";
 import type { ContractStatus } from "./contract/contractStatus.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
+import type { Duties } from "./hosting/duties.ts";
 import type { OpenSharedWallet } from "./hosting/sharedWallet.ts";
 import type { ProgressCallback } from "./lib/runInTurns.ts";
 import type {
@@ -107,6 +108,7 @@ export type Member = {
   readonly stagedCopies: StagedCopies;
   readonly leaseEndMs: LeaseClock["endMs"];
   readonly execute: Execute;
+  readonly duties: Pick<Duties, "report">;
   readonly receipts: Receipts;
   readonly proofs: Proofs;
   /** What a backup needs in order to find a signed state. */

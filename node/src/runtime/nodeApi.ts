@@ -17,6 +17,7 @@ import type { SpaceName } from "../store/writes.ts";
 import type { BootProof, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
+import type { EffectsReport } from "./hosting/effectsReport.ts";
 import type { AtMember } from "./hosting/memberServices.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { SignedStateProof } from "./proofs/proof.ts";
@@ -330,6 +331,8 @@ export type NodeApi = {
   peers(): readonly PeerStatus[];
   /** The latest transactions of this node's wallet, newest first. */
   transactions(): readonly Transaction[];
+  /** The pending effects and the services' wallets, as the leader knows them. */
+  effects(): Promise<EffectsReport>;
   /** Available at any time, also while the node starts. */
   live(): LiveReport;
   /** @param mayRead values of other keys are left out */

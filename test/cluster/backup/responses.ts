@@ -10,6 +10,7 @@ const differentRoutes = {
     ...["/summary", "/ws/metrics", "/@cluster/tokens/*", "/api/v1/machines", "/api/v1/privacy*"],
     ...[
       "/@cluster/app-compose",
+      "/@cluster/effects",
       "/wallet-info",
       "/api/dashboard/stats",
       "/api/p2p/stats",

@@ -219,6 +219,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
       asked.push(["attestation", nonce]);
       return proof;
     },
+    effects: async () => ({ effects: [], wallets: [] }),
     appCompose: () => '{ "name":"Zürich" }\n',
     admit: () => Promise.reject(new Error("there is nobody to judge quotes here")),
     appSecret: () => Promise.resolve("5e".repeat(32)),

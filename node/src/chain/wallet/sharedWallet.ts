@@ -109,6 +109,11 @@ function createWalletFactory(
   return (wallet) => ({
     address: wallet.address,
     chain,
+    async readAccount() {
+      // In this order, a transaction that is mined in between counts as both paid and pending, and never as neither.
+      const minedCount = Number(await readAccount("eth_getTransactionCount", wallet));
+      return { minedCount, balance: await readAccount("eth_getBalance", wallet) };
+    },
     async sign(outgoing, nonceMin) {
       const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
       const mined = Number(await readAccount("eth_getTransactionCount", wallet));

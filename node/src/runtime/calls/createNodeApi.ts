@@ -13,6 +13,7 @@ import {
 import { runsDuringRestore } from "../../stateMachine/backup/restore.ts";
 import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { encodeRequest, type Request } from "../../stateMachine/request.ts";
+import { type EffectsReport, effectsService } from "../hosting/effectsReport.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import { coalesce } from "../lib/coalesce.ts";
 import { createThrottle } from "../lib/throttle.ts";
@@ -121,6 +122,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     members: () => requireReport(nodeState, () => memberStatuses(nodeState, nowMs())),
     peers: () => requireReport(nodeState, () => peerStatuses(nodeState)),
     transactions: () => nodeState.chain?.funds.recentTransactions() ?? [],
+    effects: () => fetchEffects(options),
     live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
     ...createMachineReports(nodeState),
     log(from, limit, mayRead) {
@@ -290,6 +292,19 @@ async function fetchReadIndex(options: NodeApiOptions, member: Member): Promise<
   });
   if (response.kind !== "read-index") throw unexpectedResponseError(response, "read-index");
   return response;
+}
+
+async function fetchEffects(options: NodeApiOptions): Promise<EffectsReport> {
+  const member = requireMember(options.nodeState);
+  if (leads(member.runner.replica())) return member.duties.report();
+  const request = { kind: "service", service: effectsService, payload: new Uint8Array() } as const;
+  const response = await sendToLeader(options, member, requireLeader(member), request).catch(() => {
+    throw noLeaderError("the leader did not respond");
+  });
+  if (response.kind === "service") return JSON.parse(Buffer.from(response.answer).toString());
+  throw unavailableError(
+    "the leader cannot list its effects: its release is too old, or it cannot derive the wallets' keys",
+  );
 }
 
 function queryUncommitted<Value>(options: NodeApiOptions, query: Query<Value>): Value {

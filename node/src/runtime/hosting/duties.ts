@@ -6,7 +6,6 @@
  */
 import { once } from "node:events";
 import type { Term } from "../../consensus/state/ids.ts";
-import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { type Host, toRequest } from "../../framework/command.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
@@ -18,6 +17,8 @@ import type { Log } from "../ports.ts";
 import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
 import type { Replicated } from "../state/replicated.ts";
 import { createDutyQueue, type QueuedDuty } from "./dutyQueue.ts";
+import { createEffectsReporter, type EffectsReport } from "./effectsReport.ts";
+import { describeFailure } from "./failures.ts";
 import { bindSecrets, secretPath } from "./serviceSecrets.ts";
 import type { OpenSharedWallet } from "./sharedWallet.ts";
 import {
@@ -50,6 +51,8 @@ export type DutiesOptions = {
 export type Duties = {
   /** Call this several times a second. */
   sweep(serving: ServingLeader | null): void;
+  /** It lists no effects unless this member leads. */
+  report(): Promise<EffectsReport>;
   /** Resolves once nothing is in progress. */
   settled(): Promise<void>;
 };
@@ -98,11 +101,13 @@ export function createDuties(options: DutiesOptions): Duties {
       const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
       task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return;
+      task.failures += 1;
+      task.lastError = describeFailure(service, error);
       const { kind, name, id } = duty;
       const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
       log.warn(
-        { ...fields, reason: getErrorMessage(error) },
-        `a ${kind} failed, and will be retried`,
+        { ...fields, reason: task.lastError },
+        `${kind === "timer" ? "a timer" : "an effect"} failed, and will be retried`,
       );
     }
   }
@@ -129,6 +134,11 @@ export function createDuties(options: DutiesOptions): Duties {
         else startDuty(duty, queued);
       }
     },
+    report: createEffectsReporter({
+      ...options,
+      listQueued: () => dutyQueue.list(),
+      openWallet: async (service) => (await openWallets(service)).wallet,
+    }),
     async settled() {
       await Promise.all(inFlight);
     },

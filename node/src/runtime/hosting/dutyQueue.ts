@@ -5,7 +5,11 @@ import type { Keyspace } from "../../store/keyspace.ts";
 /** `nextAttemptMs` is the earliest time of the duty's next attempt. It is infinite while an attempt is in progress. */
 export type QueuedDuty = PendingDuty & {
   readonly group: string;
+  /** When this leader found the duty, in milliseconds since the Unix epoch. */
+  readonly foundMs: number;
   attempts: number;
+  failures: number;
+  lastError: string | null;
   nextAttemptMs: number;
 };
 
@@ -21,6 +25,8 @@ export type DutyQueue = {
   /** Finds new effects and timers that are due. There may be very many effects, so each is read only once. */
   refresh(system: Keyspace, revision: number, wallMs: number): void;
   selectDue(nowMs: number): readonly QueuedDuty[];
+  /** Effects are in the order in which they were started. */
+  list(): readonly QueuedDuty[];
   remove(id: string): void;
 };
 
@@ -35,7 +41,15 @@ export function createDutyQueue(): DutyQueue {
       for (const duty of [...listTimersDueBy(wallMs, system, revision), ...effects]) {
         const { kind, id, service } = duty;
         if (dutiesById.has(id)) continue;
-        dutiesById.set(id, { ...duty, group: `${kind} ${service}`, attempts: 0, nextAttemptMs: 0 });
+        dutiesById.set(id, {
+          ...duty,
+          group: `${kind} ${service}`,
+          foundMs: wallMs,
+          attempts: 0,
+          failures: 0,
+          lastError: null,
+          nextAttemptMs: 0,
+        });
       }
     },
     selectDue(nowMs) {
@@ -59,6 +73,7 @@ export function createDutyQueue(): DutyQueue {
       }
       return chosen;
     },
+    list: () => [...dutiesById.values()],
     remove: (id) => void dutiesById.delete(id),
   };
 }

@@ -12,6 +12,15 @@ export type SignedTransaction = {
   readonly raw: string;
   readonly maxFeePerGas: string;
   readonly maxPriorityFeePerGas: string;
+  /** The cluster time at which the first version was signed. Earlier releases did not record it. */
+  readonly signedMs?: number;
+};
+
+export type Account = {
+  /** In wei. */
+  readonly balance: bigint;
+  /** The number of mined transactions, which is also the nonce that is mined next. */
+  readonly minedCount: number;
 };
 
 /**
@@ -25,6 +34,7 @@ export type SharedWallet = {
   readonly address: string;
   /** The id of the chain that the nonces belong to; null for the membership contract's chain. */
   readonly chain: number | null;
+  readAccount(): Promise<Account>;
   /**
    * Signs a transaction without sending it.
    * @param nonceMin lower nonces belong to other transactions

@@ -19,6 +19,8 @@ export type TransactOptions = {
   readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
   /** @param rpcUrls endpoints of a chain other than the membership contract's */
   readonly openWallets: (service: string, rpcUrls?: readonly string[]) => Promise<ServiceWallets>;
+  /** Milliseconds since the Unix epoch. */
+  readonly wallMs: () => number;
   readonly log: Pick<Log, "warn">;
 };
 
@@ -42,6 +44,7 @@ export function createTransact({
   replicated,
   executeRequest,
   openWallets,
+  wallMs,
   log,
 }: TransactOptions): Transact {
   /**
@@ -98,7 +101,9 @@ export function createTransact({
       if (recorded.length > 0) return recorded;
       if (generation > 0) await collectFormerCoins(service.name, wallets);
       const nonceMin = readNextNonce(service.name, wallets);
-      return record(service, key, [await wallet.sign(outgoing, nonceMin)]);
+      return record(service, key, [
+        { ...(await wallet.sign(outgoing, nonceMin)), signedMs: wallMs() },
+      ]);
     });
     queue = recording.catch(() => undefined);
     const signed = await recording;

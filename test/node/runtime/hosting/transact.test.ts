@@ -21,6 +21,7 @@ test("a transaction that the former wallet signed is replaced only by that walle
     return {
       address: key.address,
       chain: null,
+      readAccount: async () => ({ balance: 10n ** 18n, minedCount: 7 }),
       sign: async () => signed,
       raiseFee: vi.fn(async () => signed),
       send: async () => null,
@@ -33,6 +34,7 @@ test("a transaction that the former wallet signed is replaced only by that walle
     replicated: () => expect.unreachable(),
     executeRequest: async () => ({ result: `200${JSON.stringify(recorded)}` }),
     openWallets: async () => ({ wallet, generation: 1, listFormer: async () => [former] }),
+    wallMs: () => 0,
     log: { warn: () => undefined },
   });
   const attempt = transact(service("payer", {}), { id: "1", nth: 1 }, { to });
