@@ -19,6 +19,8 @@ const programs = [
   "scripts/commands/receipt/library.ts",
   "node/client/index.ts",
   "node/src/framework/service.ts",
+  "node/src/services/signed.ts",
+  "node/src/services/events/library.ts",
   "node/src/testing/inMemory.ts",
 ];
 const template = "scripts/commands/new/template";

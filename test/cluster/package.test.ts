@@ -19,11 +19,17 @@ const installMs = 900_000;
 const program = `
 import { createClient } from "dstack-cluster/client";
 import { verifyReceipt } from "dstack-cluster/client/verify";
+import { type ChainEvent, onChain, onEvents } from "dstack-cluster/events";
+import { service, z } from "dstack-cluster/service";
 import type { flags } from "dstack-cluster/services/flags";
+import { authenticateCall, nonces, signatureFields } from "dstack-cluster/signed";
 import { inMemory } from "dstack-cluster/testing";
 import { toggles } from "./toggles.js";
 
-const alone = inMemory([toggles]);
+const shop = service("shop", { ...onChain, nonces });
+shop.command("POST /shop", { body: z.object(signatureFields) }, (c): string => authenticateCall(c));
+onEvents(shop, "shop", (event: ChainEvent, c) => void c.nonces.has(event.name));
+const alone = inMemory([toggles, shop]);
 const dark = { params: { name: "dark" }, body: { on: true } };
 const { percent } = alone.call("PUT /toggles/:name", dark).body;
 const client = createClient({ members: [process.argv[2] ?? "http://127.0.0.1:1"] });

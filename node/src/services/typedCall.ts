@@ -3,7 +3,7 @@
 /** The cluster for which a signature is valid. */
 export type Domain = {
   readonly chainId: number;
-  /** The membership contract. `GET /status` returns both, as `chain`. */
+  /** The membership contract. `GET /status` returns both, as `chain.id` and `chain.contract`. */
   readonly contract: string;
 };
 

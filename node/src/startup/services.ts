@@ -31,11 +31,18 @@ export async function loadServices(
 ): Promise<readonly AnyService[]> {
   const problem = findSelectionProblem(selection, externalSystems, availableNames);
   if (problem !== null) throw new ServicesError({ code: "services.unusable" }, problem);
-  const builtIn = await loadBuiltIn(externalSystems, listDisabled(selection, availableNames));
+  const disabled = listDisabled(selection, availableNames);
+  const builtIn = await loadBuiltIn(externalSystems, disabled);
   const loaded = (await Promise.all(files.map(loadServiceFile))).flat();
   for (const [index, { name }] of loaded.entries()) {
     const isDuplicate = loaded.findIndex((other) => other.name === name) < index;
     if (isDuplicate) throw servicesError(`two services are named "${name}"`);
+  }
+  const listener = loaded.find(({ fields }) => "chainHandlers" in fields);
+  if (listener !== undefined && disabled.includes("events")) {
+    throw servicesError(
+      `${listener.name} handles the events of contracts, but the service events is off: turn it on with SERVICES_ON or SERVICES_OFF`,
+    );
   }
   return [...builtIn.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
 }

@@ -17,3 +17,31 @@ test.each([
   const { stderr } = spawnSync(process.execPath, ["--eval", program, file], { encoding: "utf8" });
   expect(stderr).toMatch(/my service\.ts cannot be loaded: .* \(line 2\)/);
 });
+
+function runWithService(source: string, program: string) {
+  const file = join(temporaryFolder(), "shop.ts");
+  writeFileSync(file, source);
+  const prefix = `const { loadServices } = await import("${loader}"); const files = [process.argv[1]];`;
+  return spawnSync(process.execPath, ["--eval", prefix + program, file], { encoding: "utf8" });
+}
+
+/** The query makes Node.js load a second copy of the registry, as the package's export does. */
+const registry = new URL("../services/events/handlerRegistry.ts", loader);
+
+test("an event handler that another copy of the library has registered is known to the node", () => {
+  const { stdout } = runWithService(
+    `(await import("${registry}?copy")).handlers.push({ id: "shop/shop" });`,
+    `await import(files[0]); console.log((await import("${registry}")).handlers.at(-1).id);`,
+  );
+  expect(stdout).toBe("shop/shop\n");
+});
+
+test("a service that handles events is refused while the service events is off", () => {
+  const { stderr } = runWithService(
+    `import { service } from "${new URL("../framework/service.ts", loader)}";
+    import { onChain } from "${new URL("../services/events/library.ts", loader)}";
+    export const shop = service("shop", onChain);`,
+    `await loadServices(files, undefined, { servicesOn: ["counter"], servicesOff: [] });`,
+  );
+  expect(stderr).toContain("shop handles the events of contracts, but the service events is off");
+});

@@ -18,11 +18,11 @@ import {
   type Fields,
   type QueryContext,
   type Service,
-  type Timer,
   type TimerContext,
   z,
 } from "../../framework/service.ts";
 import { truncateValue } from "./abi.ts";
+import { disabledServices, type Handler, handlers } from "./handlerRegistry.ts";
 import {
   type ChainEvent,
   type HandlerState,
@@ -35,13 +35,6 @@ export { type ChainEvent, onChain };
 
 type OnChain = typeof onChain;
 type WriteContext = TimerContext<OnChain, unknown>;
-type Handler = {
-  readonly id: string;
-  readonly source: string;
-  readonly timer: Timer<null>;
-  readonly byAnyone: boolean;
-  readonly forgets: boolean;
-};
 export type HandlerOptions = {
   /**
    * Set this for events that anyone can cause, so that they cannot block later events or fill the members' memory. An
@@ -58,7 +51,6 @@ export type HandlerOptions = {
   readonly forgets?: boolean;
 };
 
-const handlers: Handler[] = [];
 /** The maximum number of events that are handled in one log entry. */
 const eventsMax = 20;
 /**
@@ -103,9 +95,6 @@ export function onEvents<Tables extends Fields & OnChain>(
   });
   handlers.push({ id, source, timer, byAnyone, forgets });
 }
-
-/** Services that are switched off at this node. */
-const disabledServices = new Set<string>();
 
 /**
  * Marks these services as disabled. Until they run again, the events that they have not handled are kept, and the
