@@ -7,7 +7,7 @@
 import type { KeyObject } from "node:crypto";
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
-import { createServer } from "node:tls";
+import { createServer, type TLSSocket } from "node:tls";
 import type { Count } from "../runtime/ports.ts";
 import type { Http2 } from "./protocols.ts";
 
@@ -43,6 +43,7 @@ export type HandshakeOptions = {
   readonly handshakeMs: number;
   /** Responds to a client that does not speak TLS, and ends the connection. */
   readonly refusePlain: (socket: Socket) => void;
+  readonly onSecureConnection: (socket: TLSSocket) => void;
   readonly count: Count;
   readonly http2: Http2;
 };
@@ -80,6 +81,7 @@ export function serveTls(
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
     socket.getPeerX509Certificate();
+    options.onSecureConnection(socket);
     if (socket.alpnProtocol === "h2") options.http2.serveConnection(socket);
     else for (const listener of listeners) listener.call(server, socket);
   });

@@ -6,6 +6,7 @@ import { createPublicKey, type KeyObject } from "node:crypto";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readRoles } from "../../stateMachine/etcd/rights.ts";
+import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
 import { credentialLifetimeMs } from "../credentials/lifetime.ts";
 import {
   type CertifyClient,
@@ -19,14 +20,19 @@ import { createNonces } from "./nonces.ts";
 
 export type Admission = {
   /** Returns the nonce and the cluster's identity, which a proof has to contain. */
-  createChallenge(): {
+  createChallenge(socket: unknown): Promise<{
     readonly nonce: string;
     readonly chainId: number;
     readonly contract: string;
-  };
+    /** Tells a client with a certificate whether it needs a new one: null if the certificate is not accepted. */
+    readonly caller?: Caller | null;
+  }>;
   /** Rejects with RequestError; CallError command.denied, with what was wrong with the proof */
   verifyProof(proof: unknown): Promise<{ readonly user: string; readonly certificate: string }>;
 };
+
+/** `roles` is null if this node knows no such user. */
+type Caller = { readonly user: string; readonly roles: readonly string[] | null };
 
 /** How long a nonce is valid. It is generous, because a host generates quotes one at a time and may have a queue. */
 const nonceMsMax = 300_000;
@@ -38,12 +44,21 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       "linearizable",
       (_store, _revisions, lookup) => readRoles(lookup, user) !== null,
     );
+  async function findCaller(socket: unknown): Promise<Caller | null> {
+    const user = await findCertificateUser(service, socket);
+    if (user === null) return null;
+    return service.store.read("local", (_store, _revisions, lookup) => ({
+      user,
+      roles: readRoles(lookup, user),
+    }));
+  }
   return {
-    createChallenge() {
+    async createChallenge(socket) {
       const { id, contract } = service.status().chain;
       if (id === null || contract === null)
         throw loginRefused("the node does not know its cluster yet");
-      return { nonce: nonces.issue(), chainId: id, contract };
+      const challenge = { nonce: nonces.issue(), chainId: id, contract };
+      return isAnonymous(socket) ? challenge : { ...challenge, caller: await findCaller(socket) };
     },
     async verifyProof(proof) {
       const { nonce } = proof as { readonly nonce?: unknown };

@@ -2,17 +2,26 @@
  * The user that a connection's client certificate names, as with etcd's `--client-cert-auth`.
  *
  * The certificate is read once for each connection, because the TLS handshake proves its key. Its expiry and its user's
- * rights are checked at every call.
+ * rights are checked at every call. A connection cannot change its certificate, so it is closed once that is no longer
+ * accepted. Its client then connects again, with the next certificate.
  *
  * Safety assumes: no authority in `CLIENT_CA` signs a certificate for somebody else's name.
  */
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
-import { isSelfAuthenticating, secretKey } from "../../stateMachine/etcd/rights.ts";
+import {
+  isEnabled,
+  isSelfAuthenticating,
+  isWorkload,
+  secretKey,
+} from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import { isUnexpired } from "./lifetime.ts";
 import { verifyWorkloadCertificate } from "./workloads.ts";
+
+/** Time for the response that tells a client why its request was refused. */
+const refusalMs = 1_000;
 
 /**
  * @param socket any kind of socket; only a TLS socket can have a certificate
@@ -26,15 +35,46 @@ export async function findCertificateUser(
 ): Promise<string | null> {
   if (!(socket instanceof TLSSocket)) return null;
   const peer = getPeerCertificate(socket);
+  if (peer === anonymous) return null;
   const nowMs = service.timeMs();
-  if (peer.kind === "user") return peer.endsMs < nowMs ? null : peer.name;
-  if (!isUnexpired(peer.endsMs, nowMs)) return null;
-  const readSecret = (consistency: Consistency) =>
-    service.store.read(consistency, (_store, _revisions, lookup) => lookup(secretKey));
-  // A node that lags may not know the members' secret yet.
-  const isLastAttempt = consistency !== "local" || !mayAskLeader;
-  const secret =
-    (await readSecret(consistency)) ?? (isLastAttempt ? null : await readSecret("linearizable"));
+  if (peer.kind === "user") return settle(socket, peer.endsMs < nowMs ? null : peer.name);
+  const isCurrent = isUnexpired(peer.endsMs, nowMs);
+  const check = (consistency: Consistency) =>
+    service.store.read(consistency, (_store, _revisions, lookup) => {
+      const user = isCurrent ? verifyWorkload(peer, lookup(secretKey)) : null;
+      // Entries that are not committed may be dropped, so they decide nothing about the connection.
+      return {
+        user: consistency === "uncommitted" ? user : settle(socket, user),
+        needsLogin: isEnabled(lookup),
+      };
+    });
+  const first = await check(consistency);
+  const isFinal = socket.destroyed || !mayAskLeader || consistency === "uncommitted";
+  if (first.user !== null || isFinal) return first.user;
+  // A node that lags may not know the secret that signed the certificate yet.
+  const mayLag = isCurrent && consistency === "local";
+  const { user, needsLogin } = mayLag ? await check("linearizable") : first;
+  if (user === null && needsLogin && !peer.isRefused) {
+    peer.isRefused = true;
+    setTimeout(() => socket.destroy(), refusalMs).unref();
+  }
+  return user;
+}
+
+/** The connections whose certificates have been accepted. */
+const accepted = new WeakSet<TLSSocket>();
+
+/**
+ * Closes a connection whose certificate was accepted before, and is not now. It gets no response, because etcd's clients
+ * resume their watches after a lost connection, but not after a refusal.
+ */
+function settle(socket: TLSSocket, user: string | null): string | null {
+  if (user !== null) accepted.add(socket);
+  else if (accepted.has(socket)) socket.destroy();
+  return user;
+}
+
+function verifyWorkload(peer: WorkloadIdentity, secret: Bytes | null): string | null {
   if (secret === null) return null;
   if (peer.cachedVerification?.secret !== secret) {
     peer.cachedVerification = {
@@ -43,6 +83,17 @@ export async function findCertificateUser(
     };
   }
   return peer.cachedVerification.user;
+}
+
+/** Checks a new connection's certificate until it closes, because a watch or a waiting lock sends no further calls. */
+export function watchCertificate(service: NodeApi, socket: TLSSocket, everyMs: number): void {
+  if (isAnonymous(socket)) return;
+  // A node that cannot read its store yet leaves the connection open.
+  const check = () =>
+    void findCertificateUser(service, socket, "local", { mayAskLeader: false }).catch(() => null);
+  const timer = setInterval(check, everyMs).unref();
+  socket.once("close", () => clearInterval(timer));
+  check();
 }
 
 /** Whether a connection has no usable certificate. `findCertificateUser` then always returns null for it. */
@@ -56,17 +107,18 @@ export function getCertificateExpiryMs(socket: unknown): number {
 }
 
 type Subject = { readonly OU?: unknown; readonly CN?: unknown };
-type PeerCertificate = { readonly endsMs: number } & Identity;
-type Identity =
-  /** `name` is null for an anonymous client. */
-  | { readonly kind: "user"; readonly name: string | null }
-  /** The certificate may belong to a workload. This is verified with the members' shared secret. */
-  | {
-      readonly kind: "workload";
-      readonly certificate: X509Certificate;
-      readonly subject: Subject;
-      cachedVerification: { readonly secret: Bytes; readonly user: string | null } | null;
-    };
+type PeerCertificate = { readonly endsMs: number } & (UserIdentity | WorkloadIdentity);
+/** `name` is null for an anonymous client. */
+type UserIdentity = { readonly kind: "user"; readonly name: string | null };
+/** The certificate names a workload. This is verified with the members' shared secret. */
+type WorkloadIdentity = {
+  readonly kind: "workload";
+  readonly certificate: X509Certificate;
+  readonly subject: Subject;
+  cachedVerification: { readonly secret: Bytes; readonly user: string | null } | null;
+  /** It was already invalid when the connection began, and the connection is about to be closed. */
+  isRefused?: true;
+};
 
 const peerCertificates = new WeakMap<TLSSocket, PeerCertificate>();
 const anonymous: PeerCertificate = { kind: "user", name: null, endsMs: Number.POSITIVE_INFINITY };
@@ -82,8 +134,10 @@ function readPeerCertificate(socket: TLSSocket): PeerCertificate {
   if (certificate === undefined) return anonymous;
   const subject: Subject = socket.getPeerCertificate().subject;
   const endsMs = certificate.validToDate.getTime();
-  if (!socket.authorized)
+  if (!socket.authorized) {
+    if (!isWorkload(`${String(subject?.OU)}/${String(subject?.CN)}`)) return anonymous;
     return { kind: "workload", certificate, subject, cachedVerification: null, endsMs };
+  }
   // A certificate with several common names is rejected, because clients and authorities may disagree about which name
   // counts.
   const { CN: name } = subject;

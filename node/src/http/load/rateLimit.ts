@@ -86,7 +86,7 @@ export function createRateLimit(
     // Looked up locally: to ask the leader about each invalid token would cost more than the limit saves.
     const user =
       token === undefined
-        ? findCertificateUser(service, socket)
+        ? findCertificateUser(service, socket, "local", { mayAskLeader: false })
         : service.store.read("local", (_store, _revisions, lookup) =>
             verifyToken(lookup, token, service.timeMs()),
           );

@@ -401,7 +401,8 @@ async function admission(
 ): Promise<HttpResponse> {
   const body = await readBody(context.req.raw, proofBytesMax);
   const proof = await readFields(body, proofFields, "{}");
-  if (Object.keys(proof).length === 0) return jsonResponse(admission.createChallenge());
+  if (Object.keys(proof).length === 0)
+    return jsonResponse(await admission.createChallenge(getCredentials(context).socket));
   // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
   // queue.
   return jsonResponse(await jobs(() => admission.verifyProof(proof)));

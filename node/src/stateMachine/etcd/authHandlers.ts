@@ -85,13 +85,12 @@ export const authHandlers = {
     if (transaction.get("system", enabledKey) !== null) return;
     transaction.put("system", enabledKey, toBytes("1"));
   }),
-  /** Sent by a member that is about to issue the first token. Clients cannot request it. */
+  /** Sent by a member that is about to issue the first token or certificate. Clients cannot request it. */
   "etcd/auth-secret": handler(
     schema.authSecretCommand,
     schema.headerResponse,
     (transaction, { secret }) => {
-      const needsSecret = isEnabled(transaction.lookup) && transaction.lookup(secretKey) === null;
-      if (needsSecret) transaction.put("system", secretKey, secret);
+      if (transaction.lookup(secretKey) === null) transaction.put("system", secretKey, secret);
       return {};
     },
   ),

@@ -1,7 +1,9 @@
 /** From an accepted quote to a user of the store, over TLS as clients use it. */
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
+import { connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { httpLimits } from "../../../../node/src/http/server.ts";
 import {
   readResponseBody,
   waitForResponse,
@@ -31,12 +33,17 @@ beforeAll(async () => {
 afterAll(() => setServerTls(null));
 
 /** A node that accepts every quote. */
-async function startStore(admit: NodeApi["admit"] = async () => ({ user, publicKey })) {
-  const store = loneStore({ rootPassword: "" });
+async function startStore(
+  admit: NodeApi["admit"] = async () => ({ user, publicKey }),
+  store = loneStore({ rootPassword: "" }),
+) {
   const { ask } = client({ store }, "root");
   await ask("etcdserverpb.Auth/UserAdd", { name: user, options: { no_password: true } });
   const clock = { aheadMs: 0 };
-  const { server } = await start({ store, admit, timeMs: () => Date.now() + clock.aheadMs });
+  const { server } = await start(
+    { store, admit, timeMs: () => Date.now() + clock.aheadMs },
+    { limits: { ...httpLimits, checkMs: 20 } },
+  );
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());
   async function post(path: string, body: object, identity: Partial<Identity> = {}) {
@@ -49,7 +56,21 @@ async function startStore(admit: NodeApi["admit"] = async () => ({ user, publicK
     ) as ResponseBody;
   }
   const prove = async () => post("/admission", { nonce: (await post("/admission", {})).nonce });
-  return { ask, post, prove, clock };
+  /** An HTTP/2 connection, which the server does not close for being idle. */
+  function connect(cert: string) {
+    const options = { cert, key, rejectUnauthorized: false };
+    const session = connectHttp2(`https://${host}:${server.port}`, options);
+    onTestFinished(() => session.destroy());
+    const closed = new Promise((resolve) => session.on("error", resolve).on("close", resolve));
+    const call = async () => {
+      const [path, body] = getOwnUser;
+      const stream = session.request({ ":method": "POST", ":path": path });
+      return Buffer.concat(await stream.end(JSON.stringify(body)).toArray()).toString();
+    };
+    return { call, closed };
+  }
+  const revoke = () => ask("etcdserverpb.Auth/UserChangePassword", { name: "root", password: "b" });
+  return { ask, post, prove, clock, connect, revoke };
 }
 type ResponseBody = {
   readonly nonce?: string;
@@ -70,14 +91,12 @@ test("a workload's certificate identifies it as a user, and can be exchanged for
 });
 
 test("a certificate that was issued while the clock was ahead is refused after the clock is corrected", async () => {
-  const { post, prove, clock } = await startStore();
+  const { post, prove, clock, connect } = await startStore();
   clock.aheadMs = 2 * 86_400_000;
   const { certificate: cert = "" } = await prove();
   expect(await post(...getOwnUser, { cert, key })).toHaveProperty("header");
   clock.aheadMs = 0;
-  expect(await post(...getOwnUser, { cert, key })).toMatchObject({
-    error: "etcdserver: user name is empty",
-  });
+  expect(await connect(cert).call()).toContain("user name is empty");
 });
 
 test("a deleted workload user is refused, although its certificate has not expired", async () => {
@@ -102,21 +121,61 @@ test("an admission nonce is accepted only once, and a forged nonce is never acce
 test.each<[string, KeyObject]>([
   ["was signed by another authority", generateKeyPairSync("ed25519").privateKey],
   ["is self-signed", keys.privateKey],
-])(
-  "a certificate that %s authenticates no user, and does not close the connection",
-  async (_what, authority) => {
-    const { post, prove } = await startStore();
-    await prove();
-    const of = { publicKey: keys.publicKey, endsAt: new Date(Date.now() + 60_000) };
-    const cert = certifyClient(authority, { unit, name }, of);
-    for (const _ of [1, 2]) {
-      const refused = { error: "etcdserver: user name is empty" };
-      expect(await post(...getOwnUser, { cert, key })).toMatchObject(refused);
-    }
-  },
-);
+])("a certificate that %s authenticates no user, and gets a response", async (_what, authority) => {
+  const { post, prove } = await startStore();
+  await prove();
+  const of = { publicKey: keys.publicKey, endsAt: new Date(Date.now() + 60_000) };
+  const cert = certifyClient(authority, { unit, name }, of);
+  for (const _ of [1, 2]) {
+    const refused = { error: "etcdserver: user name is empty" };
+    expect(await post(...getOwnUser, { cert, key })).toMatchObject(refused);
+  }
+});
 
 test("an invalid public key gets no certificate", async () => {
   const { prove } = await startStore(async () => ({ user, publicKey: "04" }));
   expect(await prove()).toMatchObject({ code: "login.refused" });
+});
+
+test("an idle connection is closed when its certificate is revoked", async () => {
+  const { prove, connect, revoke } = await startStore();
+  const connection = connect((await prove()).certificate ?? "");
+  expect(await connection.call()).toContain('"header"');
+  await revoke();
+  await connection.closed;
+});
+
+test("a connection that begins with a revoked certificate is told so, and then closed", async () => {
+  const { prove, connect, revoke } = await startStore();
+  const { certificate = "" } = await prove();
+  await revoke();
+  const connection = connect(certificate);
+  expect(await connection.call()).toContain("user name is empty");
+  await connection.closed;
+});
+
+test("a member that lags accepts a certificate of the next secret", async () => {
+  const [lagging, current] = [loneStore({ rootPassword: "" }), loneStore({ rootPassword: "" })];
+  await (await startStore(undefined, lagging)).prove();
+  const { certificate = "" } = await (await startStore(undefined, current)).prove();
+  let state = lagging;
+  const read: typeof current.read = (consistency, reader) => {
+    if (consistency === "linearizable") state = current;
+    return state.read(consistency, reader);
+  };
+  const { connect } = await startStore(undefined, { ...loneStore(), read });
+  state = lagging;
+  expect(await connect(certificate).call()).toContain('"header"');
+});
+
+test("the challenge tells a client whether its certificate is accepted, also while permissions are off", async () => {
+  const { post, prove, revoke, ask } = await startStore(undefined, loneStore());
+  expect(await post("/admission", {})).not.toHaveProperty("caller");
+  const { certificate: cert = "" } = await prove();
+  const challenge = () => post("/admission", {}, { cert, key }).catch(() => "closed");
+  expect(await challenge()).toMatchObject({ caller: { user, roles: [] } });
+  await ask("etcdserverpb.Auth/UserAdd", { name: "root", password: "a" });
+  await ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
+  await revoke();
+  await expect.poll(challenge).toMatchObject({ caller: null });
 });

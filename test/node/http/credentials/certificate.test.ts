@@ -161,7 +161,7 @@ test("a client with an untrusted certificate still gets the response to its requ
   expect(await response).toMatch(/^HTTP\/1.1 200 /);
 });
 
-test("a client becomes anonymous when its certificate expires, even on an open connection", async () => {
+test("a connection is closed when its certificate expires", async () => {
   const { post } = await startStore();
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());
@@ -176,6 +176,7 @@ test("a client becomes anonymous when its certificate expires, even on an open c
   expect(Math.abs(tokenEndsMs - endsMs)).toBeLessThan(60_000);
   vi.useFakeTimers({ toFake: ["Date"], now: endsMs + 1_000 });
   onTestFinished(() => void vi.useRealTimers());
+  await expect(post("/v3/auth/user/list", {}, root)).rejects.toThrow("socket hang up");
   expect(await post("/v3/auth/user/list", {}, root)).toContain(anonymousError);
   expect(await signIn()).toContain("address: expected");
 });
