@@ -32,7 +32,8 @@ async function runPackage() {
   // Most commands work with older ones, too.
   const { commands } = await import("../dist/scripts/commands/table.js");
   const { runsNodes, locksFolder } = commands.get(args[0]) ?? {};
-  if (!(runsNodes || locksFolder?.(args.slice(1))) || args.includes("--help")) return import(main);
+  const wantsHelp = args.find((arg) => arg === "--help" || arg === "--") === "--help";
+  if (!(runsNodes || locksFolder?.(args.slice(1))) || wantsHelp) return import(main);
   await ownNode().then(
     (node) => handOver(node, pathOf(main)),
     ({ message }) => fail(message),

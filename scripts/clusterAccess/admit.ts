@@ -12,6 +12,8 @@ export type AdmissionRequest = {
   readonly contract?: string | undefined;
   /** The user to sign in as, `members/app`. If absent, the user is APP_ID/COMPOSE_HASH. */
   readonly user?: string;
+  /** The node's verified TLS key. If absent, any key is accepted. */
+  readonly pin?: string;
   readonly signal?: AbortSignal;
 };
 
@@ -32,9 +34,9 @@ const certificateSchema = z.object({ user: z.string(), certificate: z.string() }
 /** @throws EnclaveError; Error if the node refuses */
 export async function admit(
   node: URL,
-  { agent, contract, user, signal }: AdmissionRequest,
+  { agent, contract, user, pin = anyKey, signal }: AdmissionRequest,
 ): Promise<AdmissionResult> {
-  const [url, tls] = [memberUrl(node.href, "/admission"), { pin: anyKey, signal }];
+  const [url, tls] = [memberUrl(node.href, "/admission"), { pin, signal }];
   const { nonce, ...cluster } = await postPinned(url, {}, tls, challengeSchema);
   if (contract !== undefined && contract !== cluster.contract) {
     throw new Error(

@@ -151,7 +151,10 @@ export async function runAndReport(
   args: readonly string[],
   work: () => Promise<Result>,
 ): Promise<number> {
-  const isJson = args.includes(jsonFlag);
+  // The arguments after `--` belong to another program.
+  const isJson = (args.includes("--") ? args.slice(0, args.indexOf("--")) : args).includes(
+    jsonFlag,
+  );
   reserveStdout(isJson);
   hideSecrets(args);
   const { exitCode, document, text, ongoingWork } = await catchToResult(work);

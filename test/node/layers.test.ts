@@ -47,6 +47,7 @@ const scriptLayers: Layers = [
 const pureModules = ["stateMachine", "consensus", "errors", "store"];
 /** The commands that run, show or test a cluster on this machine. All others are for operators. */
 const localCommands = [
+  "app",
   ...["start", "stop", "status", "members"],
   ...["fault", "demo", "chaos", "soak", "bench", "sim", "rehearsal"],
 ];

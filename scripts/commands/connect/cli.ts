@@ -11,6 +11,7 @@ import { readVerifyOptions, withVerifyOptions } from "../shared/verifyOptions.ts
 type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;
   readonly own?: number;
+  readonly attest?: true;
   readonly agent?: string;
   readonly secret: readonly string[];
   readonly secretsDir: string;
@@ -27,8 +28,13 @@ minutes: a member that no longer passes loses its connections.
 It checks /health of each member every second. An unhealthy member is left out and loses its connections, so that their
 clients reconnect. If no member is healthy, connections go to any that accepts them.
 
-With --cert and --key it presents a client certificate from \`admission\`. Every local program that connects then acts
-as that user. The files are read again for each connection.
+With --attest it is an app's sidecar. It signs in with a quote as the workload APP_ID/COMPOSE_HASH, keeps the key in
+memory, and renews the certificate. It waits until the cluster passes verification and the contract's owner has given
+the workload a role. Write its options into the measured Compose file, and never take them from variables.
+
+With --cert and --key it presents a client certificate. The files are read again for each connection.
+
+Every local program that connects acts as that workload or user.
 
 With --own it runs beside a node in a member's CVM, in the same network namespace. It forwards only to that node, needs
 no chain, and stays signed in as members/app, who may read and write the keys that begin with /members/app/. Each
@@ -37,7 +43,8 @@ every release.
 `;
 
 /** Commander's names for the options that belong to --own. */
-const ownOptionNames = ["own", "agent", "secret", "secretsDir"];
+const ownOptionNames = ["own", "secret", "secretsDir"];
+const commonOptionNames = ["port", "json", "agent"];
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseConnectOptions(args: readonly string[]): ConnectOptions {
@@ -47,6 +54,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     cert,
     key,
     own: nodePort,
+    attest,
     agent,
     secret,
     secretsDir,
@@ -56,6 +64,12 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   if ((cert === undefined) !== (key === undefined)) {
     connect.error("error: expected --cert and --key together");
   }
+  if (attest && cert !== undefined) {
+    connect.error("error: --attest gets its own certificate: expected no --cert with it");
+  }
+  if (!attest && own === null && connect.getOptionValueSource("agent") === "cli") {
+    connect.error("error: --agent requires --own or --attest, which are for use inside a CVM");
+  }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
   // A quorum is enough: one member that is down must not cut clients off from the other members.
   return {
@@ -63,6 +77,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     port,
     identity,
     ownNode: own,
+    attest: attest ? { agent } : null,
     quorum: true,
     verbose: false,
   };
@@ -72,7 +87,7 @@ function rejectMixedOptions(connect: Command, isOwn: boolean): void {
   const misplacedOption = connect.options.find((option) => {
     const name = option.attributeName();
     const isGiven = connect.getOptionValueSource(name) === "cli";
-    return isGiven && name !== "port" && name !== "json" && ownOptionNames.includes(name) !== isOwn;
+    return isGiven && !commonOptionNames.includes(name) && ownOptionNames.includes(name) !== isOwn;
   });
   const misplacedArgument = misplacedOption?.long ?? (isOwn ? connect.args[0] : undefined);
   if (misplacedArgument === undefined) return;
@@ -99,7 +114,8 @@ export function command(): Command {
     examples: [
       ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
       ["connect --root dev --port 2400", "for the local cluster, after `start --tls`"],
-      ["connect 0x… --rpc … --cert workload.pem --key workload-key.pem", "signs in as a workload"],
+      ["connect 0x… --rpc … --attest", "beside an app in its CVM: signs in as that app"],
+      ["connect 0x… --rpc … --cert anna.pem --key anna-key.pem", "signs in as anna"],
       ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
     exitMeanings: ["stopped", "no quorum passed verification, or the chain is unreachable"],
@@ -111,6 +127,7 @@ export function command(): Command {
       (text) => wholeNumber(text, 1, 65_535),
       etcdPort,
     )
+    .option("--attest", "sign in with this CVM's quote, and stay signed in")
     .option("--cert <file>", "a client certificate to sign in with")
     .option("--key <file>", "the certificate's private key")
     .option("--own <port>", "forward to the node at this local port, as members/app", (text) =>
@@ -133,7 +150,7 @@ export function command(): Command {
     .addOption(
       new Option(
         "--agent <endpoint>",
-        "with --own: the guest agent's endpoint (default: dstack's socket)",
+        "with --attest or --own: the guest agent's endpoint (default: dstack's socket)",
       ).env("DSTACK_SIMULATOR_ENDPOINT"),
     );
 }

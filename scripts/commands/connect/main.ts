@@ -17,6 +17,12 @@ export async function main(args: readonly string[]): Promise<Result> {
   });
   // Each mode's module is imported only when it is needed. Otherwise the verifier would take up memory in every
   // member's CVM.
+  if (options.attest !== null) {
+    const { connectAsWorkload } = await import("../../operations/connect/sidecar.ts");
+    const user = await connectAsWorkload(options, options.attest.agent);
+    const result = buildResult(`${url} forwards to the verified members, as the workload ${user}.`);
+    return { ...result, document: { url, user } };
+  }
   if (own === null) {
     const { connectToVerified } = await import("../../operations/connect/verified.ts");
     return buildResult(

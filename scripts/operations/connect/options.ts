@@ -8,6 +8,8 @@ export type ConnectOptions = VerifyOptions & {
   readonly identity: IdentityFiles | null;
   /** The options for a tunnel to the node in the same CVM; null for a tunnel to all members that pass verification. */
   readonly ownNode: OwnOptions | null;
+  /** Set if the tunnel signs in with this machine's quote. An undefined `agent` is dstack's default. */
+  readonly attest: { readonly agent: string | undefined } | null;
 };
 
 export type OwnOptions = {

@@ -52,7 +52,7 @@ export async function connectToOwn(
     hasSecrets = true;
     const needsRenewal = identity !== null && identity.expiresAtMs - Date.now() < renewBeforeMs;
     const presentedIdentity = needsRenewal ? null : identity;
-    // While access control is disabled, no certificates are issued, and none is needed.
+    // While access control is disabled, no certificate is needed.
     if (await isAccepted(node, presentedIdentity)) {
       identity = presentedIdentity;
       return;

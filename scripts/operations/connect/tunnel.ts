@@ -50,6 +50,7 @@ const http2Preface = "PRI";
  * @param identity called for each connection; null: no client certificate
  * @param verify verifies the members again; if it fails, the previous ones stay trusted
  * @param health null: connections go to the members whatever their health
+ * @param prepare called before each connection; if it rejects, the next member is tried
  * @throws Error if the port is taken
  */
 export async function openTunnel(
@@ -58,6 +59,7 @@ export async function openTunnel(
   verify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>,
   identity: () => Identity | null = () => null,
   health: HealthChecks | null = null,
+  prepare?: (member: Member) => Promise<unknown>,
 ): Promise<Server> {
   const openConnections = new Map<Socket, Member>();
   const rotation = createRotation((message) => health?.report(message));
@@ -131,9 +133,10 @@ export async function openTunnel(
 
   /** @returns null if no trusted member responds */
   async function connectToMember(protocol: string): Promise<Socket | null> {
-    const clientIdentity = identity();
     for (const { endpoint, pin } of nextOrder()) {
       try {
+        await prepare?.({ endpoint, pin });
+        const clientIdentity = identity();
         const signal = AbortSignal.timeout(connectTimeoutMs);
         const tlsOptions = { pin, protocol, signal, secureContext: clientIdentity?.secureContext };
         const socket = await connectTls(new URL(endpoint), tlsOptions);
@@ -144,7 +147,8 @@ export async function openTunnel(
         socket.destroy();
       } catch (error) {
         // A different key means that the member has restarted. The other members serve while it is verified again.
-        if (error instanceof PinMismatchError) void reverify();
+        const reasons = [error, error instanceof Error ? error.cause : null];
+        if (reasons.some((reason) => reason instanceof PinMismatchError)) void reverify();
       }
     }
     return null;

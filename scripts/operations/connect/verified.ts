@@ -1,6 +1,8 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
+import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
+import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
 import { verifyAndNameFailures } from "../verify/verifyTarget.ts";
@@ -12,7 +14,7 @@ import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 const reverifyAfterMs = 300_000;
 /** Time between two verifications while a member fails verification, for example during a restart. */
 const retryMs = 30_000;
-const healthEveryMs = 1_000;
+export const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass verification */
 export async function connectToVerified({
@@ -21,11 +23,37 @@ export async function connectToVerified({
   ...options
 }: ConnectOptions): Promise<string> {
   const identity = files === null ? () => null : createIdentityLoader(files);
+  const { summary, trusted, reverify } = await verifyMembers(options);
+  await openTunnel(port, trusted, reverify, identity, {
+    everyMs: healthEveryMs,
+    report: printError,
+  });
+  return summary;
+}
+
+export type VerifiedCluster = {
+  /** A sentence about the members that pass verification. */
+  readonly summary: string;
+  readonly contract: string;
+  readonly trusted: TrustedMembers;
+  readonly reverify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>;
+};
+
+/** @throws UsageError; Error unless a quorum passes, and a member has an attested TLS key */
+export async function verifyMembers(
+  options: VerifyOptions,
+  { needsPinnedContract = false }: { readonly needsPinnedContract?: boolean } = {},
+): Promise<VerifiedCluster> {
   const report = await verifyAndNameFailures(options);
+  if (needsPinnedContract && !report.target.pinned) {
+    throw new UsageError(
+      "a node cannot say which cluster to trust: expected the contract's address, or --contract",
+    );
+  }
   let summary = formatSummary(report);
   if (!isAccepted(report)) throw new Error(formatRefusal(report));
-  const initialMembers = selectTrusted(report, []);
-  if (initialMembers.members.length === 0) {
+  const trusted = selectTrusted(report, []);
+  if (trusted.members.length === 0) {
     throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
   }
   const reverify = async (previousMembers: readonly Member[]) => {
@@ -34,11 +62,7 @@ export async function connectToVerified({
     summary = formatSummary(newReport);
     return selectTrusted(newReport, previousMembers);
   };
-  await openTunnel(port, initialMembers, reverify, identity, {
-    everyMs: healthEveryMs,
-    report: printError,
-  });
-  return summary;
+  return { summary, contract: report.target.contract, trusted, reverify };
 }
 
 /** @param previousMembers the members trusted until now */

@@ -1,0 +1,83 @@
+/** The options of `app`. */
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
+import { newCommand } from "../../lib/command.ts";
+
+export type AppOptions = {
+  readonly name: string;
+  /** The program and its arguments; empty if there is none. */
+  readonly program: readonly string[];
+  readonly roles: readonly string[];
+  /** 0 for any free port. */
+  readonly port: number;
+  readonly dataDir: string;
+};
+
+type ParsedOptions = Pick<AppOptions, "port" | "dataDir"> & { readonly role: readonly string[] };
+
+/** A workload needs some role to sign in. */
+const defaultRole = "app";
+
+const notes = `
+It simulates the app's CVM, has the local contract's owner grant the roles, and runs \`connect --attest\`. The same name
+is always the same app, so run the command twice for two replicas. The cluster needs TLS: \`start --tls\`.
+
+The program gets these variables:
+  ETCDCTL_ENDPOINTS, ETCD_ENDPOINT   http://127.0.0.1:PORT, where etcd's API needs no login
+  DSTACK_APP_ID                      its private keys begin with dstack-cluster/.private/apps/APP_ID/
+  DSTACK_SIMULATOR_ENDPOINT          the guest agent's socket, for dstack's SDK
+
+Signals are passed on to the program, and the command exits with the program's exit code. Without a program, it prints
+the variables and runs until Ctrl-C. The identity is simulated: anyone on this machine can take it.
+`;
+
+export function command(): Command {
+  return newCommand({
+    name: "app",
+    description:
+      "Runs a program beside the local cluster, as an attested app with its own identity.",
+    notes,
+    examples: [
+      ["app bot --role private -- python3 bot.py", "runs it with keys that only it can read"],
+      ["app shop --role shop --port 2380", "then: etcdctl --endpoints 127.0.0.1:2380 …"],
+    ],
+  })
+    .usage("<name> [options] [-- <program...>]")
+    .argument("<name>", "the app's name, from which its app ID and compose hash derive", parseName)
+    .argument("[program...]", "the program and its arguments, after --")
+    .addOption(
+      new Option("--role <name>", "a role to grant; repeatable")
+        .default([], defaultRole)
+        .argParser(collectRoles),
+    )
+    .addOption(
+      new Option("--port <port>", "the port to listen on")
+        .default(0, "a free one")
+        .argParser((text) => wholeNumber(text, 1, 65_535)),
+    )
+    .addOption(dataDirOption("the data directory of the cluster that `start` runs"));
+}
+
+/** @throws UsageError; HelpWanted for `--help` */
+export function parseAppOptions(args: readonly string[]): AppOptions {
+  const app = command().parse(args, { from: "user" });
+  const { role, port, dataDir } = app.opts<ParsedOptions>();
+  const [name = "", ...program] = app.args;
+  const afterDashes = args.includes("--") ? args.slice(args.indexOf("--") + 1) : [];
+  if (program.length !== afterDashes.length) {
+    app.error("error: expected the app's name, and then -- before the program: app bot -- ./bot");
+  }
+  return { name, program, roles: role.length === 0 ? [defaultRole] : role, port, dataDir };
+}
+
+function parseName(text: string): string {
+  if (/^[a-z0-9][a-z0-9_-]{0,62}$/.test(text)) return text;
+  throw new InvalidArgumentError(
+    "Expected a name such as bot: up to 63 lower-case letters, digits, - and _.",
+  );
+}
+
+function collectRoles(text: string, previous: readonly string[]): readonly string[] {
+  if (text === "") throw new InvalidArgumentError("Expected a role's name, such as private.");
+  return [...previous, text];
+}

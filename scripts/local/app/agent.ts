@@ -1,0 +1,40 @@
+/** A simulated guest agent for an app of its own. It has the local cluster's KMS, machine and OS image. */
+import { randomUUID } from "node:crypto";
+import { rmSync } from "node:fs";
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pino } from "pino";
+import { parseCommandLine } from "../../../simulator/src/cli.ts";
+import { socketPaths, startSimulator } from "../../../simulator/src/simulator.ts";
+
+export type AppAgent = {
+  readonly appId: string;
+  /** The workload's name, APP_ID/COMPOSE_HASH. */
+  readonly user: string;
+  readonly socket: string;
+};
+
+/** The agent runs in this process, and ends with it. Each call is another instance of the app that `name` identifies. */
+export async function startAppAgent(name: string): Promise<AppAgent> {
+  const socketDir = await mkdtemp(join(tmpdir(), "dstack-app-"));
+  process.once("exit", () => rmSync(socketDir, { recursive: true, force: true }));
+  const instance = randomUUID().slice(0, 8);
+  const defaults = parseCommandLine(["--socket-dir", socketDir, "--instance", instance]);
+  const settings = { ...defaults, appCompose: buildAppCompose(name) };
+  const { identity } = await startSimulator(settings, pino({ level: "silent" }));
+  const { appId, composeHash } = identity;
+  return { appId, user: `${appId}/${composeHash}`, socket: socketPaths(socketDir, instance).guest };
+}
+
+/** The app ID and the compose hash derive from these bytes. If they change, apps lose their private keys. */
+function buildAppCompose(name: string): Uint8Array {
+  const appCompose = {
+    manifest_version: 2,
+    name,
+    runner: "docker-compose",
+    docker_compose_file: "# dstack-cluster app\nservices: {}\n",
+    kms_enabled: true,
+  };
+  return Buffer.from(JSON.stringify(appCompose));
+}

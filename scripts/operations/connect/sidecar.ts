@@ -1,0 +1,204 @@
+/**
+ * `connect --attest`: forwards an app's connections to the verified members, signed in as the workload that the CVM's
+ * quote names.
+ *
+ * Apart from wrong options, nothing ends it. The app's container shares its network namespace, and would be left
+ * without a network if the sidecar's container were restarted.
+ *
+ * Safety assumes: only the app's own programs can reach this loopback interface, and the options are measured.
+ */
+import type { Server } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
+import { createLayout } from "../../clusterAccess/layout.ts";
+import { UnavailableError } from "../../clusterAccess/request.ts";
+import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
+import { UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import { printError } from "../../lib/terminal.ts";
+import type { VerifyOptions } from "../verify/options.ts";
+import type { ConnectOptions } from "./options.ts";
+import { type Member, openTunnel } from "./tunnel.ts";
+import { healthEveryMs, type VerifiedCluster, verifyMembers } from "./verified.ts";
+import { createWorkloadLogin, NotAllowedError, type WorkloadLogin } from "./workloadLogin.ts";
+
+export type SidecarOptions = {
+  /** 0 for any free port. */
+  readonly port: number;
+  /** The guest agent's endpoint; undefined for dstack's default. */
+  readonly agent: string | undefined;
+  readonly verify: () => Promise<VerifiedCluster>;
+  /** Formats the options with which `workload` reaches this contract. */
+  readonly formatOwnerOptions: (contract: string) => string;
+  readonly report: (message: string) => void;
+  /** Roles that were just granted. The sidecar waits until the members know them, and does not ask for a grant. */
+  readonly roles?: readonly string[];
+  readonly times?: Partial<typeof defaultTimes>;
+};
+
+const defaultTimes = {
+  /** Pause between two attempts to sign in. Each takes a quote. */
+  retryMs: 5_000,
+  /** Pause between two checks of the certificate. It is also checked before each connection. */
+  checkEveryMs: 5_000,
+  /** A third of a certificate's lifetime. */
+  renewAfterMs: 1_200_000,
+  /** How long to wait for the other members once one knows the workload. They read the contract every minute. */
+  agreementMs: 70_000,
+};
+
+/** @returns the workload's name, once the port is open */
+export async function connectAsWorkload(
+  options: ConnectOptions,
+  agent: string | undefined,
+): Promise<string> {
+  const { user } = await openSidecar({
+    port: options.port,
+    agent,
+    verify: () => verifyMembers(options, { needsPinnedContract: true }),
+    formatOwnerOptions: (contract) => formatOwnerOptions(options, contract),
+    report: printError,
+  });
+  return user;
+}
+
+function formatOwnerOptions({ rpc: [rpc], dataDir }: VerifyOptions, contract: string): string {
+  if (rpc === undefined) return formatDataDirOption(createLayout(dataDir));
+  return ` --contract ${contract} --rpc ${shellWord(rpc)} --account OWNER`;
+}
+
+/**
+ * Waits until the cluster passes verification and accepts the workload, and then starts listening.
+ *
+ * @throws UsageError; Error if the port is taken
+ */
+export async function openSidecar(
+  options: SidecarOptions,
+): Promise<{ readonly server: Server; readonly user: string }> {
+  const { port, agent, report } = options;
+  const times = { ...defaultTimes, ...options.times };
+  let lastProblem: string | null = null;
+
+  function reportOnce(problem: string): void {
+    if (problem !== lastProblem) report(problem);
+    lastProblem = problem;
+  }
+
+  /** @returns what `attempt` returns, as soon as it succeeds */
+  async function retry<Value>(attempt: () => Promise<Value>, describe: (error: unknown) => string) {
+    for (; ; await pause(times.retryMs)) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (error instanceof UsageError) throw error;
+        reportOnce(describe(error));
+      }
+    }
+  }
+
+  const cluster = await retry(
+    options.verify,
+    (error) => `Waiting for a cluster that passes verification: ${describeError(error)}`,
+  );
+  const { appId, composeHash } = await retry(
+    createGuestAgent(agent).info,
+    (error) =>
+      `Waiting for dstack's socket, or the one that --agent names: ${describeError(error)}`,
+  );
+  const user = `${appId}/${composeHash}`;
+  const login = createWorkloadLogin(agent, cluster.contract);
+  let { trusted } = cluster;
+  let verifiedMs = performance.now();
+  let firstAcceptedMs: number | null = null;
+  let isOpen = false;
+
+  async function reverify(previousMembers: readonly Member[]) {
+    trusted = await cluster.reverify(previousMembers);
+    verifiedMs = performance.now();
+    return trusted;
+  }
+
+  function describeProblem(error: unknown): string {
+    if (!(error instanceof NotAllowedError)) return `Waiting to sign in: ${describeError(error)}`;
+    const isGranted = firstAcceptedMs !== null || options.roles !== undefined;
+    if (isGranted && !isOpen) return "Waiting for the members to read the workload's roles.";
+    return [
+      `Waiting for the contract's owner to allow the workload ${user}:`,
+      `  dstack-cluster workload ${user} --role private${options.formatOwnerOptions(cluster.contract)}`,
+      "The role `private` gives it keys that nobody else can read. Any other role of the store lets it sign in too.",
+    ].join("\n");
+  }
+
+  /** The leader checks each write against its own view of the contract, so one member's consent is not enough. */
+  async function signIn(): Promise<void> {
+    if (performance.now() - verifiedMs > trusted.reverifyAfterMs) await reverify(trusted.members);
+    const { isAccepted, errors } = await confirmAtAll(login, trusted.members, options.roles);
+    if (isAccepted) firstAcceptedMs ??= performance.now();
+    const isOverdue = performance.now() - (firstAcceptedMs ?? 0) > times.agreementMs;
+    const isUnanimous = !errors.some((error) => error instanceof NotAllowedError);
+    if (isAccepted && (isUnanimous || isOverdue)) return;
+    // A member that has restarted has another key.
+    if (errors.every((error) => error instanceof UnavailableError)) await reverify(trusted.members);
+    throw selectError(errors);
+  }
+
+  /** Logs why no member accepts the workload, and when one does again. */
+  async function keepSignedIn(server: Server): Promise<void> {
+    for (;;) {
+      await pause(times.checkEveryMs, undefined, { ref: false });
+      if (!server.listening) return;
+      const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs);
+      if (errors !== null) reportOnce(describeProblem(selectError(errors)));
+      else if (lastProblem !== null) {
+        report("The workload is signed in again.");
+        lastProblem = null;
+      }
+    }
+  }
+
+  await retry(signIn, describeProblem);
+  const health = { everyMs: healthEveryMs, report };
+  const server = await openTunnel(port, trusted, reverify, login.identity, health, login.confirm);
+  isOpen = true;
+  lastProblem = null;
+  void keepSignedIn(server);
+  return { server, user };
+}
+
+async function confirmAtAll(
+  login: WorkloadLogin,
+  members: readonly Member[],
+  roles: readonly string[] | undefined,
+) {
+  const errors: unknown[] = [];
+  for (const member of members) {
+    await login.confirm(member, roles).catch((error: unknown) => errors.push(error));
+  }
+  return { isAccepted: errors.length < members.length, errors };
+}
+
+/** @returns null if a member accepts the certificate, and otherwise each member's error */
+async function refreshAtAny(
+  login: WorkloadLogin,
+  members: readonly Member[],
+  renewAfterMs: number,
+): Promise<readonly unknown[] | null> {
+  const errors: unknown[] = [];
+  for (const member of members) {
+    try {
+      await login.confirm(member);
+      await login.renewIfOlder(member, renewAfterMs);
+      return null;
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  return errors;
+}
+
+/** A refusal says more than a member that is down. */
+function selectError(errors: readonly unknown[]): unknown {
+  const refusal = errors.find((error) => !(error instanceof UnavailableError));
+  return refusal ?? errors[0] ?? new Error("no member passes verification");
+}

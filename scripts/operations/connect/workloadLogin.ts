@@ -1,0 +1,90 @@
+/** A workload's certificate, which is requested from verified members only. Its key never leaves this process. */
+import { z } from "zod";
+import { admit } from "../../clusterAccess/admit.ts";
+import { memberUrl, postPinned } from "../../clusterAccess/request.ts";
+import { describeError } from "../../lib/failure.ts";
+import { type Identity, parseIdentity } from "./identity.ts";
+import type { Member } from "./tunnel.ts";
+
+/** A member knows no such user, or does not know all of its roles yet. */
+export class NotAllowedError extends Error {
+  override readonly name = "NotAllowedError";
+}
+
+export type WorkloadLogin = {
+  identity(): Identity | null;
+  /**
+   * Makes sure that this member accepts the identity, and replaces the identity if it does not.
+   *
+   * @param roles the roles that the member has to know of
+   * @throws NotAllowedError; UnavailableError; Error if the member refuses the quote
+   */
+  confirm(member: Member, roles?: readonly string[]): Promise<void>;
+  /** Replaces the identity if it is older than this. The age does not depend on the system clock. @throws like `confirm` */
+  renewIfOlder(member: Member, ageMs: number): Promise<void>;
+};
+
+const checkTimeoutMs = 3_000;
+const admissionTimeoutMs = 20_000;
+/** Members of earlier releases send no `caller`. Their certificates are renewed only by age. */
+const challengeSchema = z.object({
+  caller: z.object({ roles: z.array(z.string()).nullable() }).nullish(),
+});
+
+/** @param agent the guest agent's endpoint; undefined for dstack's default */
+export function createWorkloadLogin(agent: string | undefined, contract: string): WorkloadLogin {
+  let identity: Identity | null = null;
+  let issuedMs = 0;
+  let renewal: Promise<void> | null = null;
+
+  /** Concurrent callers share one quote. */
+  function renew({ endpoint, pin }: Member): Promise<void> {
+    const signal = AbortSignal.timeout(admissionTimeoutMs);
+    renewal ??= admit(new URL(endpoint), { agent, contract, pin, signal })
+      .then(({ certificate, key }) => {
+        identity = parseIdentity(certificate, key);
+        issuedMs = performance.now();
+      }, classifyRefusal)
+      .finally(() => {
+        renewal = null;
+      });
+    return renewal;
+  }
+
+  async function fetchCaller({ endpoint, pin }: Member) {
+    if (identity === null) return null;
+    const { secureContext } = identity;
+    const tls = { pin, secureContext, signal: AbortSignal.timeout(checkTimeoutMs) };
+    return (await postPinned(memberUrl(endpoint, "/admission"), {}, tls, challengeSchema)).caller;
+  }
+
+  async function confirm(member: Member, roles: readonly string[] = []): Promise<void> {
+    const presented = identity;
+    let caller = await fetchCaller(member);
+    if (caller === null) {
+      if (identity === presented) await renew(member);
+      caller = await fetchCaller(member);
+    }
+    if (caller === null) throw new Error(`${member.endpoint} does not accept a new certificate`);
+    if (caller === undefined) return;
+    const known = caller.roles;
+    if (known === null || roles.some((role) => !known.includes(role))) {
+      throw new NotAllowedError(`${member.endpoint} does not know the workload's roles`);
+    }
+  }
+
+  return {
+    identity: () => identity,
+    confirm,
+    async renewIfOlder(member, ageMs) {
+      if (performance.now() - issuedMs >= ageMs) await renew(member);
+    },
+  };
+}
+
+function classifyRefusal(cause: unknown): never {
+  const message = describeError(cause);
+  throw message.includes("expected a user of the store")
+    ? new NotAllowedError(message, { cause })
+    : cause;
+}

@@ -1,0 +1,60 @@
+/** The transactions with which the contract's owner grants a workload a role, or revokes its roles. */
+import * as AbiFunction from "ox/AbiFunction";
+import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
+import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { factory } from "../../contracts/factory.ts";
+import { workloadsBytecode } from "../../contracts/workloads.bytecode.ts";
+import type { Address } from "./deployment.ts";
+import type { Step } from "./planTypes.ts";
+import { hasCode } from "./sendSteps.ts";
+
+/** Gas limits of whole transactions. */
+const gasLimits = { create: 900_000n, change: 700_000n };
+const noSalt = `0x${"00".repeat(32)}` as const;
+const functions = {
+  allow: AbiFunction.fromAbi(workloadsAbi, "allow"),
+  disallow: AbiFunction.fromAbi(workloadsAbi, "disallow"),
+};
+
+type RoleChange = {
+  readonly contract: Address;
+  readonly owner: Address;
+  readonly user: string;
+  /** The role to grant, or null to revoke all roles. */
+  readonly role: string | null;
+};
+
+/** @returns no steps if the change is already made */
+export async function planRoleChange(
+  rpc: Endpoint,
+  { contract, owner, user, role }: RoleChange,
+): Promise<readonly Step[]> {
+  const calls = createViewCalls(rpc, workloadsContract);
+  const workloads = await readWorkloads(calls, contract, "latest");
+  const roles = workloads.filter((each) => each.user === user).map((each) => each.role);
+  if (role === null ? roles.length === 0 : roles.includes(role)) return [];
+  const [appId, composeHash] = user.split("/").map((part) => `0x${part}` as const);
+  const workloadArgs = [contract, appId ?? "0x", composeHash ?? "0x"] as const;
+  const data =
+    role === null
+      ? AbiFunction.encodeData(functions.disallow, workloadArgs)
+      : AbiFunction.encodeData(functions.allow, [...workloadArgs, role]);
+  const what =
+    role === null ? "revoke all roles of the workload" : `grant the workload the role ${role}`;
+  const call = { to: workloadsContract, data, value: 0n, gas: gasLimits.change } as const;
+  const contractExists = await hasCode(rpc, workloadsContract);
+  return [...(contractExists ? [] : [createContractStep]), { what, by: owner, ...call }];
+}
+
+/** Creates the contract that lists workloads. Anyone can send this transaction, which is needed once per chain. */
+const createContractStep: Step = {
+  what: "create the contract that lists workloads, for all clusters of this chain",
+  by: "anyone",
+  to: factory,
+  data: `${noSalt}${workloadsBytecode.slice(2)}`,
+  value: 0n,
+  gas: gasLimits.create,
+  creates: workloadsContract,
+};

@@ -1,0 +1,42 @@
+/** `app` refuses bad input before it starts anything. */
+import { expect, test } from "vitest";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
+import { parseAppOptions } from "../../../scripts/commands/app/cli.ts";
+import { main } from "../../../scripts/commands/app/main.ts";
+import { identifyProcess } from "../../../scripts/lib/identity.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+
+test("the arguments after -- belong to the program", () => {
+  const options = parseAppOptions("bot --role a --role b -- python3 --role c".split(" "));
+  expect(options).toMatchObject({ roles: ["a", "b"], program: ["python3", "--role", "c"] });
+});
+
+test.each([
+  ["-- python3 bot.py", "expected the app's name"],
+  ["bot python3 bot.py", "-- before the program"],
+  ["../bot", "Expected a name such as bot"],
+])("app %s is refused", (line, problem) => {
+  expect(() => parseAppOptions(line.split(" "))).toThrow(problem);
+});
+
+test("without a cluster that has TLS, app names the commands to run", async () => {
+  const dataDir = temporaryFolder();
+  const run = () => main(["bot", "--data-dir", dataDir]);
+  const start = `dstack-cluster start --tls --detach --data-dir ${dataDir}`;
+  await expect(run()).rejects.toThrow(start);
+  const { pid } = process;
+  await writeRecord(createLayout(dataDir).record, {
+    format: 2,
+    nodes: [{ number: 1, wallet: null, leaving: false }],
+    lastNumber: 1,
+    basePort: 1,
+    tls: false,
+    blockTimeSeconds: null,
+    socketDir: dataDir,
+    deployment: null,
+    supervisor: { name: "supervisor", pid, bornAt: identifyProcess(pid)?.bornAt ?? "" },
+    processes: [],
+  });
+  await expect(run()).rejects.toThrow(`stop --data-dir ${dataDir}\`, and then \`npx ${start}`);
+});

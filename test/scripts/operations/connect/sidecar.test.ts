@@ -1,0 +1,138 @@
+/** `connect --attest` signs in at verified members only, and stays signed in. */
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
+import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
+import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
+import {
+  openSidecar,
+  type SidecarOptions,
+} from "../../../../scripts/operations/connect/sidecar.ts";
+import type { Member } from "../../../../scripts/operations/connect/tunnel.ts";
+import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
+import { client, patience } from "../../../node/http/etcd/client.ts";
+import { host, start } from "../../../node/http/wire.ts";
+import { loneCluster, loneStore } from "../../../support/loneStore.ts";
+import { portOf } from "../../../support/servers.ts";
+import { type Simulator, startSimulator } from "../../../support/simulator.ts";
+
+let simulator: Simulator;
+let user = "";
+const never = 1_000_000;
+
+beforeAll(async () => {
+  simulator = await startSimulator();
+  user = `${simulator.appId}/${simulator.composeHash}`;
+});
+afterAll(() => simulator.stop());
+
+/** A member with a store of its own, which believes every quote. `roles` are those that the contract grants. */
+async function startMember(roles = ["root"]) {
+  const contractRoles = (name: string) => (name === user ? roles : []);
+  const store = loneStore({ rootPassword: "", contractRoles });
+  const quotes: unknown[] = [];
+  const admit: NodeApi["admit"] = async (proof, isUser) => {
+    quotes.push(proof);
+    if (await isUser(user)) return { user, publicKey: (proof as WorkloadProof).publicKey };
+    const reason = `${user}, expected a user of the store`;
+    throw new CallError({ code: "command.denied", reason }, reason);
+  };
+  const { certificate, privateKey, tlsKey } = await createTlsIdentity(host);
+  const clientAuthorities = [certifyClientAuthority()];
+  const tls = { certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities } as const;
+  const { server } = await start({ store, admit }, { tls, drainMs: 0 });
+  const member = { endpoint: `https://${host}:${server.port}`, pin: formatPin(tlsKey) };
+  return { member, quotes, server, asRoot: client({ store }, "root").ask };
+}
+
+/** @param members what verification finds; it may change */
+function startSidecar(members: readonly Member[], times: SidecarOptions["times"] = {}) {
+  const reports: string[] = [];
+  const trust = () => ({ members: [...members], reverifyAfterMs: never });
+  const opened = openSidecar({
+    port: 0,
+    agent: simulator.sockets[0],
+    verify: async () => {
+      if (members.length === 0) throw new Error("no quorum");
+      const { contract } = loneCluster;
+      return { summary: "", contract, trusted: trust(), reverify: async () => trust() };
+    },
+    formatOwnerOptions: (contract) => ` --contract ${contract}`,
+    report: (message) => reports.push(message),
+    times: { retryMs: 10, checkEveryMs: never, ...times },
+  });
+  onTestFinished(async () => void (await opened).server.close());
+  /** Resolves with "stored", or why not. Each call has a connection of its own. */
+  async function put(): Promise<string> {
+    const url = `http://${host}:${portOf((await opened).server)}/v3/kv/put`;
+    const request = { method: "POST", body: '{"key": "YQ=="}', headers: { connection: "close" } };
+    return ((await (await fetch(url, request)).json()) as { error?: string }).error ?? "stored";
+  }
+  return { put, reports, log: () => reports.join("\n") };
+}
+
+test("the sidecar waits for the cluster and for its role, and prints the owner's command once", async () => {
+  const [roles, members]: [string[], Member[]] = [[], []];
+  const { member, quotes } = await startMember(roles);
+  const { put, reports, log } = startSidecar(members);
+  await expect.poll(log, patience).toContain("passes verification: no quorum");
+  members.push(member);
+  await expect.poll(() => quotes.length, patience).toBeGreaterThan(2);
+  const command = `dstack-cluster workload ${user} --role private --contract ${loneCluster.contract}`;
+  expect(reports.filter((report) => report.includes(command))).toHaveLength(1);
+  roles.push("root");
+  expect(await put()).toBe("stored");
+});
+
+test("a member whose key is not the verified one gets no quote", async () => {
+  const [impostor, genuine] = [await startMember(), await startMember()];
+  const { put } = startSidecar([{ ...impostor.member, pin: genuine.member.pin }, genuine.member]);
+  expect(await put()).toBe("stored");
+  expect(impostor.quotes).toEqual([]);
+});
+
+test("the first connection after a changed root password is already signed in", async () => {
+  const { member, asRoot, quotes } = await startMember();
+  const { put } = startSidecar([member]);
+  expect(await put()).toBe("stored");
+  await asRoot("etcdserverpb.Auth/UserChangePassword", { name: "root", password: "another" });
+  expect(await Promise.all([put(), put(), put()])).toEqual(["stored", "stored", "stored"]);
+  expect(quotes).toHaveLength(2);
+});
+
+test("the sidecar signs in at members with new keys and a new secret, as after a restore", async () => {
+  const [old, restored] = [await startMember(), await startMember()];
+  const members = [old.member];
+  const { put } = startSidecar(members);
+  expect(await put()).toBe("stored");
+  await old.server.close();
+  members[0] = restored.member;
+  expect(await put()).toBe("stored");
+});
+
+test("an old certificate is renewed although no client connects", async () => {
+  const { member, quotes } = await startMember();
+  startSidecar([member], { checkEveryMs: 10, renewAfterMs: 0 });
+  await expect.poll(() => quotes.length, patience).toBeGreaterThan(2);
+});
+
+test("a workload that loses its role is told what the owner has to run, and recovers", async () => {
+  const roles = ["root"];
+  const { put, log } = startSidecar([(await startMember(roles)).member], { checkEveryMs: 10 });
+  expect(await put()).toBe("stored");
+  roles.pop();
+  await expect.poll(log, patience).toContain(`workload ${user} --role`);
+  roles.push("root");
+  await expect.poll(log, patience).toContain("signed in again");
+  expect(await put()).toBe("stored");
+});
+
+test.each([
+  ["--attest --own 8080", "cannot be used with --attest"],
+  ["--attest --cert a.pem --key b.pem", "expected no --cert"],
+  ["--agent a.sock", "requires --own or --attest"],
+])("connect %s is refused", (line, problem) => {
+  expect(() => parseConnectOptions(line.split(" "))).toThrow(problem);
+});
