@@ -41,7 +41,7 @@ test("every command's help has examples that the command can parse", async () =>
     const own = examples
       .filter(([, of]) => of === name)
       .flatMap(([, , rest = ""]) => rest.split(" "));
-    const unknown = own.filter((word) => word.startsWith("--"));
+    const unknown = own.filter((word) => /^--./.test(word));
     expect(known.map(({ long }) => long)).toEqual(expect.arrayContaining(unknown));
   }
 });
