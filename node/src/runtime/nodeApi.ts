@@ -430,6 +430,8 @@ export type ContractSummary = {
   readonly revoked: readonly number[];
   /** Whether the mandate is CONFIRMATIONS blocks deep. */
   readonly confirmed: boolean;
+  /** The roles that the contract grants in the store: root to its owner, and others to workloads. */
+  readonly grants: readonly { readonly user: string; readonly role: string }[];
 };
 
 /** Committed entries after the newest anchor, or all of them if there is none. */

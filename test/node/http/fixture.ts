@@ -97,7 +97,7 @@ export const live: LiveReport = {
   health: { ok: true },
   members: [],
   peers: [],
-  contract: { leader: 0, departing: [], revoked: [], confirmed: true },
+  contract: { leader: 0, departing: [], revoked: [], confirmed: true, grants: [] },
   mandates: [],
   electionEvents: [],
   writesPerSecond: 12,

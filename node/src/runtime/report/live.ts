@@ -2,6 +2,7 @@
 
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import { rootRole } from "../../stateMachine/etcd/rights.ts";
 import type { Usage } from "../../stateMachine/quota.ts";
 import type {
   ContractSummary,
@@ -95,7 +96,7 @@ function toPeerLink({ name, wallet, connected, roundTripMs, lastHeardMs }: PeerL
   return { name, wallet, connected, roundTripMs, lastHeardMs };
 }
 
-function summarizeContract({ view, members }: ChainView): ContractSummary {
+function summarizeContract({ view, members, owner, workloads }: ChainView): ContractSummary {
   const slots = (flag: "departing" | "revoked") =>
     members.filter((member) => member[flag]).map(({ slot }) => slot);
   return {
@@ -103,6 +104,7 @@ function summarizeContract({ view, members }: ChainView): ContractSummary {
     departing: slots("departing"),
     revoked: slots("revoked"),
     confirmed: view.confirmed,
+    grants: [{ user: owner, role: rootRole }, ...workloads],
   };
 }
 

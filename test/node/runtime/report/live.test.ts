@@ -64,6 +64,8 @@ const makeChainView = ({ view }: Replica, anchor: object | null): ChainView =>
     view: { ...view, anchor },
     members: [],
     pending: [],
+    owner: "0xab",
+    workloads: [{ user: "app/hash", role: "shop" }],
     block: { number: 1n },
   }) as unknown as ChainView;
 
@@ -90,6 +92,13 @@ test("the store's size is the size that counts towards each quota", () => {
     memory: { usedBytes: 20, quotaBytes: 100 },
     disk: { usedBytes: 5, quotaBytes: null },
   });
+});
+
+test("the report lists the roles that the contract grants to its owner and to workloads", () => {
+  expect(createReporter(null)(1, 0).contract?.grants).toEqual([
+    { user: "0xab", role: "root" },
+    { user: "app/hash", role: "shop" },
+  ]);
 });
 
 test("a node that has just started reports null for everything that it does not know yet", () => {
