@@ -5,6 +5,7 @@
  * `src/console/`, because the node serves everything in that folder.
  */
 import type { CallsOf, Declared, ResultOf, RoutesOf } from "../client/callTypes.ts";
+import type { EffectsReport } from "../src/runtime/hosting/effectsReport.ts";
 import type {
   LiveReport,
   LogRecord,
@@ -29,7 +30,19 @@ export type Member = MemberStatus;
 export type Status = NodeStatus;
 export type Link = PeerLink;
 export type Mandate = Report["mandates"][number];
+export type Grant = NonNullable<Report["contract"]>["grants"][number];
+export type PrivateOwner = {
+  readonly owner: string;
+  readonly prefix: string;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly limit: number | null;
+};
 export type Measurements = Extract<Member["attested"], { readonly composeHash: unknown }>;
+
+export type Effects = EffectsReport;
+export type Effect = Effects["effects"][number];
+export type ServiceWallet = Effects["wallets"][number];
 
 export type Benchmarks = Result<typeof benchmark, "GET /api/v1/benchmark">;
 export type Deployment = Result<typeof deployments, "GET /api/v1/deployments/:name">;
@@ -66,7 +79,20 @@ export type KeyValue = {
   readonly lease?: string;
 };
 
+export type Permission = {
+  readonly permType?: "READ" | "WRITE" | "READWRITE";
+  readonly key?: string;
+  readonly range_end?: string;
+};
+
 export type EtcdResponses = {
+  "auth/status": { enabled?: boolean };
+  "auth/user/list": { users?: string[] };
+  "auth/user/get": { roles?: string[] };
+  "auth/role/list": { roles?: string[] };
+  "auth/role/get": { perm?: Permission[] };
+  "lease/leases": { leases?: { ID: string }[] };
+  "lease/timetolive": { TTL?: string; grantedTTL?: string; keys?: string[] };
   "kv/range": { header: { revision: string }; kvs?: KeyValue[]; count?: string };
   "kv/txn": { succeeded?: boolean };
   "cluster/member/list": { members: { ID: string; clientURLs: string[] }[] };

@@ -2,13 +2,14 @@
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
+import { main as workload } from "../../scripts/commands/workload.ts";
 import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
@@ -25,7 +26,8 @@ import { patienceMs } from "../support/patience.ts";
 
 const positions = [0, 1, 2] as const;
 const views = [
-  ...["overview", "store", "jobs", "deployments", "governance", "services", "drills"],
+  ...["overview", "store", "leases", "users", "jobs", "deployments", "governance"],
+  ...["services", "drills"],
 ] as const;
 const patience = { timeout: 60_000 };
 let cluster: Cluster;
@@ -60,6 +62,7 @@ beforeAll(async () => {
     dataDir,
     nodeCount: 3,
     basePort: await findBasePort(3),
+    nodeEnvironment: { SERVICES: resolve("test/support/services/spender.ts") },
     ...faultInjection,
   });
   browser = await launchBrowser();
@@ -119,6 +122,15 @@ test("the overview shows the store's size, and each member's version, disk and l
     return (await Promise.all(columns.map(readColumn))).map(([first]) => first).join("; ");
   };
   await expect.poll(readAfterWrite, patience).toMatch(/B of .*B(; [\d.,]+ ms, p99 [\d.,]+ ms){2}$/);
+});
+
+test("the overview shows the counter, and follows it", async () => {
+  const page = await open(0);
+  const shown = () => page.locator(".counter .value").textContent();
+  await expect.poll(shown, patience).toMatch(/^\d/);
+  await increment(url(1));
+  const { value } = await getJson<{ value: number }>(`${url(1)}/counter`);
+  await expect.poll(shown, patience).toBe(value.toLocaleString("en"));
 });
 
 test("the console shows the loss of a leader without a reload", async () => {
@@ -274,6 +286,72 @@ test("the console cannot save a value whose line endings the text field would ch
   expect(await page.getByRole("button", { name: "Save" }).isDisabled()).toBe(true);
 });
 
+test("the console shows leases with their keys, and a lock's holder and queue", async () => {
+  // The lease with the higher id asks first. Neither is on the first page of leases.
+  const [holder, waiter] = [0xbb, 0xaa];
+  const ids = [...Array.from({ length: 20 }, (_, index) => index + 1), holder, waiter];
+  await Promise.all(ids.map((ID) => postV3("lease/grant", { ID, TTL: 3_600 })));
+  await postV3("kv/put", { key: btoa("session/anna"), lease: holder });
+  await postV3("lock/lock", { name: btoa("orders"), lease: holder });
+  await postV3("kv/put", { key: btoa("orders/aa"), lease: waiter });
+  const page = await open(0, "#leases");
+  const lock = page.getByRole("table", { name: "Locks" }).getByRole("row", { name: /^orders/ });
+  const readLock = () => lock.getByRole("cell").allTextContents();
+  await expect.poll(readLock, patience).toEqual(["bb", "aa"]);
+  const leases = page.getByRole("region", { name: "Leases", exact: true });
+  await leases.getByRole("button", { name: "Next" }).click();
+  await leases.getByRole("row", { name: /^bb .* of 1 h 0 min orders\/bb session\/anna/ }).waitFor();
+  await leases.getByRole("link", { name: "session/anna" }).click();
+  const keys = page.getByRole("table", { name: "Keys", exact: true });
+  await keys
+    .getByRole("row", { name: /^session/ })
+    .getByRole("link", { name: "leased" })
+    .click();
+  await page.getByRole("table", { name: "Keys of the lease" }).getByText("session/anna").waitFor();
+  await postV3("lease/revoke", { ID: holder });
+  await page.getByText("This lease has ended").waitFor();
+  await expect.poll(readLock, patience).toEqual(["aa", "nobody"]);
+});
+
+test("the console shows users and workloads with their roles and permissions", async () => {
+  const perm = { permType: "READWRITE", key: btoa("shop/"), range_end: btoa("shop0") };
+  await postV3("auth/role/add", { name: "shop" });
+  await postV3("auth/role/grant", { name: "shop", perm });
+  await postV3("auth/user/add", { name: "anna", password: "secret" });
+  await postV3("auth/user/grant", { user: "anna", role: "shop" });
+  const name = `${"4f".repeat(20)}/${"9a".repeat(32)}`;
+  const chain = ["--contract", cluster.deployment.contract, "--rpc", cluster.rpcUrl];
+  await workload([name, "--role", "shop", ...chain, "--unlocked", developmentAccount, "--yes"]);
+  const page = await open(0, "#users");
+  for (const row of [
+    "anna password or certificate shop",
+    `${developmentAccount} wallet root, from the contract`,
+    `${name} quote (a workload) shop, from the contract`,
+    "shop read and write shop/*",
+  ]) {
+    await page.getByRole("row", { name: row }).waitFor(patience);
+  }
+});
+
+test("the overview warns of a failing effect, and links to its error and its service's wallet", async () => {
+  const body = JSON.stringify({ to: `0x${"ab".repeat(20)}`, value: "7" });
+  expect((await fetch(`${url(0)}/spend`, { method: "POST", body })).ok).toBe(true);
+  const page = await open(0);
+  await page.getByRole("link", { name: /of spender (is|are) failing/ }).click(patience);
+  const effect = page.getByRole("row", { name: /^spender: pay/ });
+  expect(await effect.locator('[data-name="Last error"]').textContent()).toMatch(/\w+ \w+/);
+  await page.getByRole("row", { name: /^spender 0x[0-9a-f]{40} 0 coins/ }).waitFor();
+});
+
+test("the routes are folded by service, and can be searched", async () => {
+  const page = await open(0, "#services");
+  const paths = page.locator(".services tbody th:visible");
+  await page.locator(".services summary", { hasText: /^counter 2 routes$/ }).click();
+  expect(await paths.allTextContents()).toEqual(["/increment", "/counter"]);
+  await page.getByRole("searchbox", { name: "Route" }).fill("post spender");
+  await expect.poll(() => paths.allTextContents(), patience).toEqual(["/spend"]);
+});
+
 test("the console shows a job from its funding until its settlement by proof", async () => {
   const page = await open(0, "#jobs");
   await page.getByText("npm run demo -- work").waitFor();
@@ -404,7 +482,7 @@ test("the console asks for a sign-in when authentication is enabled", async () =
   await jobs.getByRole("table", { name: "Jobs" }).getByRole("link", { name: "c1" }).waitFor();
   await jobs.getByText("pays when anyone submits the proof").waitFor();
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByLabel("User").fill("root");
+  await page.locator("dialog").getByLabel("User").fill("root");
   await page.getByLabel("Password").fill("wrong");
   await page.locator("dialog").getByRole("button", { name: "Sign in" }).click();
   await page
@@ -417,6 +495,32 @@ test("the console asks for a sign-in when authentication is enabled", async () =
   await page.getByLabel("Prefix").fill("shop/");
   await page.getByRole("button", { name: "Browse" }).click();
   await page.getByRole("link", { name: "shop/anna" }).waitFor();
+});
+
+test("the console shows each user only what the user may read, and nothing after a sign-out", async () => {
+  const page = await open(0);
+  const visit = (name: string) => page.locator("#views").getByRole("link", { name }).click();
+  await page.locator(".counter").getByText("sign in to see it").waitFor();
+  await visit("Services");
+  await page.getByText("Sign in as root to see failing effects").waitFor();
+  await visit("Users");
+  await page.getByText("sign in to see users").waitFor();
+  await page.getByRole("button", { name: "Sign in" }).click();
+  await page.locator("dialog").getByLabel("User").fill("anna");
+  await page.getByLabel("Password").fill("secret");
+  await page.locator("dialog").getByRole("button", { name: "Sign in" }).click();
+  await page.getByText("Only root sees the other users").waitFor();
+  expect(await page.getByRole("rowheader").allTextContents()).toEqual(["anna", "shop"]);
+  await page.evaluate("location.hash = '#store/shop%2Fanna'");
+  await expect.poll(() => page.getByLabel("Value").inputValue(), patience).toBe("two");
+  await page.evaluate("location.hash = '#store/dstack-cluster%2F.private%2Fapps'");
+  await page.getByText("This is private state").waitFor();
+  expect(await page.getByLabel("Value").isVisible()).toBe(false);
+  await page.evaluate("location.hash = '#leases/aa'");
+  await page.locator(".opened").getByText("permission denied").waitFor();
+  await page.getByRole("button", { name: "Sign out anna" }).click();
+  await page.getByText("sign in to see leases").waitFor();
+  expect(await page.getByRole("table").count()).toBe(0);
 });
 
 /** @returns the stream's text so far */

@@ -15,6 +15,18 @@ export class ApiError extends Error {
   }
 }
 
+/** @param {unknown} error */
+export const isDenial = (error) => error instanceof ApiError && error.status === 403;
+
+/**
+ * Fetches JSON from one of the node's own routes. Rejects like `read`.
+ *
+ * @template Body
+ * @param {string} path from the node's root
+ * @returns {Promise<Body>}
+ */
+export const get = async (path) => (await call("GET", path)).json();
+
 /**
  * Fetches JSON from below `/api/v1/`. Rejects with an ApiError, or with an Error if the node is unreachable.
  *
@@ -22,7 +34,7 @@ export class ApiError extends Error {
  * @param {string} path
  * @returns {Promise<Body>}
  */
-export const read = async (path) => (await call("GET", `api/v1/${path}`)).json();
+export const read = (path) => get(`api/v1/${path}`);
 
 /**
  * Like `read`, for responses that are not JSON.

@@ -6,16 +6,19 @@ import { drills } from "./drills.js";
 import { hostOf } from "./format.js";
 import { governance } from "./governance.js";
 import { headline } from "./headline.js";
+import { leases } from "./leases.js";
 import { market } from "./market.js";
 import { pollMembers } from "./memberReports.js";
 import { withNames } from "./names.js";
 import { overview } from "./overview.js";
+import { hasRoute } from "./routes.js";
 import { services } from "./services.js";
 import { sessionButton } from "./session.js";
 import { store } from "./store.js";
 import { follow } from "./stream.js";
+import { users } from "./users.js";
 
-/** @import { Report, Route } from "../../browser/responses.ts" */
+/** @import { Report } from "../../browser/responses.ts" */
 /** @import { View } from "./dom.js" */
 
 /** @param {string} id */
@@ -28,6 +31,8 @@ const reports = pollMembers(() => report?.members ?? []);
 const views = {
   overview: overview(reports),
   store: store(),
+  leases: leases(),
+  users: users(),
   jobs: market(),
   deployments: deployments(),
   governance: governance(),
@@ -91,13 +96,10 @@ function announce(text) {
 
 /** Hides the links to the views whose service this node does not run. */
 async function hideUnavailableViews() {
-  const response = await fetch("./", { headers: { accept: "application/json" } });
-  /** @type {{ endpoints: Route[] }} */
-  const { endpoints } = await response.json();
   for (const link of byId("views").querySelectorAll("a")) {
     const name = link.hash.slice(1);
     if (!optionalViews.includes(name)) continue;
-    link.hidden = !endpoints.some(({ path }) => path === `/api/v1/${name}`);
+    link.hidden = !(await hasRoute(`/api/v1/${name}`));
   }
 }
 

@@ -2,7 +2,8 @@
  * Accesses the store through etcd's JSON API at the node that served the page. Keys are bytes: base64 here,
  * percent-encoded in URLs.
  */
-import { credentials } from "./session.js";
+import { ApiError } from "./api.js";
+import { credentials, userName } from "./session.js";
 
 /** @import { EtcdResponses } from "../../browser/responses.ts" */
 
@@ -26,7 +27,23 @@ export async function callEtcd(path, body) {
   }
   const result = await response.json();
   if (response.ok) return result;
-  throw new Error(friendlyMessages[result.message] ?? result.message);
+  const message = friendlyMessages[result.message] ?? result.message;
+  throw new ApiError(message, response.status, String(result.code));
+}
+
+export const arePermissionsOn = async () => (await callEtcd("auth/status", {})).enabled === true;
+
+/**
+ * Rejects if permissions are on and nobody is signed in, so that a view does not repeat requests that must fail.
+ *
+ * @param {string} subject what the view shows
+ * @returns whether permissions are on
+ */
+export async function requireSignIn(subject) {
+  const isEnabled = await arePermissionsOn();
+  if (isEnabled && userName() === null)
+    throw new Error(`Permissions are on: sign in to see ${subject}.`);
+  return isEnabled;
 }
 
 /** @type {Record<string, string>} */
@@ -90,6 +107,35 @@ export function fromPercent(text) {
   );
 }
 
+/** @param {string} key in base64 */
+export function keyLink(key) {
+  const bytes = fromBase64(key);
+  return { text: formatBytes(bytes), href: `#store/${toPercent(bytes)}` };
+}
+
+/**
+ * etcd's JSON has a lease's id in decimal, but `etcdctl` and the keys of locks have it in hex.
+ *
+ * @param {string} id
+ */
+export const formatLeaseId = (id) => BigInt(id).toString(16);
+
+/**
+ * @param {string} hex
+ * @returns the id in decimal; null if the text is not a lease's id
+ */
+export function parseLeaseId(hex) {
+  const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(hex) ?? [];
+  if (digits === undefined) return null;
+  return String(BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign === "" ? 1n : -1n)));
+}
+
+/** @param {string} id in decimal */
+export const leaseLink = (id) => ({
+  text: formatLeaseId(id),
+  href: `#leases/${formatLeaseId(id)}`,
+});
+
 /**
  * etcd's range end for all keys that begin with `prefix`; a zero byte means all keys.
  *
@@ -102,6 +148,17 @@ export function prefixEnd(prefix) {
   end[last] += 1;
   return end;
 }
+
+/**
+ * Whether a key or a prefix belongs to private state, which the node refuses to every user of the console.
+ *
+ * @param {Uint8Array} bytes
+ */
+export const isPrivate = (bytes) =>
+  encodeText("dstack-cluster/.private/").every((byte, position) => byte === bytes[position]);
+
+export const privateNotice =
+  "This is private state. Only the app or service that owns it can read it.";
 
 const servicesPrefix = encodeText("dstack-cluster/");
 

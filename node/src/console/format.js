@@ -135,6 +135,13 @@ export function amounts(all) {
  */
 export const abbreviate = (address) => `${address.slice(0, 6)}…${address.slice(-4)}`;
 
+/**
+ * @param {string} text
+ * @param {number} lengthMax
+ */
+export const truncate = (text, lengthMax) =>
+  text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
+
 /** @param {unknown} error an Error, or a plain object from a wallet */
 export const errorMessage = (error) =>
   String(/** @type {{ message?: unknown }} */ (error)?.message ?? error);

@@ -5,13 +5,16 @@ import {
   decodeText,
   encodeText,
   formatBytes,
+  formatLeaseId,
   fromBase64,
+  isPrivate,
+  privateNotice,
   toBase64,
   toPercent,
 } from "./etcd.js";
 import { count, errorMessage } from "./format.js";
 import { fetchHistory, historyTable } from "./history.js";
-import { credentials } from "./session.js";
+import { credentials, onSession } from "./session.js";
 
 /** @import { KeyValue } from "../../browser/responses.ts" */
 
@@ -46,6 +49,7 @@ export function keyView({ onChange }) {
    * @type {KeyValue | null}
    */
   let stored = null;
+  let isUnreadable = false;
 
   /** @param {Uint8Array | null} next */
   async function show(next) {
@@ -53,12 +57,18 @@ export function keyView({ onChange }) {
     element.hidden = key === null;
     if (key === null) return;
     form.showStatus("");
+    isUnreadable = false;
     try {
+      if (isPrivate(key)) throw new Error(privateNotice);
       const { header, kvs = [] } = await callEtcd("kv/range", { key: toBase64(key) });
       stored = kvs[0] ?? null;
       form.present(key, stored);
       history.show(stored === null ? [] : await fetchHistory(key, stored, Number(header.revision)));
     } catch (error) {
+      // Otherwise the form would still show the previous key, while its buttons act on this one.
+      isUnreadable = true;
+      form.presentUnreadable(key);
+      history.show([]);
       form.showStatus(errorMessage(error));
     }
   }
@@ -77,6 +87,7 @@ export function keyView({ onChange }) {
     }
   }
 
+  onSession(() => isUnreadable && show(key));
   return { element, show, focus: form.focus };
 }
 
@@ -134,24 +145,32 @@ function keyForm({ save, remove, proof, reload }) {
   const button = (text, click) => h("button", { type: "button", click }, text);
   const saveButton = h("button", { class: "main" }, "Save");
   const deleteButton = button("Delete", remove);
-  const otherButtons = [deleteButton, button("Download proof", proof), button("Reload", reload)];
+  const proofButton = button("Download proof", proof);
+  const otherButtons = [deleteButton, proofButton, button("Reload", reload)];
   /** @param {Event} event */
   const submit = (event) => {
     event.preventDefault();
     save(toBase64(encodeText(value.value)));
   };
   const actions = h("div", { class: "actions" }, saveButton, ...otherButtons);
+  const editor = [state, value, saveButton, deleteButton, proofButton];
   return {
     element: h("form", { submit }, title, state, value, actions, statusLine),
     /** @param {string} text */
     showStatus: (text) => setText(statusLine, text),
     focus: () => title.focus(),
+    /** @param {Uint8Array} key */
+    presentUnreadable(key) {
+      setText(title, formatBytes(key));
+      for (const part of editor) part.hidden = true;
+    },
     /**
      * @param {Uint8Array} key
      * @param {KeyValue | null} stored
      */
     present(key, stored) {
       const bytes = fromBase64(stored?.value);
+      for (const part of editor) part.hidden = false;
       setText(title, formatBytes(key));
       setText(state, describe(stored, bytes));
       value.value = formatBytes(bytes);
@@ -175,7 +194,7 @@ function describe(stored, bytes) {
   const { mod_revision: revision, version, lease } = stored;
   const times = version === "1" ? "once" : `${count(Number(version))} times`;
   const parts = [`Revision ${count(Number(revision))}, written ${times}`];
-  if (lease !== undefined) parts.push("expires with its lease");
+  if (lease !== undefined) parts.push(`expires with the lease ${formatLeaseId(lease)}`);
   if (decodeText(bytes) === null) parts.push("not valid UTF-8, so it is shown as hex");
   else if (bytes.includes(carriageReturn))
     parts.push("read-only here, as editing would change its line ends");

@@ -9,7 +9,9 @@ import {
   slowestMember,
   warnings,
 } from "./clusterState.js";
+import { counter } from "./counter.js";
 import { h, pairs, panel, setAttribute, setText, shortHash, syncList, tile } from "./dom.js";
+import { effectWarning } from "./effects.js";
 import { count, duration, formatTime, hostOf, pluralize } from "./format.js";
 import { headline } from "./headline.js";
 import { memberFigures } from "./memberFigures.js";
@@ -65,6 +67,7 @@ function summary() {
     },
   );
   const heading = h("h1", {}, title, " ", more);
+  const [value, effects] = [counter(), effectWarning()];
 
   /** @param {Headline} headline */
   function showHeadline({ tone, text, more: rest }) {
@@ -74,11 +77,17 @@ function summary() {
   }
 
   return {
-    element: h("div", { class: "summary" }, heading, list),
+    element: h(
+      "div",
+      { class: "summary" },
+      h("div", {}, heading, list, effects.element),
+      value.element,
+    ),
     showHeadline,
     update(report, reports) {
       showHeadline(headline(report, reports));
       show(warnings(report, reports));
+      for (const part of [value, effects]) part.update(report, reports);
     },
   };
 }

@@ -13,6 +13,9 @@ const listeners = new Set();
  */
 export const credentials = () => (user === null ? {} : { authorization: user.token });
 
+/** Null while nobody is signed in. */
+export const userName = () => user?.name ?? null;
+
 /**
  * Calls `listener` whenever somebody has signed in or out.
  *

@@ -10,7 +10,7 @@ import { ago, bytes, count } from "./format.js";
  */
 
 /** The same limit as in the alert StoreNearlyFull. */
-const nearlyFullShare = 0.8;
+export const nearlyFullShare = 0.8;
 const notReported = { text: "–", note: "not reported by this node", tone: null };
 
 /** @returns {Panel} */

@@ -1,4 +1,5 @@
 /** The Store tab: a paged list of keys by prefix, and beside it the open key. */
+import { field } from "./controls.js";
 import { h, setText } from "./dom.js";
 import {
   callEtcd,
@@ -6,12 +7,17 @@ import {
   formatBytes,
   fromBase64,
   fromPercent,
+  isPrivate,
+  keyLink,
   keyRanges,
+  leaseLink,
+  privateNotice,
   toBase64,
   toPercent,
 } from "./etcd.js";
-import { count, errorMessage, pluralize } from "./format.js";
+import { count, errorMessage, pluralize, truncate } from "./format.js";
 import { keyView } from "./key.js";
+import { privateState } from "./privateState.js";
 import { onSession } from "./session.js";
 
 /** @import { KeyValue } from "../../browser/responses.ts" */
@@ -25,10 +31,15 @@ export function store() {
   const list = keyList();
   const open = keyView({ onChange: list.load });
   const title = h("h1", { class: "plain" }, "Store");
+  const owners = privateState();
+  const split = h("div", { class: "split" }, list.element, open.element);
+  const element = h("div", {}, title, split, owners.element);
+  onSession(owners.load);
   return {
-    element: h("div", {}, title, h("div", { class: "split" }, list.element, open.element)),
+    element,
     async open(key) {
       void list.load();
+      void owners.load();
       await open.show(key === "" ? null : fromPercent(key));
       // In a narrow window the open key is shown above the list.
       if (key !== "") open.focus();
@@ -60,7 +71,9 @@ function keyList() {
     const prefix = encodeText(search.input.value);
     pageStarts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
     const ranges = keyRanges(prefix, pageStarts[pageIndex]);
-    const { kvs, totalKeys, problem } = await page(ranges);
+    const { kvs, totalKeys, problem } = isPrivate(prefix)
+      ? { kvs: [], totalKeys: 0, problem: privateNotice }
+      : await page(ranges);
     body.replaceChildren(...kvs.map(row));
     if (kvs.length > 0)
       pageStarts[pageIndex + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
@@ -101,18 +114,6 @@ function openKey(name) {
   if (name !== "") location.hash = `#store/${toPercent(encodeText(name))}`;
 }
 
-/** @param {{ label: string, hint: string, action: string, submit(value: string): void }} options */
-function field({ label, hint, action, submit }) {
-  const input = h("input", { type: "search", placeholder: hint, spellcheck: "false" });
-  /** @param {Event} event */
-  const send = (event) => {
-    event.preventDefault();
-    submit(input.value);
-  };
-  const labelElement = h("label", {}, h("span", {}, label), input);
-  return { input, element: h("form", { submit: send }, labelElement, h("button", {}, action)) };
-}
-
 /**
  * The first keys of these ranges, and how many there are in all.
  *
@@ -147,11 +148,12 @@ const fetchRange = (range) =>
   callEtcd("kv/range", range).catch(() => callEtcd("kv/range", { ...range, keys_only: true }));
 
 /** @param {KeyValue} keyValue */
-function row({ key, value, mod_revision: revision }) {
-  const bytes = fromBase64(key);
-  const text = formatBytes(fromBase64(value));
-  const preview = text.length > previewMax ? `${text.slice(0, previewMax)}…` : text;
-  const link = h("a", { href: `#store/${toPercent(bytes)}` }, formatBytes(bytes));
+function row({ key, value, mod_revision: revision, lease }) {
+  const preview = truncate(formatBytes(fromBase64(value)), previewMax);
+  const { text, href } = keyLink(key);
+  const link = h("a", { href }, text);
+  const mark =
+    lease === undefined ? null : h("a", { class: "leased", href: leaseLink(lease).href }, "leased");
   const cells = [preview, count(Number(revision))].map((content) => h("td", {}, content));
-  return h("tr", {}, h("th", { scope: "row" }, link), ...cells);
+  return h("tr", {}, h("th", { scope: "row" }, link, mark), ...cells);
 }

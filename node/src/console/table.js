@@ -4,7 +4,7 @@ import { h, setAttribute, setText, syncList } from "./dom.js";
 /** @import { Component } from "./dom.js" */
 
 /**
- * @typedef {{ text: string, href: string }} Anchor
+ * @typedef {{ text: string, href?: string }} Anchor Without `href` it is plain text.
  * @typedef {{ text: string, href?: string, tone?: string | undefined, share?: number }} Cell `share` is a percentage.
  */
 
@@ -111,8 +111,8 @@ function linksCell(name, getLinks) {
   /** @type {(links: readonly Anchor[]) => void} */
   const show = syncList(
     element,
-    ({ href }) => href,
-    ({ text, href }) => ({ element: h("a", { href }, text), update: () => undefined }),
+    ({ text, href }) => `${href} ${text}`,
+    ({ text, href = null }) => ({ element: h("a", { href }, text), update: () => undefined }),
   );
   return {
     element,

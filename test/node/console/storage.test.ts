@@ -5,13 +5,17 @@ type Figure = { readonly text: string; readonly note: string; readonly tone: str
 
 // The console is type-checked separately, with the browser's types.
 const folder = "../../../node/src/console";
-const { describeQuota, describeBackup, memberFigureColumns } = {
+const { describeQuota, describeBackup, memberFigureColumns, privateColumns, describeCounter } = {
   ...(await import(`${folder}/storage.js`)),
   ...(await import(`${folder}/memberFigures.js`)),
+  ...(await import(`${folder}/privateState.js`)),
+  ...(await import(`${folder}/counter.js`)),
 } as {
   describeQuota(usage: object | undefined): Figure;
   describeBackup(status: object, nowMs: number, leaderStatus?: object): Figure;
   memberFigureColumns: Record<string, (row: object) => string>;
+  privateColumns: { Limit(owner: object): object };
+  describeCounter(value: number | null, context: object): readonly string[];
 };
 
 const mebibyte = 1_024 ** 2;
@@ -23,6 +27,24 @@ test.each([
 ])("a store of %d MiB is shown against its quota", (used, text, note, tone) => {
   const usage = { usedBytes: used * mebibyte, quotaBytes: 100 * mebibyte };
   expect(describeQuota(usage)).toMatchObject({ text, note, tone });
+});
+
+test.each([
+  [null, { text: "none" }],
+  [8_192, { text: "8.0 KiB, 12 % used", tone: undefined }],
+  [1_100, { text: "1.1 KiB, 93 % used", tone: "warn" }],
+  [0, { text: "0 B, full", tone: "bad" }],
+])("private state of 1 KiB is shown against a limit of %s bytes", (limit, cell) => {
+  expect(privateColumns.Limit({ bytes: 1_024, limit })).toMatchObject(cell);
+});
+
+test.each([
+  [0, true, null, ["0", ""]],
+  [1_234, false, null, ["1,234", "may be out of date"]],
+  [null, false, null, ["", "not known yet"]],
+  [null, true, "anna", ["", "anna may not read it"]],
+])("the counter %s is shown with the reason for any doubt", (value, isHealthy, user, texts) => {
+  expect(describeCounter(value, { isHealthy, user })).toEqual(texts);
 });
 
 test("the last backup is shown with its age, and a missing or failed one is a warning", () => {

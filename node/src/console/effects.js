@@ -1,0 +1,152 @@
+/** The services' failing effects and their wallets, which only root may read. */
+import { get, isDenial } from "./api.js";
+import { h, panel, setText } from "./dom.js";
+import { arePermissionsOn } from "./etcd.js";
+import { abbreviate, amount, count, duration, pluralize } from "./format.js";
+import { serialize } from "./serialize.js";
+import { onSession, userName } from "./session.js";
+import { liveTable } from "./table.js";
+
+/** @import { Effect, Effects, ServiceWallet } from "../../browser/responses.ts" */
+/** @import { Panel } from "./dom.js" */
+/** @import { Anchor, Columns } from "./table.js" */
+
+/** Each request makes the leader ask the chain for the wallets' balances. */
+const warningIntervalMs = 10_000;
+const pendingShownMax = 5;
+
+/** @type {Columns<Effect>} */
+const effectColumns = {
+  Effect: ({ service, name }) => `${service}: ${name}`,
+  ID: ({ id }) => id,
+  Age: ({ ageMs }) => duration(ageMs),
+  Failures: ({ failures }) => count(failures),
+  "Last error": ({ lastError }) => ({ text: lastError ?? "–", tone: "warn" }),
+};
+
+/** @type {Columns<ServiceWallet>} */
+export const walletColumns = {
+  Service: ({ service }) => service,
+  Address: ({ address }) => address,
+  Balance: ({ balance }) =>
+    balance === null ? { text: "the chain does not respond", tone: "warn" } : amount(balance, null),
+  Pending: { links: listPending },
+};
+
+/**
+ * The user who was refused. Further requests would be refused too, until somebody signs in.
+ *
+ * @type {string | null}
+ */
+let deniedUser = null;
+onSession(() => {
+  deniedUser = null;
+});
+
+/** @returns {Promise<Effects | null>} null if the user may not read them */
+async function fetchEffects() {
+  const user = userName();
+  if (user === null ? await arePermissionsOn() : user === deniedUser) return null;
+  try {
+    return await get("@cluster/effects");
+  } catch (error) {
+    if (!isDenial(error)) throw error;
+    deniedUser = user;
+    return null;
+  }
+}
+
+/** The tables of the Services tab. */
+export function effectTables() {
+  const failing = liveTable({
+    title: "Failing effects",
+    columns: effectColumns,
+    getKey: ({ service, id }) => `${service} ${id}`,
+  });
+  const wallets = liveTable({
+    title: "Wallets",
+    columns: walletColumns,
+    getKey: ({ service }) => service,
+  });
+  const failingPanel = panel("Failing effects", failing.element);
+  const walletPanel = panel("Wallets", wallets.element);
+  const note = h("p", { class: "quiet ways" });
+  failingPanel.hidden = true;
+  walletPanel.hidden = true;
+
+  /** @param {Effects | null} report */
+  function show(report) {
+    const effects = selectFailing(report);
+    failing.show(effects);
+    wallets.show(report?.wallets ?? []);
+    failingPanel.hidden = failing.element.hidden;
+    walletPanel.hidden = wallets.element.hidden;
+    const state = effects.length === 0 ? "No effect is failing." : "";
+    setText(note, report === null ? "Sign in as root to see failing effects and wallets." : state);
+  }
+
+  return {
+    element: h("div", {}, note, failingPanel, walletPanel),
+    async load() {
+      try {
+        show(await fetchEffects());
+      } catch (error) {
+        show(null);
+        setText(note, "");
+        throw error;
+      }
+    },
+  };
+}
+
+/**
+ * The overview's warning, with a link to the Services tab.
+ *
+ * @returns {Panel}
+ */
+export function effectWarning() {
+  const link = h("a", { href: "#services" });
+  const element = h("ul", { class: "failing", hidden: "" }, h("li", {}, link));
+  let fetchedMs = Number.NEGATIVE_INFINITY;
+  const load = serialize(async () => {
+    fetchedMs = Number.POSITIVE_INFINITY;
+    // If this fails, the cluster has no leader or the node is down, which the headline reports.
+    const text = describeFailing(selectFailing(await fetchEffects().catch(() => null)));
+    setText(link, text);
+    element.hidden = text === "";
+    fetchedMs = performance.now();
+  });
+  onSession(load);
+  return {
+    element,
+    update({ health }) {
+      const isVisible = !document.hidden && element.parentElement?.checkVisibility();
+      if (health.ok && isVisible && performance.now() - fetchedMs > warningIntervalMs) void load();
+    },
+  };
+}
+
+/** @param {Effects | null} report */
+const selectFailing = (report) => report?.effects.filter(({ failures }) => failures > 0) ?? [];
+
+/** @param {readonly Effect[]} failing */
+export function describeFailing(failing) {
+  if (failing.length === 0) return "";
+  const names = [...new Set(failing.map(({ service }) => service))].join(", ");
+  const oldest = duration(Math.max(...failing.map(({ ageMs }) => ageMs)));
+  const age = failing.length === 1 ? "is failing. It is" : "are failing. The oldest is";
+  return `${pluralize(failing.length, "effect")} of ${names} ${age} ${oldest} old.`;
+}
+
+/**
+ * @param {ServiceWallet} wallet
+ * @returns {Anchor[]}
+ */
+function listPending({ pending }) {
+  if (pending.length === 0) return [{ text: "no transaction" }];
+  const lines = pending.slice(0, pendingShownMax).map(({ nonce, hash, ageMs }) => ({
+    text: `nonce ${nonce}, ${abbreviate(hash)}, for ${duration(ageMs)}`,
+  }));
+  const more = { text: `and ${count(pending.length - lines.length)} more` };
+  return pending.length > lines.length ? [...lines, more] : lines;
+}
