@@ -55,6 +55,10 @@ services:
       STORE_ANONYMOUS_QUOTA: ""
       # The public keys of age to which backups are encrypted. Without one, the cluster cannot be backed up.
       BACKUP_RECIPIENTS: ""
+      # Standby clusters that may restore private state, and old ones whose private state this one may restore.
+      # Whoever has the key of a recipient can read all private state. See docs/private-state.md.
+      PRIVATE_BACKUP_RECIPIENTS: ""
+      PRIVATE_BACKUP_SIGNERS: ""
       # "s3://bucket/prefix": the members write backups there by a schedule. See docs/backup.md.
       BACKUP_S3_URL: ""
       BACKUP_S3_ENDPOINT: ""

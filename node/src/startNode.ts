@@ -109,6 +109,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     attestation: null,
     callContract: null,
     readAppSecret: null,
+    secrets: null,
     watch: null,
   };
   const isHealthy = () => getHealth(nodeState, performance.now()).ok;
@@ -155,6 +156,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
 
   const knowledge = trackKnowledge(context, enclave, chain, confirmed);
   const secrets = await openSecrets(context, enclave, chain, knowledge, firstAdmission);
+  context.secrets = secrets.shared;
   context.readAppSecret = createAppSecretReader(secrets.shared, enclave.secret);
   const member = await createMember(context, enclave, chain, secrets);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);

@@ -3,16 +3,22 @@
  * at once, unless a test loses it.
  */
 
+import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { expect } from "vitest";
 import { hash, mandate, term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
-import { createHandlers, listKeysWithOption } from "../../node/src/framework/command.ts";
+import {
+  createHandlers,
+  listKeysWithOption,
+  listPrivateServices,
+} from "../../node/src/framework/command.ts";
 import { createApp } from "../../node/src/http/app.ts";
 import { paths } from "../../node/src/http/etcd/gateway.ts";
 import { createBackups } from "../../node/src/runtime/backup/backups.ts";
+import { createPrivateSeal } from "../../node/src/runtime/backup/privateSeal.ts";
 import { createRestores } from "../../node/src/runtime/backup/restores.ts";
 import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { Member } from "../../node/src/runtime/memberTypes.ts";
@@ -68,6 +74,10 @@ export type BackupClusterOptions = ExternalAuth &
     readonly version?: number;
     readonly allowsRestore?: boolean;
     readonly recipients?: readonly string[];
+    /** The secrets derive from the first. The others are those from before rotations. */
+    readonly appKeys?: readonly string[];
+    readonly privateRecipients?: readonly string[];
+    readonly privateSigners?: readonly string[];
     /** The contract's first beginning, as hex. */
     readonly genesis?: string;
   };
@@ -95,7 +105,8 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   const appOptions = fixture(overrides);
   const { ask } = client(overrides);
   const nodeState = createNodeState(members, options.genesis ?? genesis);
-  const shared = { ...storeOptions, service: appOptions.service, nodeState, services };
+  const privateSeal = createTestSeal(options);
+  const shared = { ...storeOptions, service: appOptions.service, nodeState, services, privateSeal };
   const backups = createBackups({ ...shared, recipients });
   const restores = createRestores({
     ...shared,
@@ -103,7 +114,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
     hasGenesis: async () => false,
     isAllowed: options.allowsRestore ?? false,
   });
-  const app = createApp({ ...appOptions, services, backups, restores });
+  const app = createApp({ ...appOptions, services, backups, restores, privateSeal });
 
   /** Like the command line's client, without its retries. */
   function connect(token = ""): Pick<Etcd, "call"> {
@@ -134,11 +145,13 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
     ...members,
     app,
     backups,
+    privateSeal,
     nodeState,
     connect,
     readBackup,
     /** @param path of etcd's JSON API, such as "kv/put" */
-    ask: (path: string, body: object) => ask(paths[path] ?? path, body),
+    ask: (path: string, body: object, caller: string | null = null) =>
+      ask(paths[path] ?? path, body, { caller }),
     /** @returns the path of a new file */
     backUp: async () => await toFile(await readBackup()),
     restore: (
@@ -158,6 +171,20 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
         }),
       ),
   };
+}
+
+function createTestSeal(options: BackupClusterOptions) {
+  const [appKey = "app key", ...formerKeys] = options.appKeys ?? [];
+  const derive = (key: string, path: string) =>
+    createHash("sha256").update(`${key} ${path}`).digest("hex");
+  return createPrivateSeal({
+    secrets: {
+      current: async (path) => ({ secret: derive(appKey, path), generation: formerKeys.length }),
+      former: async (path) => formerKeys.map((key) => derive(key, path)),
+    },
+    recipients: options.privateRecipients ?? [],
+    signers: options.privateSigners ?? [],
+  });
 }
 
 export async function toFile(content: Uint8Array | string): Promise<string> {
@@ -192,6 +219,7 @@ function createMembers(options: BackupClusterOptions) {
     handlers: createHandlers(services, loneHost),
     guarded: listKeysWithOption("guarded", services),
     automaticKeys: listKeysWithOption("automatic", services),
+    privateServices: listPrivateServices(services),
   });
   const follower: StateMachine = createStateMachine({
     ...storeOptions,

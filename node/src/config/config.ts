@@ -137,6 +137,9 @@ export type Config = {
   } | null;
   /** The age recipients to which backups are encrypted. */
   readonly backupRecipients: readonly string[];
+  /** The other clusters that may restore this one's private state, and those whose private state it may restore. */
+  readonly privateBackupRecipients: readonly string[];
+  readonly privateBackupSigners: readonly string[];
   /** null if the members write no backups by themselves. */
   readonly backupSchedule: BackupScheduleConfig | null;
   readonly coldStart: "all" | "majority";
@@ -294,6 +297,8 @@ function toConfig(variables: Variables): Config {
     storeDiskQuotaBytes: variables.STORE_DISK_QUOTA ?? null,
     storeAnonymousQuotaBytes: variables.STORE_ANONYMOUS_QUOTA ?? null,
     backupRecipients: variables.BACKUP_RECIPIENTS,
+    privateBackupRecipients: variables.PRIVATE_BACKUP_RECIPIENTS,
+    privateBackupSigners: variables.PRIVATE_BACKUP_SIGNERS,
     backupSchedule: toBackupSchedule(variables),
     coldStart: variables.COLD_START,
     acceptedDamageIds: variables.ACCEPT_DATA_LOSS,

@@ -153,6 +153,14 @@ export const schema = z.object({
     "public keys of age, such as age1…, separated by commas",
     readRecipients,
   ).default([]),
+  PRIVATE_BACKUP_RECIPIENTS: secret(
+    "the recipients of other clusters, such as age1…, separated by commas",
+    readRecipients,
+  ).default([]),
+  PRIVATE_BACKUP_SIGNERS: text(
+    "the signers of other clusters, 64 hex digits each, separated by commas",
+    readSigners,
+  ).default([]),
   ...backupScheduleSchema.shape,
   COLD_START: oneOf(["all", "majority"]).default("all"),
   ACCEPT_DATA_LOSS: text(
@@ -195,6 +203,11 @@ function readRecipients(value: string): string[] | undefined {
   return recipients.every((recipient) => /^age1[0-9a-z]{58,}$/.test(recipient))
     ? recipients
     : undefined;
+}
+
+function readSigners(value: string): string[] | undefined {
+  const signers = value.split(",").map((signer) => signer.trim().toLowerCase());
+  return signers.every((signer) => /^[0-9a-f]{64}$/.test(signer)) ? signers : undefined;
 }
 
 /** Also accepts Python's level names, `warning` and `critical`. */

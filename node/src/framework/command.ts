@@ -35,6 +35,7 @@ import type { Budget, Cluster } from "./declarations.ts";
 import { createDraft, type Draft, type DraftWrite } from "./draft.ts";
 import { type Duty, dutyKey, findDraftDuty } from "./duties.ts";
 import { type CheckedRequest, type OtherMember, requireReadable } from "./formatCheck.ts";
+import { concealError, hasPrivateFields, requirePrivateState } from "./privateTables.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
 import { type ReclaimRound, runReclaimRound } from "./reclaim.ts";
 import {
@@ -124,13 +125,21 @@ export function listKeysWithOption(
 ): readonly Interval[] {
   return services.flatMap(({ name, fields }) =>
     Object.entries(fields).flatMap(([field, declared]) => {
-      const setting = declared.options[option] ?? false;
+      const isImplied = option === "guarded" && hasPrivateFields({ fields });
+      const setting = isImplied || (declared.options[option] ?? false);
       if (setting === false) return [];
       const prefix = fieldKey(name, field, declared);
       if (setting !== true) return setting.map((id) => singleKey(toBytes(prefix + toUtf8(id))));
       return [declared.kind === "table" ? prefixInterval(prefix) : singleKey(prefix)];
     }),
   );
+}
+
+/** The services with private tables, by their names in requests. */
+export function listPrivateServices(
+  services: readonly Pick<AnyService, "name" | "fields">[],
+): ReadonlySet<string> {
+  return new Set(services.filter(hasPrivateFields).map(handlerName));
 }
 
 /** All keys that services read. */
@@ -199,6 +208,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       host,
     );
     try {
+      requirePrivateState(service, transaction.lookup);
       const response = host.runInServiceScope(service, () =>
         executeCommand(service, findCommand, { transaction, draft, writes, context }, command),
       );
@@ -216,8 +226,9 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       return { kind: "applied", result };
     } catch (error) {
       if (isRefusal(error)) return toRefusalOutcome(error, command);
-      host.onFailure(service.name, description, error);
-      throw error;
+      const concealed = concealError(service, error);
+      host.onFailure(service.name, description, concealed);
+      throw concealed;
     } finally {
       end();
       host.onDuration(service.name, description, host.nowMs() - startMs);

@@ -3,8 +3,10 @@ import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../chain/abi/membership.abi.ts";
 import { type Backups, createBackups } from "../runtime/backup/backups.ts";
 import { createEncrypter } from "../runtime/backup/encrypt.ts";
+import { createPrivateSeal, type PrivateSeal } from "../runtime/backup/privateSeal.ts";
 import { createRestores, type Restores } from "../runtime/backup/restores.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
+import type { SharedSecrets } from "../runtime/secrets/sharedSecrets.ts";
 import { sha256Bytes } from "../storage/digest.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
@@ -12,10 +14,28 @@ import type { NodeContext } from "./nodeContext.ts";
 export async function createBackupParts(
   context: NodeContext,
   service: NodeApi,
-): Promise<{ readonly backups: Backups; readonly restores: Restores }> {
+): Promise<{
+  readonly backups: Backups;
+  readonly restores: Restores;
+  readonly privateSeal: PrivateSeal;
+}> {
   const { config, services, nodeState } = context;
   const { backupRecipients: recipients } = config;
   if (recipients.length > 0) await createEncrypter(recipients);
+  const { privateBackupRecipients, privateBackupSigners: signers } = config;
+  if (privateBackupRecipients.length > 0)
+    await createEncrypter(privateBackupRecipients, "PRIVATE_BACKUP_RECIPIENTS");
+
+  async function requireSecrets(): Promise<SharedSecrets> {
+    if (context.secrets !== null) return context.secrets;
+    throw new Error(`the node waits for ${nodeState.waitingFor}`);
+  }
+
+  const secrets: SharedSecrets = {
+    current: async (path) => (await requireSecrets()).current(path),
+    former: async (path) => (await requireSecrets()).former(path),
+  };
+  const privateSeal = createPrivateSeal({ secrets, recipients: privateBackupRecipients, signers });
 
   async function hasGenesis(contract: string, genesis: string): Promise<boolean> {
     const cluster = AbiFunction.fromAbi(membershipAbi, "cluster");
@@ -24,8 +44,9 @@ export async function createBackupParts(
     return result?.toLowerCase().includes(genesis.slice(2)) ?? false;
   }
 
-  const shared = { service, nodeState, services, sha256: sha256Bytes };
+  const shared = { service, nodeState, services, privateSeal, sha256: sha256Bytes };
   return {
+    privateSeal,
     backups: createBackups({ ...shared, recipients }),
     restores: createRestores({ ...shared, hasGenesis, isAllowed: config.allowsRestore }),
   };

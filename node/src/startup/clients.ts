@@ -50,10 +50,11 @@ export async function serveClients(
     loopDelayMs: metrics.loopDelayMs,
   });
   const service = isDebug ? withCallLogging(nodeApi, log.child({ part: "calls" })) : nodeApi;
-  const { backups, restores } = await createBackupParts(context, service);
+  const { backups, restores, privateSeal } = await createBackupParts(context, service);
   const http = await startHttp({
     backups,
     restores,
+    privateSeal,
     service,
     services,
     aliases: await loadAliases(services),

@@ -11,6 +11,7 @@ import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
 import type { ElectionLog } from "../runtime/report/electionLog.ts";
 import type { ReadAppSecret } from "../runtime/secrets/appSecrets.ts";
+import type { SharedSecrets } from "../runtime/secrets/sharedSecrets.ts";
 import type { AttestationServices } from "../tee/attestation.ts";
 import type { VerifierProcess } from "../tee/quote/verifierProcess.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
@@ -48,6 +49,8 @@ export type NodeContext = NodeOptions & {
   callContract: CallContract | null;
   /** null until the chain has responded. */
   readAppSecret: ReadAppSecret | null;
+  /** null until the chain has responded. */
+  secrets: SharedSecrets | null;
   /** null until there are peers. */
   watch: Watch | null;
 };

@@ -6,7 +6,7 @@
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
  * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
- * 6: one entry may switch to the files that a restore has built.
+ * 6: one entry may switch to the files that a restore has built, and keys may be private.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -37,6 +37,8 @@ export const forwardedWritesVersion = 4;
 export const restoreVersion = 5;
 /** From this version on, every member can copy the files of a restore, and switch to them. */
 export const stagedRestoreVersion = 6;
+/** From this version on, every member protects private keys, and can apply entries that hide their names. */
+export const privateStateVersion = 6;
 
 export const versionKey = toBytes("clusterVersion");
 

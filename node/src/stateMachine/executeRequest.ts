@@ -11,10 +11,9 @@ import { ValueUnavailableError } from "../store/storedValues.ts";
 import { isRestoring, restoringReason } from "./backup/progress.ts";
 import { type RestoreOptions, runsDuringRestore } from "./backup/restore.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
-import { allRights } from "./etcd/rights.ts";
 import { MalformedError } from "./etcd/wire.ts";
 import { handle } from "./handlers.ts";
-import { findOutcome, rememberOutcome } from "./idempotency.ts";
+import { findOutcome, rememberOutcome, toPrivateKey } from "./idempotency.ts";
 import type { Applied, CommandFault, Outcome } from "./outcome.ts";
 import type { Request } from "./request.ts";
 import { readSequence, type Transaction } from "./transaction.ts";
@@ -32,6 +31,8 @@ export type LegacyRecord = {
 export type ExecuteOptions = RestoreOptions & {
   /** How many idempotency keys are remembered; defaults to `keysMax` in idempotency.ts. */
   readonly keysMax?: number | undefined;
+  /** The services with private tables, by their names in requests. */
+  readonly privateServices?: ReadonlySet<string> | undefined;
   /** @returns null if earlier releases stored this request in the current format */
   readonly findLegacyRecord?: ((request: Request) => LegacyRecord | null) | undefined;
 };
@@ -49,10 +50,15 @@ export function* executeRequest(
   const { idempotencyKey: key } = request;
   if (key === null) return yield* runHandler(transaction, request, options);
   const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
-  const earlier = findOutcome(transaction, key, fingerprint);
+  const isPrivate = options.privateServices?.has(request.service) === true;
+  const storedKey = isPrivate ? toPrivateKey(transaction, key, sha256) : key;
+  // The service may have had no private tables when the request was first sent.
+  const earlier =
+    findOutcome(transaction, storedKey, fingerprint) ??
+    (isPrivate ? findOutcome(transaction, key, fingerprint) : null);
   if (earlier !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
-    if (transaction.rights !== allRights) {
+    if (!transaction.rights.isUnrestricted) {
       const repeated = yield* runHandler(transaction, request, options, true);
       yield* transaction.undo();
       if (repeated.kind === "refused" && repeated.fault.code === "command.denied") return repeated;
@@ -74,7 +80,7 @@ export function* executeRequest(
   ) {
     const index = readSequence(transaction);
     try {
-      rememberOutcome(transaction, key, { index, fingerprint, outcome }, keysMax);
+      rememberOutcome(transaction, storedKey, { index, fingerprint, outcome }, keysMax);
     } catch (error) {
       // The request's writes left no room in the entry to store its response.
       yield* transaction.undo();

@@ -14,6 +14,7 @@ import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
+import { privateLimitService, setLimit } from "./private/setLimit.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import { shareHandlers } from "./shares.ts";
 import type { Transaction } from "./transaction.ts";
@@ -25,6 +26,7 @@ const builtInHandlers: Handlers = {
   [incompleteBackupService]: recordIncompleteBackup,
   [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
+  [privateLimitService]: setLimit,
   ...shareHandlers,
   ...storeHandlers,
   ...authHandlers,

@@ -10,11 +10,14 @@
  */
 
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
+import { encodeLatin1 } from "../store/codec.ts";
 import { isDeletion, memorySize, versionBytes } from "../store/keyspace.ts";
 import { type Meter, readMeter } from "../store/meters.ts";
 import { findRun } from "../store/sortedRuns.ts";
+import type { Sha256 } from "../store/stateTree.ts";
 import type { Store } from "../store/store.ts";
 import { toUtf8 } from "../store/utf8.ts";
+import type { Version } from "../store/version.ts";
 import { perCallerKeysVersion, readClusterVersion, sharesVersion } from "./clusterVersion.ts";
 import type { Outcome } from "./outcome.ts";
 import { isExceeded, measureMemory, type Quota, type ShareUsage } from "./quota.ts";
@@ -66,8 +69,33 @@ export function idempotencyRecordKey(name: string, table = usersTable): Bytes {
  * Members with an older release would not find such a name, and would execute the command again.
  */
 function storedName({ caller, store }: Transaction, idempotencyKey: string): string {
+  if (idempotencyKey.startsWith(privateMark)) return idempotencyKey;
   const isPerCaller = caller !== null && readClusterVersion(store) >= perCallerKeysVersion;
   return isPerCaller ? `${idempotencyKey}\0${toUtf8(caller)}` : idempotencyKey;
+}
+
+/** No client's key contains this character. */
+const privateMark = "\x01";
+
+/**
+ * The key for a request to a service with private tables. The log shows the names of stored keys. Whoever knew the key
+ * could test guesses of the request against its fingerprint, and get the response. So the key and its caller are hashed.
+ */
+export function toPrivateKey(
+  transaction: Transaction,
+  idempotencyKey: string,
+  sha256: Sha256,
+): string {
+  return privateMark + sha256(encodeLatin1(storedName(transaction, idempotencyKey)));
+}
+
+/** Whether this internal key is one of the two records of a request to a service with private tables. */
+export function isPrivateOutcome({ key, value }: Pick<Version, "key" | "value">): boolean {
+  return tables.some(
+    ({ recordPrefix, orderPrefix }) =>
+      key.startsWith(recordPrefix + privateMark) ||
+      (key.startsWith(orderPrefix) && value?.startsWith(privateMark) === true),
+  );
 }
 
 /** The record of a key; null when it is new or forgotten. */

@@ -5,6 +5,7 @@
 import type { Term } from "../consensus/state/ids.ts";
 import { type Bytes, type Interval, intersect, isWithin, noBytes } from "../store/bytes.ts";
 import { versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
+import { isPrivateKey, privateStateKey } from "../store/privateKeys.ts";
 import { countWithin } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
@@ -36,6 +37,7 @@ import {
   withExternalAuth,
 } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
+import { requireWithinLimit } from "./private/owners.ts";
 import { isFull, type Quota } from "./quota.ts";
 
 /** The command's position in the log. */
@@ -209,6 +211,9 @@ export function beginTransaction(
   function requireAllowed(written: Write): void {
     requireWritesFit();
     if (isGuarded(written)) throw new EtcdError("guardedKey");
+    const isPrivate =
+      written.kind === "put" && written.space === "data" && isPrivateKey(written.key);
+    if (isPrivate && lookup(privateStateKey) === null) throw new EtcdError("privateUnavailable");
   }
 
   function record(written: Write): void {
@@ -249,6 +254,7 @@ export function beginTransaction(
     count: (space, interval) => countWithin(store[space].newest, interval),
     put(space, key, value, lease) {
       if (space === "data" && isFull(store, quota)) throw new EtcdError("noSpace");
+      if (space === "data" && isPrivateKey(key)) requireWithinLimit(store, lookup, key, value);
       putBeyondQuota(space, key, value, lease);
     },
     putBeyondQuota,

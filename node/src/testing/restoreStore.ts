@@ -12,6 +12,7 @@ import { encodeRequest } from "../stateMachine/request.ts";
 import { noBytes } from "../store/bytes.ts";
 import { copyWritten, writeNumber, writer } from "../store/codec.ts";
 import { visitKeys } from "../store/keyspace.ts";
+import { isPrivateRecord, privateStateKey } from "../store/privateKeys.ts";
 import { writeRecord } from "../store/snapshot.ts";
 import { fromUtf8 } from "../store/utf8.ts";
 import type { Version } from "../store/version.ts";
@@ -34,7 +35,9 @@ export function restoreStore(
     return JSON.parse(fromUtf8(execute(encodeRequest(request))) ?? "") as RestoreStatus;
   }
 
-  const batches = encodeBatches(old, origin.contract === null ? ["data"] : spaces);
+  const isSnapshot = origin.contract === null;
+  const hasPrivateState = !isSnapshot && old.lookup(privateStateKey) !== null;
+  const batches = encodeBatches(old, isSnapshot ? ["data"] : spaces, hasPrivateState);
   const plan = {
     revision: old.at.data,
     index: old.seen.index + readIndexOffset(old.lookup),
@@ -42,6 +45,7 @@ export function restoreStore(
     itemCount: batches.length,
     services: [],
     origin,
+    ...(hasPrivateState && { hasPrivateState }),
   };
   execute(encodeRaiseVersion(restoreVersion));
   send({ ticket, step: "begin", plan, permissions: "off", startsOver: false });
@@ -58,11 +62,13 @@ export function restoreStore(
 function encodeBatches(
   { store, at }: LocalStore,
   included: readonly SpaceName[],
+  hasPrivateState: boolean,
 ): readonly string[] {
   return included.flatMap((space) => {
     const records: Version[] = [];
     visitKeys(store[space], { from: noBytes, to: null }, at[space], (record) => {
-      return records.push(record) > 0;
+      if (hasPrivateState || !isPrivateRecord(space, record.key)) records.push(record);
+      return true;
     });
     records.sort((left, right) => left.modRevision - right.modRevision);
     return [...Map.groupBy(records, ({ modRevision }) => modRevision).values()].map((batch) => {

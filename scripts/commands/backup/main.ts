@@ -8,6 +8,7 @@ import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { type Downloaded, downloadBackup, recordBackup } from "../../operations/backup/download.ts";
 import { describeGaps, encodeKeys } from "../../operations/backup/gaps.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
+import { describePrivateState } from "../../operations/backup/privateState.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
 import { ok } from "../../operations/receipts/certificate.ts";
 import { formatSteps } from "../../operations/receipts/report.ts";
@@ -83,7 +84,7 @@ function describeDownload(
   otherNotes: readonly string[],
 ): Result {
   const { revision, keys, files, bytes, recipients, lostKeys } = summary;
-  const notes = [...describeGaps(summary), ...otherNotes];
+  const notes = [...describeGaps(summary), ...describePrivateState(summary.private), ...otherNotes];
   const lines = [
     `${file} has the state of revision ${revision}: ${formatCounts({ keys, files })}, ${formatSize(bytes)}.`,
     ...(isComplete(summary) ? [] : [incompleteAdvice]),
@@ -139,6 +140,7 @@ async function check(
       ...counts,
       missingFiles,
       lostKeys: encodeKeys(lostKeys),
+      ...(header.private && { private: header.private }),
       steps,
     },
     text: [
@@ -147,6 +149,7 @@ async function check(
       conclusion,
       ...(hasGaps ? [incompleteAdvice] : []),
       ...notes,
+      ...describePrivateState(header.private),
     ].join("\n"),
   };
 }

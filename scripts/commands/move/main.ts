@@ -7,6 +7,7 @@
  */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printProgress } from "../../lib/terminal.ts";
+import { requireNoPrivateState } from "../../operations/backup/privateState.ts";
 import { missingGrants } from "../../operations/move/access.ts";
 import { chooseMethod } from "../../operations/move/chooseMethod.ts";
 import { type Cluster, isSameChain, openCluster } from "../../operations/move/cluster.ts";
@@ -50,6 +51,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<MoveFindings> {
   const sharesChain = await isSameChain(old, next);
   await requireDirection(old, next, sharesChain);
+  await requireNoPrivateState(old.etcd);
   const restoreTarget = await inspectTarget(old, next);
   const isRestoring = restoreTarget.restore?.isFinished === false;
   const record = isRestoring ? null : await findRecord(old, next, restoreTarget);

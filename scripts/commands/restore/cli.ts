@@ -12,6 +12,7 @@ export type RestoreOptions = BackupFileOptions & {
   readonly bumpRevision?: number;
   readonly leaseTtl?: number;
   readonly startOver: boolean;
+  readonly withoutPrivate?: true;
 };
 
 const notes = `
@@ -58,7 +59,8 @@ export function command(): Command {
       "the TTL of leases that a snapshot of an earlier release lacks (default: 60)",
       (text) => wholeNumber(text, 2, 9e9),
     )
-    .option("--start-over", "discard an unfinished restore, also that of another file", false);
+    .option("--start-over", "discard an unfinished restore, also that of another file", false)
+    .option("--without-private", "leave out private state that this cluster cannot open");
   return withBackupFileOptions(restore);
 }
 

@@ -6,6 +6,7 @@ import { createProgressReporter } from "../../lib/progress.ts";
 import { printError, printProgress } from "../../lib/terminal.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
+import { withoutPrivateState } from "../../operations/backup/privateState.ts";
 import { defaultBump, type RestoreResult, restoreSource } from "../../operations/backup/restore.ts";
 import { requireConfirmed } from "../../operations/backup/signers.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
@@ -19,8 +20,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   // Connect first, so that a wrong password shows before gigabytes are checked.
   return await withStore(options, (etcd) => {
     printProgress("Checking the file.");
-    return withSource({ ...options, defersStateHash: true }, async (source) => {
-      const signerNotes = await checkOrigin(source, options);
+    return withSource({ ...options, defersStateHash: true }, async (whole) => {
+      const signerNotes = await checkOrigin(whole, options);
+      const source = options.withoutPrivate ? await withoutPrivateState(whole) : whole;
       return describeResult(source, await restore(etcd, source, options), signerNotes);
     });
   });

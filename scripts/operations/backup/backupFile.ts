@@ -5,6 +5,7 @@ import {
   type BackupHeader,
   frameKinds,
   headerSchema,
+  hiddenPrefixes,
   magic,
   withheldKeys,
 } from "../../../node/src/runtime/backup/format.ts";
@@ -16,7 +17,7 @@ import { sha256Bytes } from "../../../node/src/storage/digest.ts";
 import { noBytes } from "../../../node/src/store/bytes.ts";
 import { reader, setNativeTextCodec } from "../../../node/src/store/codec.ts";
 import { readRecord } from "../../../node/src/store/snapshot.ts";
-import { createKeyListHasher } from "../../../node/src/store/stateHash.ts";
+import { createKeyListHasher, type PrivateLeaf } from "../../../node/src/store/stateHash.ts";
 import type { Version } from "../../../node/src/store/version.ts";
 import { hashValue, saltBytes } from "../../../node/src/store/writes.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -34,9 +35,12 @@ export type BackupSource = RestoreSource & {
   readonly lostKeys: readonly string[];
 };
 
+type HashedKind = "withheld" | "lost" | "hidden";
+
 type Section =
   | { readonly kind: "header"; readonly header: BackupHeader }
-  | { readonly kind: "withheld" | "lost"; readonly records: readonly Version[] }
+  | { readonly kind: HashedKind; readonly records: readonly Version[] }
+  | { readonly kind: "leaves"; readonly leaves: readonly PrivateLeaf[] }
   | { readonly kind: "items"; readonly items: readonly Item[] }
   | { readonly kind: "end"; readonly sha256: string };
 
@@ -57,10 +61,15 @@ export async function checkBackupFile(
   const authKeys = new Set<string>([enabledKey, rootKey]);
   const lostKeys: string[] = [];
   const hashedRecords: HashedRecord[] = [];
+  const sealedCounts = { records: 0, hashes: 0 };
   let [header, ticket]: [BackupHeader | null, string] = [null, ""];
 
   async function checkItem(item: Item): Promise<void> {
     counter.add(item);
+    if (item.kind === "sealed") {
+      sealedCounts.records += item.count;
+      return;
+    }
     if (item.kind === "file") {
       const isListed = fileRows.delete(item.name);
       if (isListed && (await computeCid(item.content)) === item.name) return;
@@ -75,23 +84,33 @@ export async function checkBackupFile(
     else if (key.startsWith(fileRowPrefix)) fileRows.set(key.slice(fileRowPrefix.length), value);
   }
 
-  function addHashes(kind: "withheld" | "lost", records: readonly Version[]): void {
+  function addHashes(kind: HashedKind, records: readonly Version[]): void {
     for (const record of records) {
       hasher.add(kind === "lost" ? "data" : "system", record, record.value ?? noBytes);
-      hashedRecords.push({ kind, record });
+      if (kind === "hidden") sealedCounts.hashes += 1;
+      else hashedRecords.push({ kind, record });
       if (kind === "lost") lostKeys.push(record.key);
     }
+  }
+
+  function addLeaves(leaves: readonly PrivateLeaf[]): void {
+    sealedCounts.hashes += leaves.length;
+    if (checks.stateHash) for (const leaf of leaves) hasher.addPrivate(leaf);
   }
 
   for await (const section of readSections(input, checks.checksum)) {
     if (section.kind === "header") header = section.header;
     else if (section.kind === "end") ticket = section.sha256;
     else if (section.kind === "items") for (const item of section.items) await checkItem(item);
+    else if (section.kind === "leaves") addLeaves(section.leaves);
     else addHashes(section.kind, section.records);
   }
   if (header === null) throw new DamageError("it has no header");
   if (checks.stateHash) requireSignedHash(hasher, header);
-  const { time } = header;
+  const { time, private: sealed } = header;
+  if (Object.values(sealedCounts).some((count) => count !== (sealed?.records ?? 0)))
+    throw new DamageError("its private state is incomplete");
+  const memoryBytes = counter.sizes.memoryBytes + (sealed?.memoryBytes ?? 0);
   const missingFiles = [...fileRows]
     .filter(([, row]) => readExpiryMs(row) > time)
     .map(([name]) => name);
@@ -102,8 +121,9 @@ export async function checkBackupFile(
     lostKeys,
     ticket,
     description: `the backup of revision ${header.revision}, taken at ${new Date(time).toISOString()}`,
-    request: { ...describeOrigin(header), ...counter.sizes, permissions },
+    request: { ...describeOrigin(header), ...counter.sizes, memoryBytes, permissions },
     signed: { stateHash: header.certified.checkpoint.stateHash, compacted: header.compacted },
+    ...(sealed && { sealed }),
     hashedRecords,
     counts: counter.counts,
     notes: describeGaps({ missingFiles, lostKeys }),
@@ -179,10 +199,28 @@ async function* readSections(input: Input, checksChecksum: boolean): AsyncGenera
   }
 }
 
+const hashBytes = 32;
+
+function parseLeaves(content: Buffer): readonly PrivateLeaf[] {
+  if (content.length % (2 * hashBytes) !== 0) throw new DamageError("a frame is invalid");
+  const readHash = (index: number) =>
+    content.toString("latin1", index * hashBytes, (index + 1) * hashBytes);
+  return Array.from({ length: content.length / (2 * hashBytes) }, (_, index) => ({
+    nameHash: readHash(2 * index),
+    recordHash: readHash(2 * index + 1),
+  }));
+}
+
 function parseSection(
-  kind: "header" | "withheld" | "system" | "data" | "lost",
+  kind: Exclude<(typeof frameKinds)[number], "file" | "part" | "end">,
   content: Buffer,
 ): Section {
+  if (kind === "leaves") return { kind, leaves: parseLeaves(content) };
+  if (kind === "sealed") {
+    const count = content.length > 4 ? content.readUInt32BE() : 0;
+    if (count === 0) throw new DamageError("a frame is invalid");
+    return { kind: "items", items: [{ kind, count, content: content.subarray(4) }] };
+  }
   if (kind === "header") {
     const parsed = readJson(content.toString(), headerSchema);
     if (!parsed.ok) throw new DamageError(`its header is invalid: ${parsed.problem}`);
@@ -196,10 +234,12 @@ function parseSection(
     (lease === "" || (lease.length === 8 && lease !== "\0".repeat(8))) &&
     // Any other key could be taken out of a backup by withholding its value.
     (kind !== "withheld" || (withheldKeys.includes(key) && value?.length === 32)) &&
+    (kind !== "hidden" ||
+      (hiddenPrefixes.some((prefix) => key.startsWith(prefix)) && value?.length === 32)) &&
     // The rows of services stay in memory, so no disk can lose them.
     (kind !== "lost" || (!key.startsWith(servicesPrefix) && value?.length === 32));
   if (input.failed || !records.every(isValid)) throw new DamageError("a record is invalid");
-  if (kind === "withheld" || kind === "lost") return { kind, records };
+  if (kind !== "system" && kind !== "data") return { kind, records };
   return {
     kind: "items",
     items: records.map((record) => ({ kind: "record", space: kind, record })),

@@ -6,7 +6,13 @@ import {
 import { writeNumber, writer, writtenSoFar } from "../../../node/src/store/codec.ts";
 import { writeRecord } from "../../../node/src/store/snapshot.ts";
 import type { Version } from "../../../node/src/store/version.ts";
-import { type HashedRecord, type Item, isInFile, type RestoreSource } from "./source.ts";
+import {
+  countItems,
+  type HashedRecord,
+  type Item,
+  isInFile,
+  type RestoreSource,
+} from "./source.ts";
 
 export type Batch = {
   readonly position: number;
@@ -87,17 +93,20 @@ async function* createBatches(
   }
 
   function* add(item: Item | HashedRecord): Generator<Batch, void> {
-    if (item.kind !== "file")
+    if ("record" in item)
       return yield* addRecord(item.kind === "record" ? item.space : item.kind, item.record);
     yield* flush();
-    const path = `/files?position=${index}&name=${encodeURIComponent(item.name)}`;
-    yield { position: index, count: 1, path, body: item.content };
+    const path =
+      item.kind === "sealed"
+        ? `/batches?position=${index}&sealed=true`
+        : `/files?position=${index}&name=${encodeURIComponent(item.name)}`;
+    yield { position: index, count: countItems(item), path, body: item.content };
   }
 
   function* addAll(items: readonly (Item | HashedRecord)[]): Generator<Batch, void> {
     for (const item of items) {
       if (index >= start) yield* add(item);
-      index += 1;
+      index += countItems(item);
     }
   }
 

@@ -1,6 +1,6 @@
 /** Recognises the format of a file, decrypts it if need be, and checks all of it. */
 import { createCipheriv, randomBytes } from "node:crypto";
-import { magic } from "../../../node/src/runtime/backup/format.ts";
+import { magic, privateMagic } from "../../../node/src/runtime/backup/format.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { isDirectory } from "../store/directory.ts";
@@ -63,7 +63,8 @@ async function withCheckedInput<Result>(
   const format = recogniseFormat(start);
   // Decryption finds any damage, so the checksum would add nothing to it.
   const checks = { stateHash: !defersStateHash, checksum: !(defersStateHash && isDecrypted) };
-  if (start.startsWith(magic)) return await use(await checkBackupFile(input, checks));
+  if (start.startsWith(magic) || start.startsWith(privateMagic))
+    return await use(await checkBackupFile(input, checks));
   if (format === "etcdSnapshot" || format === "clusterSnapshot") {
     const read = format === "etcdSnapshot" ? readEtcdSnapshot : readClusterSnapshot;
     return await withSnapshotFile(input, async (snapshotFile) =>

@@ -83,13 +83,17 @@ async function begin(
   const itemCount = source.hashedRecords.length + request.itemCount;
   const staged = { recordCount: countRecords(source), signed: source.signed };
   try {
-    const status = await send("/staged", { ...request, itemCount, staged });
+    const status = await send("/staged", { ...request, itemCount, staged, seal: source.sealed });
     // This resumes a replay, in which members check nothing.
     if (status.phase === undefined && !status.isFinished) await source.checkStateHash?.();
     return status;
   } catch (error) {
     const code = error instanceof RefusalError ? error.problemCode : null;
     if (code !== "request.unknownPath" && code !== "members.behind") throw error;
+    if (source.sealed !== undefined) {
+      const message = "the backup has private state: expected all members to run 0.4.0 or later";
+      throw new Error(message, { cause: error });
+    }
     await source.checkStateHash?.();
     return await send("", { ...request, ...prepareReplay(source).request });
   }
@@ -100,7 +104,7 @@ function prepareReplay(source: RestoreSource): RestoreSource {
   const leased = source.hashedRecords.filter(({ record }) => record.lease !== "");
   const attachments = new Set(leased.map(({ record }) => attachmentKey(record.lease, record.key)));
   const isKept = (item: Item) =>
-    item.kind === "file" || item.space === "data" || !attachments.has(item.record.key);
+    item.kind !== "record" || item.space === "data" || !attachments.has(item.record.key);
   return {
     ...source,
     request: { ...source.request, itemCount: source.request.itemCount - attachments.size },

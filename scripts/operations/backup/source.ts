@@ -1,4 +1,5 @@
 /** What `restore` needs from a file, whatever its format. */
+import type { SealedSummary } from "../../../node/src/runtime/backup/format.ts";
 import type { RestoreRequest } from "../../../node/src/runtime/backup/restores.ts";
 import type { StagedPlan } from "../../../node/src/stateMachine/backup/progress.ts";
 import { storedBytesMin } from "../../../node/src/storage/storeFiles/storeFiles.ts";
@@ -11,6 +12,8 @@ import { DamageError } from "./frames.ts";
 /** A record is a key that has a value. */
 export type Item =
   | { readonly kind: "record"; readonly space: SpaceName; readonly record: Version }
+  /** An age file with this number of private records. It counts as that many items. */
+  | { readonly kind: "sealed"; readonly count: number; readonly content: Uint8Array }
   | { readonly kind: "file"; readonly name: string; readonly content: Uint8Array };
 
 /** A key that is not restored. In place of its value it has SHA-256(salt ‖ value), which the state's hash needs. */
@@ -24,6 +27,8 @@ export type RestoreSource = {
   readonly ticket: string;
   readonly request: Omit<RestoreRequest, "bump" | "startsOver">;
   readonly signed: StagedPlan["signed"];
+  /** Present if some items are sealed. */
+  readonly sealed?: SealedSummary;
   /** Present if that check was left to the members. Call it if they do not do it. @throws DamageError */
   readonly checkStateHash?: () => Promise<unknown>;
   readonly hashedRecords: readonly HashedRecord[];
@@ -31,7 +36,7 @@ export type RestoreSource = {
   /** What the file lacks, and what to do about it. */
   readonly notes: readonly string[];
   /**
-   * Reads the file again, with the same items every time: the internal keys, then the clients' keys in the order of
+   * Reads the file again, with the same items every time: the sealed records, the internal keys, then the clients' keys in the order of
    * their mod revisions, then the uploaded files. They come in lists, because there may be millions.
    */
   readItems(): AsyncIterable<readonly Item[]>;
@@ -81,9 +86,9 @@ export function createItemCounter(): ItemCounter {
       const rank = rankItem(item);
       if (rank < lastRank) throw new DamageError("its keys are not in order");
       lastRank = rank;
-      sizes.itemCount += 1;
+      sizes.itemCount += countItems(item);
       if (item.kind === "file") counts.files += 1;
-      else addRecord(item.space, item.record);
+      else if (item.kind === "record") addRecord(item.space, item.record);
     },
   };
 }
@@ -93,7 +98,12 @@ export function isInFile({ key, value }: Pick<Version, "key" | "value">): boolea
   return (value?.length ?? 0) >= storedBytesMin && !key.startsWith(servicesPrefix);
 }
 
+export function countItems(item: Item | HashedRecord): number {
+  return item.kind === "sealed" ? item.count : 1;
+}
+
 function rankItem(item: Item): number {
+  if (item.kind === "sealed") return 0;
   if (item.kind === "file") return Number.POSITIVE_INFINITY;
   return item.space === "system" ? 0 : item.record.modRevision;
 }

@@ -1,6 +1,7 @@
 /** Lists the keys of a data directory. Values are read when they are needed, so they need not fit into memory. */
 import { noBytes, prefixInterval } from "../../../node/src/store/bytes.ts";
 import { type Keyspace, visitKeys } from "../../../node/src/store/keyspace.ts";
+import { isPrivateKey } from "../../../node/src/store/privateKeys.ts";
 import { StoredVersion } from "../../../node/src/store/storedValues.ts";
 import type { Version } from "../../../node/src/store/version.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -71,6 +72,8 @@ export function listKeys(
 function selectVersions(data: Keyspace, selection: Selection): Version[] {
   const versions: Version[] = [];
   visitKeys(data, prefixInterval(noBytes), Number.POSITIVE_INFINITY, (version) => {
+    // Nobody could write a private key into another cluster.
+    if (isPrivateKey(version.key)) return true;
     if (selection.count(toKeyAndLease(version))) versions.push(version);
     return true;
   });

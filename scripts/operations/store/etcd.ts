@@ -71,8 +71,8 @@ const unauthorized = 401;
 
 type Call = {
   readonly path: string;
-  readonly method?: "PUT";
-  /** JSON, or bytes. */
+  readonly method?: "GET" | "PUT";
+  /** JSON, or bytes. A GET sends none. */
   readonly body: object;
   /** Reads a successful response, which may take any time while bytes arrive. Its result becomes the field `result`. */
   readonly read?: (body: AsyncIterable<Uint8Array>, url: string) => Promise<unknown>;
@@ -217,7 +217,7 @@ async function post(
   try {
     const response = await transport.send(memberUrl(url, call.path), {
       method,
-      body: isBytes ? body : JSON.stringify(body),
+      ...(method !== "GET" && { body: isBytes ? body : JSON.stringify(body) }),
       headers: {
         "content-type": isBytes ? "application/octet-stream" : "application/json",
         ...(token && { authorization: token }),

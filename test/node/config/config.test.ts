@@ -72,6 +72,8 @@ test("only the required variables are needed, and the others have defaults", () 
     coldStart: "all",
     acceptedDamageIds: [],
     allowsRestore: false,
+    privateBackupRecipients: [],
+    privateBackupSigners: [],
     maxChainLagMs: null,
     chainPollMs: 60_000,
     quoteAgeMsMax: 600_000,

@@ -4,7 +4,9 @@ import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { encodeLeaseId } from "../../stateMachine/etcd/keyValues.ts";
 import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";
 import type { ValueOf } from "../../stateMachine/etcd/message.ts";
+import { resolveRights } from "../../stateMachine/etcd/rights.ts";
 import { leaseKeepAliveRequest, leaseKeepAliveResponse } from "../../stateMachine/etcd/schema.ts";
+import { readLeaseOwner } from "../../stateMachine/private/privateLeases.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import { toAbortSignal } from "./callSignal.ts";
@@ -12,6 +14,7 @@ import { type Call, callMsMax, createResponseHeader, retryWithoutLeader } from "
 import { executeCommand } from "./method.ts";
 import { openStreamMemory } from "./streamMemory.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
+import { identify } from "./tokens.ts";
 
 type Request = ValueOf<typeof leaseKeepAliveRequest>;
 type Response = ValueOf<typeof leaseKeepAliveResponse>;
@@ -30,10 +33,11 @@ export async function checkLeasesExist(call: Call, leases: readonly Bytes[]) {
   const read = (consistency: "local" | "linearizable") =>
     call.service.store.read(
       consistency,
-      ({ system }, revisions) => ({
+      ({ system }, revisions, lookup) => ({
         areGranted: leases.map(
           (lease) => versionAt(system, leaseRecordKey(lease), revisions.system) !== null,
         ),
+        owners: leases.map((lease) => readLeaseOwner(lookup, lease)),
         revision: revisions.data,
       }),
       { waitsForLeader: false },
@@ -55,6 +59,7 @@ export function keepAlive(
   // Batches are handled one at a time, so that responses are sent in the order of the requests.
   let currentRun: Promise<void> | null = null;
   const memory = openStreamMemory(call, fail);
+  const requireOwner = createOwnerCheck(call);
 
   function takePending(count: number): Request[] {
     const backlog = Math.max(0, pendingRequests.length - batchMax);
@@ -75,7 +80,7 @@ export function keepAlive(
           toAbortSignal(call.signal),
           AbortSignal.timeout(callMsMax),
         ]);
-        const responses = await renewAll({ ...call, signal }, takePending(batchMax));
+        const responses = await renewAll({ ...call, signal }, takePending(batchMax), requireOwner);
         for (const response of responses) responseStream.send(response);
       }
     } catch (error) {
@@ -101,9 +106,31 @@ export function keepAlive(
   };
 }
 
-async function renewAll(call: Call, requests: readonly Request[]): Promise<Response[]> {
+/**
+ * A keep-alive needs no login, so the caller is identified only when it first names a lease that has an owner.
+ * @returns a function that rejects with EtcdError permissionDenied unless the caller is that owner
+ */
+function createOwnerCheck({ service, credentials }: Call): RequireOwner {
+  let caller: string | null = null;
+  return async (owner) => {
+    if (credentials !== undefined) caller ??= await identify(service, credentials);
+    const { privatePrefix } = await service.store.read("local", (_store, _moment, lookup) =>
+      resolveRights(lookup, caller),
+    );
+    if (privatePrefix !== owner) throw new EtcdError("permissionDenied");
+  };
+}
+
+type RequireOwner = (owner: Bytes) => Promise<void>;
+
+async function renewAll(
+  call: Call,
+  requests: readonly Request[],
+  requireOwner: RequireOwner,
+): Promise<Response[]> {
   const leases = requests.map(({ ID }) => encodeLeaseId(ID));
-  const { areGranted, revision } = await checkLeasesExist(call, leases);
+  const { areGranted, owners, revision } = await checkLeasesExist(call, leases);
+  for (const owner of new Set(owners)) if (owner !== null) await requireOwner(owner);
   const renewals = requests.map(async (request, index) => {
     const { ID } = request;
     if (!areGranted[index]) return { header: createResponseHeader(call, revision), ID, TTL: 0 };

@@ -16,6 +16,7 @@ import {
   toBytes,
 } from "../../store/bytes.ts";
 import { type Keyspace, versionAt, visitInSteps } from "../../store/keyspace.ts";
+import { privatePrefix } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type Moment, runUnlessCompacted } from "../../store/store.ts";
 import type { Version } from "../../store/version.ts";
@@ -42,7 +43,9 @@ const leaseSeconds = 60;
 /** Timeout for deleting an entry whose client no longer waits. */
 const cleanupTimeoutMs = 10_000;
 
+/** @throws EtcdError permissionDenied if the queue would include all private keys */
 export function getQueueInterval(name: Bytes): Interval {
+  if (privatePrefix.startsWith(`${name}/`)) throw new EtcdError("permissionDenied");
   return prefixInterval(toBytes(`${name}/`));
 }
 
@@ -73,6 +76,7 @@ async function enqueue(
   call: Call,
   { name, lease: requestedLease, value }: QueueRequest,
 ): Promise<QueueEntry> {
+  const queue = getQueueInterval(name);
   const lease =
     requestedLease === 0n
       ? (await grantLease(call, { ID: 0n, TTL: leaseSeconds })).ID
@@ -85,7 +89,7 @@ async function enqueue(
   });
   const existing = succeeded ? null : responses[0]?.response_range?.kvs[0];
   const createRevision = existing?.create_revision ?? header?.revision ?? 0;
-  const entry = { queue: getQueueInterval(name), key, createRevision, lease };
+  const entry = { queue, key, createRevision, lease };
   if (existing != null && existing.value !== value)
     await executeIfHeld(call, entry, putOp(entry, value));
   return entry;

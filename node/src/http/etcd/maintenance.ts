@@ -14,6 +14,7 @@ import { header, keyValue } from "../../stateMachine/etcd/schema.ts";
 import { encode } from "../../stateMachine/etcd/wire.ts";
 import { type Interval, noBytes, prefixInterval } from "../../store/bytes.ts";
 import { readKeyPage } from "../../store/keyspace.ts";
+import { isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type Moment, runUnlessCompacted, type Store } from "../../store/store.ts";
 import { visitLoaded } from "../../store/storedValues.ts";
@@ -109,7 +110,8 @@ function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Ste
   while (remainingRange !== null) {
     const page = readKeyPage(store.data, remainingRange, revision, keysPerStep);
     yield* visitLoaded(page.versions, (version) => {
-      hash = crc32(encode(keyValue, toKeyValue(version)), hash);
+      // A checksum would let root test guesses of a private key.
+      if (!isPrivateKey(version.key)) hash = crc32(encode(keyValue, toKeyValue(version)), hash);
       return !signal.aborted;
     });
     remainingRange = page.rest;

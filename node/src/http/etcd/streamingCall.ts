@@ -58,9 +58,9 @@ export function openStreamingCall(
   }
 
   function start({ caller, token, countMessage }: AdmittedCaller): void {
-    const { address } = stream.wire;
+    const { address, socket } = stream.wire;
     replyHead(stream);
-    const call = { service, signal, caller, token, address };
+    const call = { service, signal, caller, token, address, credentials: { token, socket } };
     const outbox = createOutbox({
       address,
       signal,

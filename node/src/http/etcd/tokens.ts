@@ -24,7 +24,7 @@ import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { findCertificateUser } from "../credentials/certificate.ts";
 import { credentialLifetimeMs, isUnexpired } from "../credentials/lifetime.ts";
 import { getConnection } from "../streamSocket.ts";
-import type { Call } from "./context.ts";
+import type { Call, RequestCredentials } from "./context.ts";
 import { executeCommand } from "./method.ts";
 import { type Credentials, verifyPassword } from "./passwords.ts";
 
@@ -171,13 +171,7 @@ export const publicMethods: ReadonlySet<string> = new Set([
   "grpc.health.v1.Health/Watch",
 ]);
 
-/** The credentials of a request. */
-export type RequestCredentials = {
-  /** The token, as in the header. */
-  readonly token: unknown;
-  /** The connection of the request. */
-  readonly socket: unknown;
-};
+export type { RequestCredentials };
 
 type Headers = {
   readonly authorization?: string | undefined;

@@ -7,6 +7,7 @@ import {
   downloadFrameKinds,
   downloadType,
   encodeFrame,
+  frameBytesMax,
   isComplete,
   summarySchema,
   toLastBackup,
@@ -22,7 +23,7 @@ import { getClientNetwork } from "../clientAddress.ts";
 import { lengthMax } from "../etcd/passwords.ts";
 import { readBody, readBytes } from "../message/body.ts";
 import { invalid, parseJsonBody } from "../message/jsonBody.ts";
-import { type Query, readInteger, readQuery } from "../message/query.ts";
+import { type Query, readChoice, readInteger, readQuery } from "../message/query.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
 import {
   type AppOptions,
@@ -95,7 +96,7 @@ export const backupRoutes: readonly Endpoint[] = [
     method: "POST",
     path: "/@cluster/restore/batches",
     about: "for `dstack-cluster restore`: stages records of the backup",
-    query: { position },
+    query: { position, sealed: "true for private records, which only the members can decrypt" },
     handle: stageBatch,
   },
   {
@@ -265,13 +266,16 @@ async function inspect(options: AppOptions, context: Context): Promise<HttpRespo
 let spareBody: WeakRef<Writer> | null = null;
 
 function stageBatch(options: AppOptions, context: Context): Promise<HttpResponse> {
-  const position = readCount(readQuery(getQueryString(context), ["position"]), "position");
+  const query = readQuery(getQueryString(context), ["position", "sealed"]);
+  const position = readCount(query, "position");
+  const isSealed = readChoice(query, "sealed", ["false", "true"]) === "true";
+  const bytesMax = isSealed ? frameBytesMax : entryBytesMax;
   const { restores } = requireBackups(options);
   return restore(options, context, async (restorer) => {
     const body = spareBody?.deref() ?? writer();
     [spareBody, body.length] = [null, 0];
-    await readBytes(context.req.raw, entryBytesMax, (piece) => writeBytes(body, piece));
-    const status = await restores.stage(restorer, position, writtenSoFar(body));
+    await readBytes(context.req.raw, bytesMax, (piece) => writeBytes(body, piece));
+    const status = await restores.stage(restorer, position, writtenSoFar(body), isSealed);
     spareBody = new WeakRef(body);
     return status;
   });

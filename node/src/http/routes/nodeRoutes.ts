@@ -11,13 +11,14 @@ import { explainNullFields } from "../../runtime/report/live.ts";
 import { sumPeerTraffic } from "../../runtime/report/peerTotals.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
+import { isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, getCertificateExpiryMs } from "../credentials/certificate.ts";
 import type { RequestCredentials } from "../etcd/tokens.ts";
 import { readBody } from "../message/body.ts";
-import { readFields, readStringFields } from "../message/jsonBody.ts";
+import { invalid, readFields, readStringFields } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
 import {
   parseLogIndex,
@@ -307,6 +308,8 @@ async function proof(
   context: Context<Bindings>,
 ): Promise<HttpResponse> {
   const key = readBytesParameter(getQueryString(context), "key");
+  if (isPrivateKey(key))
+    throw invalid("key", "key: private keys have no proofs: expected a key that is not private");
   const isPublic = listKeysWithOption("provable", dependencies.services).some((keys) =>
     isWithin(key, keys),
   );

@@ -20,13 +20,16 @@ import type { Moment, Store } from "../../store/store.ts";
 import { ValueUnavailableError } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { CallError, overloaded } from "../calls/calls.ts";
+import { clientWork } from "../lib/clientWork.ts";
 import type { NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import { toPrefixedHex } from "../proofs/certificates.ts";
 import { encrypt } from "./encrypt.ts";
 import type { BackupHeader, BackupSummary } from "./format.ts";
+import { selectPrivateRecords } from "./privateRecords.ts";
+import type { PrivateSeal } from "./privateSeal.ts";
 import { listSignedState, type SignedState } from "./signedState.ts";
-import { writeBackup } from "./writeBackup.ts";
+import { type BackupContent, writeBackup } from "./writeBackup.ts";
 
 export type OpenBackup = {
   readonly header: BackupHeader;
@@ -62,6 +65,7 @@ export type BackupsOptions = {
   readonly nodeState: NodeState;
   readonly services: readonly AnyService[];
   readonly recipients: readonly string[];
+  readonly privateSeal: PrivateSeal;
   readonly sha256: Sha256;
 };
 
@@ -84,8 +88,12 @@ export function createBackups(options: BackupsOptions): Backups {
       openCount += 1;
       try {
         const state = await (request.isLastSigned === true ? readLastSigned : readState)(options);
+        const sealedState = await sealPrivateState(options, state).catch((error: unknown) => {
+          state.release();
+          throw error;
+        });
         let isClosed = false;
-        return encodeState({ ...options, ...request }, state, () => {
+        return encodeState({ ...options, ...request }, sealedState, () => {
           if (isClosed) return;
           isClosed = true;
           openCount -= 1;
@@ -188,9 +196,34 @@ function* listNoFiles(): Steps<readonly string[]> {
   return [];
 }
 
+type SealedState = SignedState<Details> & Pick<BackupContent, "sealed">;
+
+/** Takes the private records out of the state's lists. */
+async function sealPrivateState(
+  { services, privateSeal }: BackupsOptions,
+  state: SignedState<Details>,
+): Promise<SealedState> {
+  const { open, sealed: records } = await clientWork.runSteps(
+    selectPrivateRecords(state, services),
+  );
+  const count = records.data.length + records.system.length;
+  if (count === 0) return state;
+  const { chainId, contract, checkpoint } = state.certified;
+  const { index, genesis } = state.extra;
+  const cluster = { chainId, contract, genesis };
+  const sealer = await privateSeal.createSealer({
+    stateHash: checkpoint.stateHash,
+    index,
+    cluster,
+  });
+  const sizes = { records: count, keys: records.data.length, memoryBytes: records.memoryBytes };
+  const extra = { ...state.extra, private: { ...sealer.seal, ...sizes } };
+  return { ...state, ...open, extra, sealed: { records, sealer } };
+}
+
 function encodeState(
   { service, services, recipients, sha256, acceptsLostValues }: BackupsOptions & BackupRequest,
-  { certified, system, data, extra }: SignedState<Details>,
+  { certified, system, data, sealed, extra }: SealedState,
   close: () => void,
 ): OpenBackup {
   const { fileNames, newestRevision, ...details } = extra;
@@ -218,7 +251,8 @@ function encodeState(
   }
 
   async function* readChunks(): AsyncGenerator<Uint8Array, void> {
-    const plaintext = writeBackup({ header, system, data, files: readFiles(), sha256, onLost });
+    const files = readFiles();
+    const plaintext = writeBackup({ header, system, data, sealed, files, sha256, onLost });
     for await (const chunk of recipients.length > 0 ? encrypt(recipients, plaintext) : plaintext) {
       hash.update(chunk);
       bytes += chunk.length;
@@ -239,6 +273,7 @@ function encodeState(
       newestRevision,
       recipients,
       bytes,
+      ...(header.private && { private: header.private }),
       sha256: hash.copy().digest("hex"),
     }),
     lostKeys,

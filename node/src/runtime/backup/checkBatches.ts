@@ -9,7 +9,8 @@ import type { StagedValues } from "../../stateMachine/backup/switchToStaged.ts";
 import { internalPrefix } from "../../stateMachine/etcd/visibleKeys.ts";
 import { type Bytes, noBytes } from "../../store/bytes.ts";
 import { memorySize } from "../../store/keyspace.ts";
-import { createKeyListHasher } from "../../store/stateHash.ts";
+import { isPrivateRecord } from "../../store/privateKeys.ts";
+import { createKeyListHasher, hashPrivateRecord } from "../../store/stateHash.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
 import { StoredVersion } from "../../store/storedValues.ts";
@@ -35,14 +36,22 @@ export function* checkBatches(
 ): Steps<CheckedBatches> {
   const hasher = createKeyListHasher(sha256);
   const totals: Totals = { renumbered: 0, lostCount: 0, memoryBytes: 0 };
-  let [count, lastRevision, isInOrder] = [0, 0, true];
+  let [count, lastRevision, lastPrivateRevision, isInOrder] = [0, 0, 0, true];
 
   function add(kind: RecordKind, record: Version): void {
     const space = kind === "system" || kind === "withheld" ? "system" : "data";
-    hasher.add(space, record, findValueHash(kind, record, sha256));
+    const isPrivate = isPrivateRecord(space, record.key);
+    if (isPrivate) hasher.addPrivate(hashPrivateRecord(record, sha256));
+    else hasher.add(space, record, findValueHash(kind, record, sha256));
     if (kind === "lost") totals.lostCount += 1;
     else if (kind !== "withheld") totals.memoryBytes += memorySize(record);
     if (kind !== "data" && kind !== "stored") return;
+    if (isPrivate) {
+      // The switch expects them before all other keys of clients.
+      isInOrder &&= lastRevision === 0 && record.modRevision >= lastPrivateRevision;
+      lastPrivateRevision = record.modRevision;
+      return;
+    }
     isInOrder &&= record.modRevision >= lastRevision;
     lastRevision = record.modRevision;
     if (lastRevision <= usedRevision && !record.key.startsWith(internalPrefix))

@@ -4,14 +4,17 @@ import { ClusterError, getErrorMessage } from "../../errors.ts";
 export class RecipientError extends ClusterError<{ readonly code: "backup.recipient" }> {}
 
 /** @throws RecipientError, for example if a typing mistake has broken a recipient's checksum */
-export async function createEncrypter(recipients: readonly string[]) {
+export async function createEncrypter(
+  recipients: readonly string[],
+  variable = "BACKUP_RECIPIENTS",
+) {
   const { Encrypter } = await import("age-encryption");
   const encrypter = new Encrypter();
   for (const recipient of recipients) {
     try {
       encrypter.addRecipient(recipient);
     } catch (error) {
-      const message = `BACKUP_RECIPIENTS: expected public keys as \`age-keygen\` prints them, got ${recipient}: ${getErrorMessage(error)}`;
+      const message = `${variable}: expected public keys as \`age-keygen\` prints them, got ${recipient}: ${getErrorMessage(error)}`;
       throw new RecipientError({ code: "backup.recipient" }, message);
     }
   }

@@ -10,6 +10,16 @@
  * - `file`: the name of an uploaded file. The `part` frames after it have its content.
  * - `end`: the SHA-256 of all bytes before this frame.
  *
+ * Format 2 begins with the line `dstack-cluster backup 2`, and is written only for a state that has private records. Its
+ * header has the field `private`, and three more kinds of frames follow `withheld`:
+ *
+ * - `hidden`: the sealed records whose names are not secret, in the form of `withheld`.
+ * - `sealed`: the number of records (4 bytes), and an age file with these records, each after its keyspace (1). Internal keys
+ *   come first, and then clients' keys in the order of their mod revisions.
+ * - `leaves`: for each sealed record whose name is secret, its two hashes (store/stateHash.ts).
+ *
+ * With `hidden` and `leaves`, the state's hash can be computed without opening anything.
+ *
  * The members' signatures cover all records through the state's hash, and all files through their names, which are
  * hashes too. They do not cover the rest of the header.
  */
@@ -21,6 +31,7 @@ import { certifiedShape, hashSchema } from "../proofs/certified.ts";
 
 export const magicPrefix = "dstack-cluster backup ";
 export const magic = `${magicPrefix}1\n`;
+export const privateMagic = `${magicPrefix}2\n`;
 
 /** A frame's first byte is its index in this list. */
 export const frameKinds = [
@@ -32,6 +43,9 @@ export const frameKinds = [
   "part",
   "end",
   "lost",
+  "hidden",
+  "sealed",
+  "leaves",
 ] as const;
 /**
  * The frames of a download: parts of the file, a frame with the name of each lost key, and then a `BackupSummary` as
@@ -47,7 +61,30 @@ export const frameBytesMax = 8 * 1_024 * 1_024;
 /** The internal keys whose values never leave the enclave. */
 export const withheldKeys: readonly string[] = [secretKey];
 
+/** The internal keys that may be sealed although their names are not secret: stored responses, timers and effects. */
+export const hiddenPrefixes: readonly string[] = [
+  "idempotency/",
+  "service/timer/",
+  "service/effect/",
+];
+
 const count = z.int().nonnegative();
+
+export const sealSchema = z.object({
+  /** The age recipients that can open the private records. The first is the backup's own cluster. */
+  recipients: z
+    .array(z.string().regex(/^age1[0-9a-z]+$/))
+    .max(256)
+    .readonly(),
+  /** An Ed25519 public key. */
+  signer: z.string().regex(/^[0-9a-f]{64}$/),
+  signature: z.string().regex(/^[0-9a-f]{128}$/),
+});
+export type Seal = Readonly<z.output<typeof sealSchema>>;
+
+/** `records` counts the private `keys`, and the internal keys that are sealed with them. */
+const sealedSummarySchema = sealSchema.extend({ records: count, keys: count, memoryBytes: count });
+export type SealedSummary = Readonly<z.output<typeof sealedSummarySchema>>;
 
 export const headerSchema = z.object({
   /** When the state was read, in milliseconds since the Unix epoch. */
@@ -66,6 +103,7 @@ export const headerSchema = z.object({
   /** A block at which the signers were members. */
   block: count,
   certified: z.object(certifiedShape),
+  private: sealedSummarySchema.optional(),
 });
 export type BackupHeader = Readonly<z.output<typeof headerSchema>>;
 
@@ -85,6 +123,8 @@ export const summarySchema = z.object({
   /** The age recipients that can open the file; none if it is not encrypted. */
   recipients: z.array(z.string()).readonly(),
   bytes: count,
+  /** Absent if the state has no private records. `keys` above does not include them. */
+  private: sealedSummarySchema.optional(),
   /** The hash of the stored file, in hex. */
   sha256: z.string(),
 });

@@ -26,6 +26,7 @@ import { CallError } from "../calls/calls.ts";
 import type { NodeApi } from "../nodeApi.ts";
 import { hashSchema, hexSchema } from "../proofs/certified.ts";
 import { requireClusterVersion } from "../state/membersBehind.ts";
+import { type Seal, sealSchema } from "./format.ts";
 import { requireRoom } from "./restoreLimits.ts";
 import {
   createStagedRestore,
@@ -62,7 +63,12 @@ export const stagedRequestSchema = restoreRequestSchema.extend({
     recordCount: count,
     signed: z.strictObject({ stateHash: hashSchema, compacted: count }).nullable(),
   }),
+  /** Present if the batches include sealed ones. */
+  seal: sealSchema.optional(),
 });
+
+type BeginRequest = RestoreRequest &
+  Pick<RestorePlan, "staged"> & { readonly seal?: Seal | undefined };
 
 /** `isAllowed` is the setting of this member. */
 export type RestoreInspection = RestoreReadiness & { readonly isAllowed: boolean };
@@ -72,10 +78,7 @@ export type Restores = StagedRestore & {
   /** Whether this is the ticket of the cluster's restore. The leader decides whether that is enough. */
   acceptsTicket(ticket: string): Promise<boolean>;
   inspect(caller: string | null): Promise<RestoreInspection>;
-  begin(
-    restorer: Restorer,
-    request: RestoreRequest & Pick<RestorePlan, "staged">,
-  ): Promise<RestoreStatus>;
+  begin(restorer: Restorer, request: BeginRequest): Promise<RestoreStatus>;
   /** @param records one character per byte */
   write(
     restorer: Restorer,
@@ -135,12 +138,21 @@ export function createRestores(options: RestoresOptions): Restores {
     async begin({ caller, ticket }, request) {
       const { revision, index, bump, itemCount, permissions, startsOver, staged } = request;
       requireRestoreVersion(staged === undefined ? restoreVersion : stagedRestoreVersion);
-      const obstacle = findObstacle(options, request);
+      const obstacle = findObstacle(options, request) ?? (await checkSeal(options, request));
       if (obstacle !== null)
         throw new CallError({ code: "command.refused", reason: obstacle }, obstacle);
       requireRoom(service.store.size(), request);
       const origin = await compareClusters(options, request.cluster);
-      const plan = { revision, index, bump, itemCount, services: request.services, origin, staged };
+      const plan = {
+        revision,
+        index,
+        bump,
+        itemCount,
+        services: request.services,
+        origin,
+        staged,
+        ...(request.seal && { hasPrivateState: true as const }),
+      };
       return await send(caller, { ticket, step: "begin", plan, permissions, startsOver });
     },
     write: ({ caller, ticket }, { position, count, records }) =>
@@ -176,6 +188,23 @@ function findObstacle(options: RestoresOptions, request: RestoreRequest): string
     return `the backup is from cluster version ${request.clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`;
   }
   return null;
+}
+
+/**
+ * The switch compares all records with the hash that the signature covers. So nothing of a state with private records can
+ * be changed or left out, not even the public rows and timers that steer a service.
+ *
+ * @returns why this cluster cannot take the private state; null if it can, or if there is none
+ */
+async function checkSeal(
+  { privateSeal }: RestoresOptions,
+  { seal, staged, index, cluster }: BeginRequest,
+): Promise<string | null> {
+  if (seal === undefined) return null;
+  const stateHash = staged?.signed?.stateHash;
+  if (stateHash === undefined || cluster === null)
+    return "expected the old cluster and its state's hash, because the backup has private state";
+  return await privateSeal.findObstacle(seal, { stateHash, index, cluster });
 }
 
 async function compareClusters(

@@ -139,6 +139,9 @@ type Uploaded = { readonly key: string; readonly backup: LastBackup };
 
 class WrongNameError extends Error {}
 
+const noStandbyWarning =
+  "no cluster under a new contract can restore this backup's private state: name a standby cluster in PRIVATE_BACKUP_RECIPIENTS";
+
 /**
  * An object's name says whether it is complete, because pruning cannot read it. The name is needed before the first
  * byte, so the upload starts again under the other name as soon as something is missing.
@@ -155,6 +158,7 @@ async function upload(
       log.info({ location: store.locate(key) }, "writing a scheduled backup");
       const chunks = requireRightName(opened, isNamedComplete);
       await store.upload(key, chunks, { expectedBytes: estimateBytes(), signal });
+      if (opened.header.private?.recipients.length === 1) log.warn({}, noStandbyWarning);
       return { key, backup: toLastBackup(opened.summarize(), store.locate(key)) };
     } finally {
       opened.close();

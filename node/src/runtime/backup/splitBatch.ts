@@ -16,6 +16,7 @@ import {
   writeNumber,
   writer,
 } from "../../store/codec.ts";
+import { isPrivateRecord } from "../../store/privateKeys.ts";
 import { writeRecord } from "../../store/snapshot.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -33,6 +34,8 @@ export type SplitBatchOptions = {
   readonly progress: RestoreProgress;
   readonly sha256: Sha256;
   readonly belongsInFile: (key: Bytes, valueBytes: number) => boolean;
+  /** Whether the member has decrypted the batch. Only such a batch may have private records. */
+  readonly isSealed?: boolean;
 };
 
 type RawRecord = Omit<Version, "value" | "salt"> & {
@@ -95,6 +98,8 @@ function isValid(kind: RecordKind, record: RawRecord, options: SplitBatchOptions
   const { key, createRevision, modRevision, version, lease, salt, value } = record;
   if (key === "" || (lease !== "" && (lease.length !== 8 || lease === "\0".repeat(8))))
     return false;
+  const space = kind === "system" || kind === "withheld" ? "system" : "data";
+  if (isPrivateRecord(space, key) && options.isSealed !== true) return false;
   if (kind === "withheld") return withheldKeys.includes(key) && value.length === hashBytes;
   // A value that always stays in memory cannot have been lost by a disk.
   if (kind === "lost")

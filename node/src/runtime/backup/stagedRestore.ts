@@ -16,7 +16,7 @@ import {
   type RestoreStatus,
   replacedReason,
 } from "../../stateMachine/backup/commands.ts";
-import { readProgress } from "../../stateMachine/backup/progress.ts";
+import { type RestoreProgress, readProgress } from "../../stateMachine/backup/progress.ts";
 import {
   findBatch,
   listBatches,
@@ -29,6 +29,7 @@ import type { Member } from "../memberTypes.ts";
 import type { NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import { type CheckedBatches, checkBatches } from "./checkBatches.ts";
+import type { PrivateSeal } from "./privateSeal.ts";
 import { requireRoom } from "./restoreLimits.ts";
 import { splitBatch } from "./splitBatch.ts";
 
@@ -40,8 +41,16 @@ export type SwitchStatus = RestoreStatus & { readonly missing?: readonly number[
 
 /** Both functions throw CallError. */
 export type StagedRestore = {
-  /** @param bytes records as in splitBatch.ts; they are overwritten */
-  stage(restorer: Restorer, position: number, bytes: Uint8Array): Promise<RestoreStatus>;
+  /**
+   * @param bytes records as in splitBatch.ts; they are overwritten
+   * @param isSealed whether the bytes are instead the age file of a `sealed` frame
+   */
+  stage(
+    restorer: Restorer,
+    position: number,
+    bytes: Uint8Array,
+    isSealed?: boolean,
+  ): Promise<RestoreStatus>;
   /** Repeat this until the phase is `switched`. */
   switch(restorer: Restorer): Promise<SwitchStatus>;
 };
@@ -50,6 +59,7 @@ export type StagedRestoreOptions = {
   readonly service: Pick<NodeApi, "store">;
   readonly nodeState: NodeState;
   readonly sha256: Sha256;
+  readonly privateSeal: PrivateSeal;
   readonly clock?: { nowMs(): number; pause(ms: number): Promise<unknown> };
 };
 
@@ -107,7 +117,8 @@ async function stage(
   context: Context,
   { caller, ticket }: Restorer,
   position: number,
-  bytes: Uint8Array,
+  received: Uint8Array,
+  isSealed = false,
 ): Promise<RestoreStatus> {
   const { service, sha256, send } = context;
   const progress = await service.store.read("linearizable", (_store, _moment, lookup) =>
@@ -117,7 +128,10 @@ async function stage(
   if (progress.ticketHash !== sha256(Buffer.from(ticket, "latin1"))) throw refusal(replacedReason);
   const { files } = requireMember(context);
   const { belongsInFile } = files.staged;
-  const split = await clientWork.runSteps(splitBatch(bytes, { progress, sha256, belongsInFile }));
+  const bytes = isSealed ? await unseal(context, progress, received) : received;
+  const split = await clientWork.runSteps(
+    splitBatch(bytes, { progress, sha256, belongsInFile, isSealed }),
+  );
   if (split === null || split.count === 0) throw refusal("expected the records of a backup");
   const { count, index, values } = split;
   const { length } = values;
@@ -138,6 +152,19 @@ async function stage(
     throw unavailable(`the values could not be stored: ${getErrorMessage(error)}`);
   });
   return status;
+}
+
+async function unseal(
+  { privateSeal }: Context,
+  { hasPrivateState }: RestoreProgress,
+  sealed: Uint8Array,
+): Promise<Uint8Array> {
+  if (!hasPrivateState) throw refusal("expected no private state in this restore");
+  const bytes = await privateSeal.decrypt(sealed);
+  if (bytes !== null) return bytes;
+  throw refusal(
+    `${damagedReason}: this cluster cannot open its private state; restore another one with --start-over`,
+  );
 }
 
 type StagingState = NonNullable<Awaited<ReturnType<typeof readStaging>>>;

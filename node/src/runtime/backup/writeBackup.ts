@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { type Bytes, noBytes } from "../../store/bytes.ts";
 import { writer, writtenSoFar } from "../../store/codec.ts";
+import { isPrivateRecord } from "../../store/privateKeys.ts";
 import { writeRecord } from "../../store/snapshot.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -9,12 +10,23 @@ import { isLost, loadAhead, needsLoading, type StoredVersion } from "../../store
 import type { Version } from "../../store/version.ts";
 import { hashValue } from "../../store/writes.ts";
 import { clientWork } from "../lib/clientWork.ts";
-import { type BackupHeader, encodeFrame, frameKinds, magic, withheldKeys } from "./format.ts";
+import {
+  type BackupHeader,
+  encodeFrame,
+  frameKinds,
+  magic,
+  privateMagic,
+  withheldKeys,
+} from "./format.ts";
+import { type PrivateRecords, writePrivateRecords } from "./privateRecords.ts";
+import type { Sealer } from "./privateSeal.ts";
 
 export type BackupContent = {
   readonly header: BackupHeader;
   readonly system: readonly Version[];
   readonly data: readonly Version[];
+  /** Absent if the state has no private records. */
+  readonly sealed?: { readonly records: PrivateRecords; readonly sealer: Sealer } | undefined;
   /** The uploaded files, each with its verified content. */
   readonly files: AsyncIterable<{ readonly name: string; readonly parts: readonly Uint8Array[] }>;
   readonly sha256: Sha256;
@@ -38,15 +50,18 @@ export async function* writeBackup(content: BackupContent): AsyncGenerator<Uint8
 }
 
 async function* writeContent(content: BackupContent): AsyncGenerator<Uint8Array, void> {
-  const { header, system, data, files, sha256 } = content;
+  const { header, system, data, sealed, files, sha256 } = content;
   const isWithheld = ({ key }: Version) => withheldKeys.includes(key);
-  const withheld = system.filter(isWithheld).map((record) => {
-    const valueHash = hashValue({ salt: record.salt, value: record.value ?? noBytes }, sha256);
-    return replaceValue(record, valueHash);
-  });
-  yield Buffer.from(magic);
+  const withhold = (records: readonly Version[]) =>
+    clientWork.runSteps(replaceByHashes(records, sha256));
+  yield Buffer.from(sealed === undefined ? magic : privateMagic);
   yield encodeFrame(frameKinds, "header", JSON.stringify(header));
-  yield* writeList("withheld", withheld);
+  yield* writeList("withheld", await withhold(system.filter(isWithheld)));
+  if (sealed !== undefined) {
+    const hidden = sealed.records.system.filter(({ key }) => !isPrivateRecord("system", key));
+    yield* writeList("hidden", await withhold(hidden));
+    yield* writePrivateRecords(sealed.records, sealed.sealer, sha256);
+  }
   yield* writeList(
     "system",
     system.filter((record) => !isWithheld(record)),
@@ -68,6 +83,15 @@ async function* writeContent(content: BackupContent): AsyncGenerator<Uint8Array,
   }
 }
 
+function* replaceByHashes(records: readonly Version[], sha256: Sha256): Steps<readonly Version[]> {
+  const replaced: Version[] = [];
+  for (const record of records) {
+    const valueHash = hashValue({ salt: record.salt, value: record.value ?? noBytes }, sha256);
+    if (replaced.push(replaceValue(record, valueHash)) % recordsAtOnce === 0) yield;
+  }
+  return replaced;
+}
+
 /** A copy without the salt. It does not read the record's own value. */
 export function replaceValue(record: Version, value: Bytes): Version {
   const { key, createRevision, modRevision, version, lease } = record;
@@ -84,7 +108,7 @@ export function replaceValue(record: Version, value: Bytes): Version {
 }
 
 async function* writeList(
-  kind: "withheld" | "system" | "data" | "lost",
+  kind: "withheld" | "hidden" | "system" | "data" | "lost",
   records: readonly Version[],
   onLost?: (record: StoredVersion) => void,
 ): AsyncGenerator<Uint8Array, void> {

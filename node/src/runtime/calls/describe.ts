@@ -3,6 +3,7 @@ import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import {
   decodeOpenWrites,
+  isConcealed,
   isSealed,
   type OpenWrite,
   readSealedValues,
@@ -35,8 +36,12 @@ export function describePayload(payload: Uint8Array, mayRead: MayRead): unknown 
   return { writes: described, ...author };
 }
 
-/** Callers who may read a key may know who wrote it. The cluster's own keys reveal no author. */
+/**
+ * Callers who may read a key may know who wrote it. The cluster's own keys reveal no author, and nobody learns the author of
+ * private writes.
+ */
 export function mayKnowAuthor(writes: readonly OpenWrite[], mayRead: MayRead): boolean {
+  if (writes.some(isConcealed)) return false;
   const changed = writes.flatMap((write) => {
     if (write.kind === "put") return { key: write.key, space: write.space };
     return write.kind === "delete" ? { key: write.from, space: write.space } : [];

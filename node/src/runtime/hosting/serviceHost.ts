@@ -66,7 +66,8 @@ export function reportServiceFailure(
 /** A full store is not the service's fault, and is logged separately. */
 function isStoreFull(error: unknown): boolean {
   try {
-    return error instanceof EtcdError && error.message === errors.noSpace[0];
+    // The error for the limit on private keys begins in the same way.
+    return error instanceof EtcdError && error.message.startsWith(errors.noSpace[0]);
   } catch {
     // A service may throw an object that throws when it is examined.
     return false;

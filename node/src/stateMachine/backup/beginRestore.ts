@@ -9,6 +9,7 @@ import {
   singleKey,
   toBytes,
 } from "../../store/bytes.ts";
+import { isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { fromUtf8 } from "../../store/utf8.ts";
 import { allLeases } from "../etcd/leases.ts";
@@ -28,7 +29,7 @@ type Begin = Extract<RestoreCommand, { readonly step: "begin" }>;
 const allKeys: Interval = { from: noBytes, to: null };
 /** The internal keys that belong to the data which a restore replaces. */
 const replacedPrefixes = [
-  ...["idempotency/", "lease/", "compaction", "restore/"],
+  ...["idempotency/", "lease/", "compaction", "restore/", "private/", "privateLimit/"],
   // A backup of the empty cluster must not count as a backup of the restored data.
   "backup/",
   ...["service/timer/", "service/effect/", "service/sent/"],
@@ -60,6 +61,7 @@ export function* describeContent(
   }
 
   const key = yield* findKey("data", allKeys, isAutomatic);
+  if (key !== null && isPrivateKey(key)) return "it has private keys";
   if (key !== null) return `it has the key ${JSON.stringify(fromUtf8(key) ?? key).slice(0, 200)}`;
   const user = yield* findKey("system", prefixInterval(userPrefix), isOwn);
   if (user !== null) return `it has the user ${user.slice(userPrefix.length)}`;

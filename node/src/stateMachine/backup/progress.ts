@@ -29,6 +29,8 @@ export type RestorePlan = {
   readonly origin: RestoreOrigin;
   /** Absent if the records are replayed through the log, as the first `restore` command sends them. */
   readonly staged?: StagedPlan | undefined;
+  /** Set by the member that has checked the signature of the backup's private state. Otherwise private records are refused. */
+  readonly hasPrivateState?: true | undefined;
 };
 
 export type StagedPlan = {

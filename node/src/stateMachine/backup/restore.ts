@@ -9,6 +9,7 @@
  */
 import { type Interval, singleKey } from "../../store/bytes.ts";
 import { encodeLatin1 } from "../../store/codec.ts";
+import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
 import { toUtf8 } from "../../store/utf8.ts";
@@ -169,13 +170,15 @@ function* inspect(
 
 function* findRefusal(
   transaction: Transaction,
-  { permissions, startsOver }: Extract<RestoreCommand, { readonly step: "begin" }>,
+  { plan, permissions, startsOver }: Extract<RestoreCommand, { readonly step: "begin" }>,
   unfinished: RestoreProgress | null,
   { automaticKeys = [] }: RestoreOptions,
 ): Steps<string | null> {
   if (readClusterVersion(transaction.store) < restoreVersion) {
     return `a restore needs cluster version ${restoreVersion}: upgrade all members first`;
   }
+  if (plan.hasPrivateState && transaction.lookup(privateStateKey) === null)
+    return "this cluster does not protect private state yet: upgrade all members first";
   if (permissions === "external" && !isEnabled(transaction.lookup)) {
     return "the old cluster had permissions on, and its root password is not in the backup, so anybody could read the restored keys: turn permissions on first, with `etcdctl user add root && etcdctl auth enable`";
   }

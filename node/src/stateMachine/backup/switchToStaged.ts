@@ -7,6 +7,7 @@
  */
 import { type Bytes, noBytes, singleKey, toBytes } from "../../store/bytes.ts";
 import { deleteKeys, put, replay, versionAt } from "../../store/keyspace.ts";
+import { isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { currentMoment, type Store } from "../../store/store.ts";
 import { StoredVersion, type ValueFile } from "../../store/storedValues.ts";
@@ -40,10 +41,26 @@ export function* switchToStaged(store: Store, values: StagedValues | undefined):
   const revision = before.system + 1;
   const batches = listBatches(store, before.system);
   const obsoleteKeys: Bytes[] = [];
-  let count = 0;
+  const privateRecords: Version[] = [];
+  let [count, privateCount] = [0, 0];
+
+  /** The private keys are staged before the others, but the store needs all keys in the order of their revisions. */
+  function* replayPrivateUpTo(modRevision: number): Steps<void> {
+    for (let next = privateRecords[privateCount]; next; next = privateRecords[privateCount]) {
+      if (next.modRevision > modRevision) return;
+      replay(data, renumber(next, before.data + 1));
+      privateCount += 1;
+      if (privateCount % insertedAtOnce === 0) yield;
+    }
+  }
+
   for (const batch of batches) {
     for (const [kind, record] of readBatch(batch, values.open)) {
-      if (kind === "data" || kind === "stored") replay(data, renumber(record, before.data + 1));
+      if (kind === "data" && isPrivateKey(record.key)) privateRecords.push(record);
+      else if (kind === "data" || kind === "stored") {
+        if (privateCount < privateRecords.length) yield* replayPrivateUpTo(record.modRevision);
+        replay(data, renumber(record, before.data + 1));
+      }
       if (kind === "system") put(system, { ...record, value: record.value ?? noBytes }, revision);
       // Otherwise the end of the lease would delete a later key of the same name.
       if (kind === "lost" && record.lease !== "")
@@ -52,6 +69,7 @@ export function* switchToStaged(store: Store, values: StagedValues | undefined):
       if (count % insertedAtOnce === 0) yield;
     }
   }
+  yield* replayPrivateUpTo(Number.POSITIVE_INFINITY);
   for (const key of obsoleteKeys) yield void deleteKeys(system, singleKey(key), revision);
   for (const keys of [stagedKeys, singleKey(switchKey)]) deleteKeys(system, keys, revision);
   values.adopt(batches);

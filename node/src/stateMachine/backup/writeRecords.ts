@@ -1,6 +1,7 @@
 /** Writes a batch of a backup's records. This file decides which internal keys come along into a new cluster. */
 import type { Bytes } from "../../store/bytes.ts";
 import { encodeLatin1, reader, readNumber } from "../../store/codec.ts";
+import { isPrivateRecord, privateStateKey } from "../../store/privateKeys.ts";
 import { readRecord } from "../../store/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
 import { spaces } from "../../store/writes.ts";
@@ -12,6 +13,7 @@ import type { RestoreProgress } from "./progress.ts";
 /** Internal keys that describe the old members, their log or their backups, and not the data. */
 const skippedPrefixes = [
   ...["clusterVersion", "memberFormats", "compaction", "alarm/", "backup/", "restore/"],
+  privateStateKey,
   // The holder of a backup must not be able to make tokens.
   "auth/secret",
   // Without these, every lease gets its full TTL, in which its holder can find the new cluster.
@@ -33,6 +35,7 @@ export function* writeRecords(
     const space = spaces[readNumber(input, 1)];
     const { key, value, lease, createRevision, modRevision, version } = readRecord(input);
     if (input.failed || space === undefined || key === "" || value === null) return null;
+    if (isPrivateRecord(space, key) && !progress.hasPrivateState) return null;
     if (space === "system") {
       if (isRestored(key, progress)) transaction.put("system", key, value);
     } else {

@@ -128,6 +128,21 @@ export const errors = {
   unknownService: ["unknown service", codes.notFound],
   compressed: ["grpc: compressed messages are not supported", codes.unimplemented],
   noSpace: ["etcdserver: mvcc: database space exceeded", codes.resourceExhausted],
+  /** Not in etcd. */
+  privateLimit: [
+    "etcdserver: mvcc: database space exceeded: the private keys have reached their limit; delete some, or ask root to raise it",
+    codes.resourceExhausted,
+  ],
+  /** Not in etcd. */
+  privateUnavailable: [
+    "etcdserver: private state is not available yet: expected all members to run 0.4.0 or later, and no earlier keys under dstack-cluster/.private/",
+    codes.unavailable,
+  ],
+  /** Not in etcd. */
+  foreignLease: [
+    "etcdserver: permission denied: a private key needs a lease that its own app was granted",
+    codes.permissionDenied,
+  ],
   tooManyRequests: ["etcdserver: too many requests", codes.resourceExhausted],
   /** Not in etcd. */
   noAnswerRoom: [
@@ -167,7 +182,7 @@ export function findStatusCode(text: string): number {
 
 /** Whether this is an authentication or permission error, as opposed to an error in the request itself. */
 export function isDenial({ message }: Error): boolean {
-  return [errors.permissionDenied, errors.guardedKey, errors.userEmpty].some(
+  return [errors.permissionDenied, errors.guardedKey, errors.foreignLease, errors.userEmpty].some(
     ([text]) => text === message,
   );
 }

@@ -6,6 +6,7 @@
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import { type Keyspace, readKeyPage } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
+import { forgetLeaseOwner, recordLeaseOwner } from "../private/privateLeases.ts";
 import type { Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import {
@@ -16,7 +17,6 @@ import {
   recordRenewal,
   updateCheckpoint,
 } from "./leaseCheckpoints.ts";
-import { allRights } from "./rights.ts";
 
 /** The prefix of all records about leases. */
 export const leasePrefix = toBytes("lease/");
@@ -54,7 +54,7 @@ export function visitLeaseKeys(
  */
 export function* requireWriteOnLeaseKeys(transaction: Transaction, lease: Bytes): Steps<void> {
   const { rights } = transaction;
-  if (rights === allRights) return;
+  if (rights.isUnrestricted) return;
   const keyBounds: { first?: Bytes; last?: Bytes } = {};
   yield* visitLeaseKeys(transaction, lease, (key) => {
     keyBounds.first ??= key;
@@ -124,6 +124,7 @@ export function isGranted({ get }: Transaction, lease: Bytes): boolean {
 /** @param ttl in seconds */
 export function grant(transaction: Transaction, lease: Bytes, ttl: number): void {
   transaction.put("system", leaseRecordKey(lease), toBytes(String(ttl)));
+  recordLeaseOwner(transaction, lease);
   // The leader may still have a timer for an earlier lease with this id.
   transaction.leaseTimes.renew(lease, ttl);
   if (isLong(ttl)) recordGrant(transaction, lease);
@@ -201,6 +202,7 @@ export function* revoke(transaction: Transaction, lease: Bytes): Steps<boolean> 
   yield* transaction.deleteInSteps("system", { from, to });
   transaction.delete("system", singleKey(leaseRecordKey(lease)));
   forgetRenewal(transaction, lease);
+  forgetLeaseOwner(transaction, lease);
   transaction.leaseTimes.markRevoked(lease);
   return false;
 }

@@ -1,10 +1,12 @@
 /**
  * etcd's users, roles and permissions on ranges of keys, stored next to the clients' keys.
  *
- * Until permissions are enabled, everybody may do everything. A user with the role `root` may always do everything.
+ * Until permissions are enabled, everybody may do everything. A user with the role `root` may always do everything. Private
+ * keys are the exception to both: no role and no permission covers them.
  */
-import { type Bytes, type Interval, toBytes } from "../../store/bytes.ts";
+import { type Bytes, type Interval, prefixInterval, toBytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
+import { isPrivateKey, privatePrefix, privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
 import { isRestoring } from "../backup/progress.ts";
 import { EtcdError } from "./errors.ts";
@@ -27,7 +29,15 @@ export type Role = { readonly permissions: readonly Permission[] };
 /** Reads the value of a system key; null if it is not set. */
 export type Lookup = (key: Bytes) => Bytes | null;
 
+/**
+ * An interval that begins among the private keys must lie within the caller's own. Any other interval is checked as if
+ * there were no private keys, so read and delete only its `visibleIntervals`.
+ */
 export type Rights = {
+  /** Whether the caller may do everything, except with private keys. */
+  readonly isUnrestricted: boolean;
+  /** The prefix of the caller's private keys; null if it has none. */
+  readonly privatePrefix: Bytes | null;
   /** @throws EtcdError permissionDenied, userEmpty */
   requireRead(interval: Interval): void;
   /** @throws EtcdError permissionDenied, userEmpty */
@@ -39,6 +49,8 @@ export type Rights = {
 };
 
 export const rootRole = "root";
+/** A workload has private keys if the contract grants it this role. A grant by root does not count. */
+export const privateRole = "private";
 /**
  * The user for programs that run next to the nodes, in the members' own CVMs. Its name contains no compose hash, so it
  * stays the same across releases. It exists in every store, and may read and write the keys that begin with
@@ -185,6 +197,8 @@ function asciiJson(value: unknown): string {
 
 const allow = (): void => undefined;
 export const allRights: Rights = {
+  isUnrestricted: true,
+  privatePrefix: null,
   requireRead: allow,
   requireWrite: allow,
   requireRoot: allow,
@@ -193,13 +207,46 @@ export const allRights: Rights = {
 
 /** @param caller the user's name from the token or certificate; null if there is none */
 export function resolveRights(lookup: Lookup, caller: string | null): Rights {
-  const rights = resolveGrantedRights(lookup, caller);
+  const rights = withPrivateKeys(resolveGrantedRights(lookup, caller), lookup, caller);
   if (!isRestoring(lookup)) return rights;
   // A client must not take half of the keys for all of them.
   const refuse = (): never => {
     throw new EtcdError("restoring");
   };
-  return { ...rights, requireRead: refuse, requireWrite: refuse };
+  return { ...rights, isUnrestricted: false, requireRead: refuse, requireWrite: refuse };
+}
+
+function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null): Rights {
+  const ownPrefix = caller === null ? null : findPrivatePrefix(lookup, caller);
+  const require = (requireGranted: Rights["requireRead"]) => (interval: Interval) => {
+    if (!isPrivateKey(interval.from)) return requireGranted(interval);
+    if (lookup(privateStateKey) === null) {
+      if (ownPrefix !== null) throw new EtcdError("privateUnavailable");
+      // An earlier release may have stored ordinary keys here.
+      return requireGranted(interval);
+    }
+    const isOwn =
+      ownPrefix !== null &&
+      interval.from.startsWith(ownPrefix) &&
+      covers([prefixInterval(ownPrefix)], interval);
+    if (!isOwn) throw new EtcdError("permissionDenied");
+  };
+  return {
+    isUnrestricted: granted.isUnrestricted,
+    privatePrefix: ownPrefix,
+    requireRead: require(granted.requireRead),
+    requireWrite: require(granted.requireWrite),
+    requireRoot: granted.requireRoot,
+    requireUser: granted.requireUser,
+  };
+}
+
+/** All compose hashes of one app share its prefix, so that it keeps its keys when it is upgraded. */
+function findPrivatePrefix(lookup: Lookup, caller: string): Bytes | null {
+  const [, appId] = /^([0-9a-f]{40})\/[0-9a-f]{64}$/.exec(caller) ?? [];
+  if (appId === undefined) return null;
+  const roles = parseJson(readContractRoles(lookup, caller)) as readonly string[];
+  return roles.includes(privateRole) ? toBytes(`${privatePrefix}apps/${appId}/`) : null;
 }
 
 function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
@@ -209,7 +256,14 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
     const refuse = (): never => {
       throw new EtcdError("userEmpty");
     };
-    return { requireRead: refuse, requireWrite: refuse, requireRoot: refuse, requireUser: refuse };
+    return {
+      isUnrestricted: false,
+      privatePrefix: null,
+      requireRead: refuse,
+      requireWrite: refuse,
+      requireRoot: refuse,
+      requireUser: refuse,
+    };
   }
   if (roles.includes(rootRole)) return allRights;
   const permissions = roles.flatMap((role) => readRole(lookup, role)?.permissions ?? []);
@@ -219,6 +273,8 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
     if (!covers(granted.map(permissionRange), interval)) throw new EtcdError("permissionDenied");
   };
   return {
+    isUnrestricted: false,
+    privatePrefix: null,
     requireRead: require("READ"),
     requireWrite: require("WRITE"),
     requireUser: allow,

@@ -5,6 +5,7 @@ import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
+import { requireLeaseOwner } from "../private/privateLeases.ts";
 import { requireMemory } from "../quota.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm, setAlarm } from "./alarms.ts";
@@ -99,6 +100,7 @@ export const storeHandlers = {
     transaction.rights.requireUser();
     const lease = encodeLeaseId(ID);
     if (!leaseExists(transaction, lease)) throw new EtcdError("leaseNotFound");
+    requireLeaseOwner(transaction, lease);
     yield* requireWriteOnLeaseKeys(transaction, lease);
     return { more: yield* revoke(transaction, lease) };
   }),
@@ -125,7 +127,8 @@ export const storeHandlers = {
   },
   /**
    * The leader answers keep-alive and time-to-live calls without a log entry, unless they must be ordered through the
-   * log (runtime/state/leaseCalls.ts). As in etcd, anyone who knows a lease's id may renew it.
+   * log (runtime/state/leaseCalls.ts). As in etcd, anyone who knows a lease's id may renew it. The member that receives
+   * the call checks the leases that have an owner.
    */
   "etcd/lease-keep-alive": handler(
     leaseKeepAliveRequest,

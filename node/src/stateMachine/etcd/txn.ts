@@ -4,10 +4,12 @@
  */
 import { type Bytes, type Interval, isWithin, noBytes, singleKey } from "../../store/bytes.ts";
 import { type KeyPage, readKeyPage } from "../../store/keyspace.ts";
+import { isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { loadValues, visitLoaded } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { entryBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
+import { readLeaseOwner, requireLeaseOwner } from "../private/privateLeases.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm } from "./alarms.ts";
 import { EtcdError, type EtcdErrorName } from "./errors.ts";
@@ -21,7 +23,7 @@ import {
 import { attach, detach, isGranted, requireWriteOnLeaseKeys } from "./leases.ts";
 import { create } from "./message.ts";
 import { type ReadView, range, resolveRevision, sortsAll, toInterval } from "./range.ts";
-import { allRights, type Rights } from "./rights.ts";
+import type { Rights } from "./rights.ts";
 import {
   type Compare,
   createHeader,
@@ -393,13 +395,16 @@ export function readsPreviousValue({ prev_kv, ignore_value }: PutRequest): boole
 
 /** Whether the caller's rights to all other keys of the put's lease have to be checked. */
 export function checksLeasedKeys({ rights }: Transaction, { lease }: PutRequest): boolean {
-  return lease !== 0n && rights !== allRights;
+  return lease !== 0n && !rights.isUnrestricted;
 }
 
-function requireLease(transaction: Transaction, { lease }: PutRequest): void {
-  if (lease !== 0n && !isGranted(transaction, encodeLeaseId(lease))) {
-    throw new EtcdError("leaseNotFound");
-  }
+function requireLease(transaction: Transaction, { key, lease: id }: PutRequest): void {
+  if (id === 0n) return;
+  const lease = encodeLeaseId(id);
+  if (!isGranted(transaction, lease)) throw new EtcdError("leaseNotFound");
+  requireLeaseOwner(transaction, lease);
+  if (isPrivateKey(key) && readLeaseOwner(transaction.lookup, lease) === null)
+    throw new EtcdError("foreignLease");
 }
 
 /** A put that keeps the key's value or lease needs the key to exist. */

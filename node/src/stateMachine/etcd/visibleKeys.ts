@@ -5,21 +5,26 @@
  *
  * The internal keys stay in the clients' keyspace and share its revisions. So a revision from any response is valid for
  * any key, and one transaction, proof or receipt covers keys of both kinds.
+ *
+ * Private keys are covered only by an interval that begins among them, and only their owner has the right to one.
  */
 import { type Interval, intersect, prefixInterval, toBytes } from "../../store/bytes.ts";
+import { isPrivateKey, privateKeys } from "../../store/privateKeys.ts";
 
 const internalName = "dstack-cluster";
 export const internalPrefix = toBytes(`${internalName}/`);
 const internalKeys = { from: internalPrefix, to: toBytes(`${internalName}0`) };
-const clientIntervals: readonly Interval[] = [
-  { from: toBytes(""), to: internalKeys.from },
-  { from: internalKeys.to, to: null },
-];
 
 /** The parts of a client's interval that its call covers, in order. */
 export function visibleIntervals(interval: Interval): readonly Interval[] {
-  if (intersect(interval, internalKeys) === null || namesInternalKeys(interval)) return [interval];
-  return clientIntervals.flatMap((side) => intersect(interval, side) ?? []);
+  if (intersect(interval, internalKeys) === null || isPrivateKey(interval.from)) return [interval];
+  return subtract(interval, namesInternalKeys(interval) ? privateKeys : internalKeys);
+}
+
+function subtract(interval: Interval, { from, to }: Interval): readonly Interval[] {
+  if (intersect(interval, { from, to }) === null) return [interval];
+  const sides = [{ from: toBytes(""), to: from }, ...(to === null ? [] : [{ from: to, to: null }])];
+  return sides.flatMap((side) => intersect(interval, side) ?? []);
 }
 
 /**

@@ -48,6 +48,17 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
     effect: "root can fill the empty cluster with any data",
     expected: "off",
   },
+  PRIVATE_BACKUP_RECIPIENTS: {
+    safe: /^$/,
+    effect:
+      "whoever has these keys can read private state, so each must be a cluster that you trust",
+    expected: "",
+  },
+  PRIVATE_BACKUP_SIGNERS: {
+    safe: /^$/,
+    effect: "whoever has these keys can supply the private state of a restore",
+    expected: "",
+  },
   DOCKER_SOCKET: {
     safe: /^$/,
     effect: "the node is root in its CVM, and users can run programs there",

@@ -70,6 +70,7 @@ test("puts with a lease do not each check the permissions of all of the lease's 
   const allowed = () => undefined;
   const limited = {
     ...allRights,
+    isUnrestricted: false,
     requireWrite: ({ from }: { from: string }) => checkedKeys.push(from),
   };
   expect(putOnLease({ ...limited, requireRead: allowed })).toBe(1);
@@ -83,7 +84,9 @@ test("a caller who may not write one key of a lease cannot attach keys to it", (
       throw new EtcdError("permissionDenied");
     }
   };
-  expect(() => putOnLease({ ...allRights, requireWrite })).toThrow("permission denied");
+  expect(() => putOnLease({ ...allRights, isUnrestricted: false, requireWrite })).toThrow(
+    "permission denied",
+  );
 });
 
 const key = toBytes("a");

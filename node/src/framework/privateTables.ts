@@ -1,0 +1,73 @@
+/** The rules for a service that has private tables (docs/private-state.md). */
+import { ClusterError } from "../errors.ts";
+import { EtcdError, errors } from "../stateMachine/etcd/errors.ts";
+import type { Lookup } from "../stateMachine/etcd/rights.ts";
+import { toBytes } from "../store/bytes.ts";
+import { isPrivateKey, privateStateKey } from "../store/privateKeys.ts";
+import { TemporaryRefusal } from "./refusal.ts";
+import type { FieldOptions, Fields } from "./tables.ts";
+
+type Declared = { readonly name: string; readonly fields: Fields };
+
+/** Cached, because every call of a service needs it. */
+const isPrivateByFields = new WeakMap<Fields, boolean>();
+
+export function hasPrivateFields({ fields }: Pick<Declared, "fields">): boolean {
+  let isPrivate = isPrivateByFields.get(fields);
+  if (isPrivate !== undefined) return isPrivate;
+  isPrivate = Object.values(fields).some(({ options }) => options.private === true);
+  isPrivateByFields.set(fields, isPrivate);
+  return isPrivate;
+}
+
+/** @throws Error if the options would show a private field, or put another field among the private keys */
+export function requireValidPrivacy(description: string, options: FieldOptions): void {
+  if (isPrivateKey(toBytes(`${options.key}/`)))
+    throw new Error(`${description}: its key is reserved: expected the option private instead`);
+  if (options.private !== true) return;
+  const conflict = (["key", "provable", "automatic"] as const).find(
+    (option) => (options[option] ?? false) !== false,
+  );
+  if (conflict !== undefined)
+    throw new Error(`${description} is private, so it cannot have the option ${conflict}`);
+}
+
+/** Until private keys are protected, root could have written the rows. @throws TemporaryRefusal */
+export function requirePrivateState(service: Declared, lookup: Lookup): void {
+  if (!hasPrivateFields(service) || lookup(privateStateKey) !== null) return;
+  const detail = errors.privateUnavailable[0].replace("etcdserver: ", "");
+  throw new TemporaryRefusal(503, "private.unavailable", { detail });
+}
+
+const originals = new WeakMap<object, unknown>();
+
+/**
+ * An error's message may quote a row or its id, and reaches the log and the caller. So for a service with private tables,
+ * this returns an error that has only the type and the stack frames. The node's own errors are returned as they are.
+ */
+export function concealError(service: Pick<Declared, "fields">, error: unknown): unknown {
+  if (!hasPrivateFields(service)) return error;
+  const concealed = new Error("the message is withheld, because the service has private tables");
+  let frames: readonly string[] = [];
+  try {
+    if (error instanceof EtcdError || error instanceof ClusterError) return error;
+    if (error instanceof Error) {
+      if (originals.has(error)) return error;
+      const { name, message, stack = "" } = error;
+      const head = `${message}\n`;
+      concealed.name = name;
+      const rest = stack.includes(head) ? stack.slice(stack.indexOf(head) + head.length) : "";
+      frames = rest.split("\n").filter((line) => line.startsWith("    at "));
+    }
+  } catch {
+    // A service may throw an object that throws when it is examined.
+  }
+  concealed.stack = [`${concealed.name}: ${concealed.message}`, ...frames].join("\n");
+  originals.set(concealed, error);
+  return concealed;
+}
+
+/** The error that `concealError` has replaced, for tests of services. */
+export function revealError(error: unknown): unknown {
+  return error instanceof Error && originals.has(error) ? originals.get(error) : error;
+}

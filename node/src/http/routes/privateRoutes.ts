@@ -1,0 +1,87 @@
+/** The routes that describe private state, and limit it (docs/private-state.md). */
+import type { Context } from "hono";
+import { z } from "zod";
+import { CallError } from "../../runtime/calls/calls.ts";
+import { errors } from "../../stateMachine/etcd/errors.ts";
+import { resolveRights } from "../../stateMachine/etcd/rights.ts";
+import { listOwners, ownerPattern } from "../../stateMachine/private/owners.ts";
+import { type LimitCommand, privateLimitService } from "../../stateMachine/private/setLimit.ts";
+import { privateStateKey } from "../../store/privateKeys.ts";
+import { createDenialHandler, identifyCaller } from "../auth/caller.ts";
+import { readBody } from "../message/body.ts";
+import { invalid, parseJsonBody } from "../message/jsonBody.ts";
+import { type HttpResponse, jsonResponse } from "../message/response.ts";
+import { type AppOptions, type Endpoint, getCredentials } from "./endpoint.ts";
+
+export const privateRoutes: readonly Endpoint[] = [
+  {
+    method: "GET",
+    path: "/@cluster/private",
+    about:
+      "for an app with private state, its `prefix`; for root, the size and limit of each owner's private keys",
+    handle: describeOwners,
+  },
+  {
+    method: "PUT",
+    path: "/@cluster/private/limit",
+    about: "limits the memory of one owner's private keys; needs root",
+    body: { owner: "apps/APP_ID or tables/SERVICE", limit: "in bytes; null for no limit" },
+    handle: setLimit,
+  },
+  {
+    method: "GET",
+    path: "/@cluster/private/keys",
+    about: "the public keys with which backups of private state are sealed and signed",
+    handle: describeKeys,
+  },
+];
+
+async function describeOwners({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+  const credentials = getCredentials(context);
+  const caller = await identifyCaller(service, credentials);
+  const report = await service.store
+    .read("linearizable", (store, moment, lookup) => {
+      const { privatePrefix: prefix, requireRoot } = resolveRights(lookup, caller);
+      if (prefix === null) requireRoot();
+      const owners = listOwners(store, moment).filter(
+        (each) => prefix === null || each.prefix === prefix,
+      );
+      return { isAvailable: lookup(privateStateKey) !== null, prefix, owners };
+    })
+    .catch(createDenialHandler(credentials));
+  return jsonResponse(report);
+}
+
+const limitSchema = z.strictObject({
+  owner: z.string().regex(ownerPattern, "expected apps/APP_ID or tables/SERVICE"),
+  limit: z.int("expected a number of bytes, or null").nonnegative().nullable(),
+});
+
+async function setLimit({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+  const credentials = getCredentials(context);
+  const caller = await identifyCaller(service, credentials);
+  const isAvailable = await service.store
+    .read("linearizable", (_store, _moment, lookup) => {
+      resolveRights(lookup, caller).requireRoot();
+      return lookup(privateStateKey) !== null;
+    })
+    .catch(createDenialHandler(credentials));
+  const parsed = limitSchema.safeParse(await parseJsonBody(await readBody(context.req.raw)));
+  if (!parsed.success)
+    throw invalid("body", `the body: ${z.prettifyError(parsed.error).replaceAll(/\s+/g, " ")}`);
+  if (!isAvailable) throw unavailable(errors.privateUnavailable[0].replace("etcdserver: ", ""));
+  const command = JSON.stringify(parsed.data satisfies LimitCommand);
+  await service
+    .command({ caller, service: privateLimitService, command, idempotencyKey: null }, true)
+    .catch(createDenialHandler(credentials));
+  return jsonResponse(parsed.data);
+}
+
+async function describeKeys({ privateSeal }: AppOptions): Promise<HttpResponse> {
+  if (privateSeal === undefined) throw unavailable("this node has no store to back up");
+  return jsonResponse(await privateSeal.readKeys());
+}
+
+function unavailable(reason: string): CallError {
+  return new CallError({ code: "node.unavailable", reason }, reason);
+}

@@ -1,0 +1,153 @@
+/**
+ * The keys that protect private state in backups (docs/private-state.md). Both derive from the app's key, so only the
+ * members' code has them.
+ *
+ * Private records are encrypted with age, to this cluster and to the clusters in `PRIVATE_BACKUP_RECIPIENTS`. Anybody can
+ * encrypt to those keys, so the member also signs the state's hash with Ed25519. A restore opens the records only under a
+ * signature that it trusts, and uses them only if all records together have that hash.
+ */
+import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
+import { getErrorMessage } from "../../errors.ts";
+import { CallError } from "../calls/calls.ts";
+import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
+import { createEncrypter } from "./encrypt.ts";
+import type { Seal } from "./format.ts";
+
+export type PrivateSealOptions = {
+  /** Its functions reject while the secrets are not available. */
+  readonly secrets: SharedSecrets;
+  /** The age recipients of other clusters that may restore this cluster's private state. */
+  readonly recipients: readonly string[];
+  /** The signers of other clusters whose private state this cluster may restore. */
+  readonly signers: readonly string[];
+};
+
+/** What a backup's signer vouches for. A restore acts on each of these fields. */
+export type SealStatement = {
+  readonly stateHash: string;
+  readonly index: number;
+  readonly cluster: {
+    readonly chainId: number;
+    readonly contract: string;
+    readonly genesis: string;
+  };
+};
+
+export type SealKeys = {
+  /** For `PRIVATE_BACKUP_RECIPIENTS` of a cluster whose private state this one is to restore. */
+  readonly recipient: string;
+  /** For `PRIVATE_BACKUP_SIGNERS` of a cluster that is to restore this one's private state. */
+  readonly signer: string;
+  readonly otherRecipients: readonly string[];
+  readonly otherSigners: readonly string[];
+};
+
+export type Sealer = { readonly seal: Seal; encrypt(records: Uint8Array): Promise<Uint8Array> };
+
+/** All functions throw CallError node.unavailable while the secrets are not available. */
+export type PrivateSeal = {
+  readKeys(): Promise<SealKeys>;
+  createSealer(statement: SealStatement): Promise<Sealer>;
+  /** @returns why this cluster cannot restore the private state; null if it can */
+  findObstacle(seal: Seal, statement: SealStatement): Promise<string | null>;
+  /** @returns null if the bytes are damaged, or are not encrypted to this cluster */
+  decrypt(sealed: Uint8Array): Promise<Uint8Array | null>;
+};
+
+/** Services get their secrets below `service/`, so no service can derive these. Backups depend on the paths. */
+const paths = { identity: "backup/private/identity", signer: "backup/private/signer" };
+/** What precedes a 32-byte key in DER (RFC 8410). */
+const derPrefixes = {
+  x25519: "302e020100300506032b656e04220420",
+  ed25519: "302e020100300506032b657004220420",
+  ed25519Public: "302a300506032b6570032100",
+};
+
+export function createPrivateSeal(options: PrivateSealOptions): PrivateSeal {
+  const { secrets, recipients: otherRecipients, signers: otherSigners } = options;
+  const readSecret = async (path: string) =>
+    (await secrets.current(path).catch(rethrowAsUnavailable)).secret;
+
+  /** A backup may be older than a rotation of the app's key. The current identity comes first. */
+  async function readIdentities() {
+    const current = await readSecret(paths.identity);
+    const former = await secrets.former(paths.identity).catch(() => []);
+    return await Promise.all([current, ...former].map(toIdentity));
+  }
+
+  async function readKeys(): Promise<SealKeys> {
+    const recipient = await toRecipient(await toIdentity(await readSecret(paths.identity)));
+    const signer = formatSigner(toSigningKey(await readSecret(paths.signer)));
+    return { recipient, signer, otherRecipients, otherSigners };
+  }
+
+  return {
+    readKeys,
+    async createSealer(statement) {
+      const signingKey = toSigningKey(await readSecret(paths.signer));
+      const recipients = [...new Set([(await readKeys()).recipient, ...otherRecipients])];
+      const encrypter = await createEncrypter(recipients);
+      const signature = sign(null, encodeStatement(statement), signingKey).toString("hex");
+      return {
+        seal: { recipients, signer: formatSigner(signingKey), signature },
+        encrypt: (records) => encrypter.encrypt(records),
+      };
+    },
+    async findObstacle(seal, statement) {
+      const own = await readKeys();
+      const ownRecipients = await Promise.all((await readIdentities()).map(toRecipient));
+      if (!ownRecipients.some((recipient) => seal.recipients.includes(recipient))) {
+        return `the backup's private state is not sealed to this cluster: deploy the old cluster with PRIVATE_BACKUP_RECIPIENTS=${own.recipient} and take another backup, or restore the rest with --without-private`;
+      }
+      if (seal.signer !== own.signer && !otherSigners.includes(seal.signer)) {
+        return `this cluster does not trust the signer of the backup's private state: deploy it with the old cluster's key in PRIVATE_BACKUP_SIGNERS, which according to the file is ${seal.signer}`;
+      }
+      return isSigned(seal, statement)
+        ? null
+        : "the backup is damaged or forged: the signature of its private state is wrong";
+    },
+    async decrypt(sealed) {
+      const { Decrypter } = await import("age-encryption");
+      const decrypter = new Decrypter();
+      for (const identity of await readIdentities()) decrypter.addIdentity(identity);
+      return await decrypter.decrypt(sealed).catch(() => null);
+    },
+  };
+}
+
+function encodeStatement({ stateHash, index, cluster }: SealStatement): Buffer {
+  const { chainId, contract, genesis } = cluster;
+  const domain = "dstack-cluster/private-backup/v1";
+  return Buffer.from(JSON.stringify([domain, chainId, contract, genesis, index, stateHash]));
+}
+
+function isSigned({ signer, signature }: Seal, statement: SealStatement): boolean {
+  const der = Buffer.from(derPrefixes.ed25519Public + signer, "hex");
+  const key = createPublicKey({ key: der, format: "der", type: "spki" });
+  return verify(null, encodeStatement(statement), key, Buffer.from(signature, "hex"));
+}
+
+function toIdentity(secret: string) {
+  const der = Buffer.from(derPrefixes.x25519 + secret, "hex");
+  return crypto.subtle.importKey("pkcs8", der, { name: "X25519" }, false, ["deriveBits"]);
+}
+
+async function toRecipient(identity: Awaited<ReturnType<typeof toIdentity>>): Promise<string> {
+  const { identityToRecipient } = await import("age-encryption");
+  return await identityToRecipient(identity);
+}
+
+function toSigningKey(secret: string): KeyObject {
+  const der = Buffer.from(derPrefixes.ed25519 + secret, "hex");
+  return createPrivateKey({ key: der, format: "der", type: "pkcs8" });
+}
+
+function formatSigner(signingKey: KeyObject): string {
+  const der = createPublicKey(signingKey).export({ format: "der", type: "spki" });
+  return der.toString("hex").slice(derPrefixes.ed25519Public.length);
+}
+
+function rethrowAsUnavailable(error: unknown): never {
+  const reason = `the key that seals private state is not available: ${getErrorMessage(error)}`;
+  throw new CallError({ code: "node.unavailable", reason }, reason);
+}

@@ -1,0 +1,37 @@
+/**
+ * The names of private keys (docs/private-state.md). They share the clients' keyspace, so they have revisions, leases and
+ * watches like any other key. Whether a key is private follows from its name alone, so no setting can make it public.
+ */
+import { type Bytes, prefixInterval, toBytes } from "./bytes.ts";
+
+/** No service can have the name `.private`. */
+export const privatePrefix = toBytes("dstack-cluster/.private/");
+export const privateKeys = prefixInterval(privatePrefix);
+/** The prefix of internal keys that describe private state. */
+export const privateRecordPrefix = toBytes("private/");
+
+/**
+ * This internal key exists once every member protects private keys. It is written only while there are none, so that
+ * nobody can have planted one through an earlier release. It is never deleted.
+ */
+export const privateStateKey = toBytes("privateState");
+
+export function isPrivateKey(key: Bytes): boolean {
+  return key.startsWith(privatePrefix);
+}
+
+/** Internal keys that end in a client's key, with the position at which that key begins. */
+const embeddingPrefixes = [
+  // It is followed by the lease's id.
+  ["lease/key/", "lease/key/".length + 8],
+  ["service/charge/data/", "service/charge/data/".length],
+] as const;
+
+/** Whether a key's name must stay secret, because it is a private key, or an internal key that describes one. */
+export function isPrivateRecord(space: "data" | "system", key: Bytes): boolean {
+  if (space === "data") return isPrivateKey(key);
+  if (key.startsWith(privateRecordPrefix)) return true;
+  return embeddingPrefixes.some(
+    ([prefix, position]) => key.startsWith(prefix) && key.startsWith(privatePrefix, position),
+  );
+}

@@ -1,0 +1,71 @@
+/** What the commands do with the sealed private state of a backup. */
+import { createHash } from "node:crypto";
+import type { SealedSummary } from "../../../node/src/runtime/backup/format.ts";
+import type { OwnerUsage } from "../../../node/src/stateMachine/private/owners.ts";
+import { formatSize } from "../../lib/progress.ts";
+import { type Etcd, RefusalError } from "../store/etcd.ts";
+import type { RestoreSource } from "./source.ts";
+
+/** For `backup` and `backup --check`. */
+export function describePrivateState(sealed: SealedSummary | undefined): readonly string[] {
+  if (sealed === undefined) return [];
+  const { keys, memoryBytes, recipients, signer } = sealed;
+  const [, ...others] = recipients;
+  const content = `Its private state (${keys} ${keys === 1 ? "key" : "keys"}, ${formatSize(memoryBytes)}) is sealed, and the backup key does not open it.`;
+  if (others.length === 0) {
+    return [
+      content,
+      "WARNING: only a cluster under the same contract can restore the private state. If most machines are lost, you need a new contract, and the private state is lost. Name a standby cluster in PRIVATE_BACKUP_RECIPIENTS now: see docs/private-state.md.",
+    ];
+  }
+  return [
+    content,
+    `Under a new contract, it can be restored by the cluster whose recipient is ${others.join(" or ")}. Deploy that cluster with PRIVATE_BACKUP_SIGNERS=${signer}`,
+  ];
+}
+
+/** For `move`, which must notice every write to the old cluster. @throws Error if the cluster has private keys */
+export async function requireNoPrivateState(etcd: Pick<Etcd, "call">): Promise<void> {
+  const report = await etcd
+    .call("/@cluster/private", { method: "GET", body: {} })
+    .catch((error: unknown) => {
+      // Earlier releases have no private state.
+      if (error instanceof RefusalError && error.problemCode === "request.unknownPath") return {};
+      throw error;
+    });
+  const { owners = [] } = report as { readonly owners?: readonly OwnerUsage[] };
+  const names = owners.filter(({ keys }) => keys > 0).map(({ owner }) => owner);
+  if (names.length === 0) return;
+  throw new Error(
+    `the old cluster has private state (${names.join(", ")}), whose late writes \`move\` cannot see: stop its clients, and use \`backup\` and \`restore\` as in docs/private-state.md`,
+  );
+}
+
+/**
+ * Leaves out the sealed records. The rest does not have the signed hash, so the command checks that hash itself.
+ * @throws DamageError
+ */
+export async function withoutPrivateState(source: RestoreSource): Promise<RestoreSource> {
+  const { sealed, checkStateHash, request, ...rest } = source;
+  if (sealed === undefined) return source;
+  await checkStateHash?.();
+  return {
+    ...rest,
+    // A restore of the whole file must not resume this one, nor the other way round.
+    ticket: createHash("sha256").update(`${source.ticket} without private state`).digest("hex"),
+    signed: null,
+    request: {
+      ...request,
+      itemCount: request.itemCount - sealed.records,
+      memoryBytes: Math.max(0, request.memoryBytes - sealed.memoryBytes),
+    },
+    notes: [
+      ...source.notes,
+      "The private state is left out: the private keys of apps, and the private tables, timers and effects of services that have such tables.",
+    ],
+    async *readItems() {
+      for await (const items of source.readItems())
+        yield items.filter(({ kind }) => kind !== "sealed");
+    },
+  };
+}
