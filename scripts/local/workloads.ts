@@ -7,10 +7,9 @@ import {
   listContainers,
   removeContainer,
 } from "../../node/src/services/deployments/member/containers.ts";
-import { removeFiles } from "../../node/src/services/deployments/member/fileMounts.ts";
 import { findWorkloadHost } from "../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { removeGuards } from "../../node/src/services/deployments/member/guard.ts";
-import { socketFolderName } from "../../node/src/services/deployments/member/replica.ts";
+import { removeReplicaFiles } from "../../node/src/services/deployments/member/replica.ts";
 import { listRelays } from "../../node/src/services/deployments/project/relayContainers.ts";
 import { nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
 import type { Layout } from "../clusterAccess/layout.ts";
@@ -50,8 +49,7 @@ export async function removeWorkloads(
     // The node may have stopped between removing a network's last container and removing the network.
     await workloadHost.networks.removeUnused();
     // These include secrets in clear. The node writes them again when it restarts the replica.
-    for (const replicaKey of containers.keys())
-      await removeFiles(join(folder, socketFolderName(replicaKey)));
+    for (const replicaKey of containers.keys()) await removeReplicaFiles(folder, replicaKey);
     return [...containers.keys()];
   });
   try {

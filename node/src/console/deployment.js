@@ -41,6 +41,7 @@ const columns = {
 export function deploymentView(name, { confirm, onChange }) {
   const state = h("span", { class: "badge" });
   const image = h("p", { class: "quiet hash" });
+  const workload = h("p", { class: "quiet hash" });
   const [rollout, waiting] = [h("p", { class: "waiting" }), h("p", { class: "waiting" })];
   const replicas = liveTable({ title: `Replicas of ${name}`, columns, getKey: ({ id }) => id });
   const [controls, events, logs] = [
@@ -56,13 +57,15 @@ export function deploymentView(name, { confirm, onChange }) {
     element: h(
       "section",
       { class: "opened", "aria-labelledby": `deployment-${name}` },
-      ...[head, image, rollout, waiting, replicas.element, placement.element, below],
+      ...[head, image, workload, rollout, waiting, replicas.element, placement.element, below],
     ),
     update({ deployment, mayChange }) {
       const [text, tone] = summarize(deployment);
       setText(state, text);
       setAttribute(state, "data-tone", tone);
       setText(image, describeImage(deployment));
+      workload.hidden = !deployment.workload;
+      setText(workload, deployment.workload ? `Uses the store as ${deployment.workload}` : "");
       setText(rollout, describeRollout(deployment));
       setText(waiting, deployment.waiting === null ? "" : `Waiting: ${deployment.waiting}`);
       replicas.show(

@@ -120,6 +120,7 @@ export function connectServices(
     chain: { chainId, contract, confirmations: config.confirmations },
     dependsOn: nodeState.dependencies.add,
     serve: http.fetch,
+    serveAs: http.serveAs,
     streams: () => nodeState.streams,
     catchUp: () => service.query("linearizable", () => undefined),
     executeRequest: (request) => service.command(request, true),

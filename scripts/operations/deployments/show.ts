@@ -60,6 +60,7 @@ export function formatDeployment(deployment: DeploymentView, names: NamesByWalle
       : []),
     ...(spec.hostNames ? [`host names in its project: ${spec.hostNames.join(", ")}`] : []),
     ...formatCommand(spec),
+    ...formatWorkload(deployment.workload),
     ...(spec.front ?? []).map(
       ({ at, port }) => `front: port ${at} of every member forwards to port ${port}`,
     ),
@@ -84,6 +85,12 @@ function formatCommand({ entrypoint = [], command }: DeploymentView["spec"]): re
   const words = [...entrypoint, ...command].map(shellWord).join(" ");
   if (entrypoint.length > 0) return [`runs: ${words}`];
   return command.length > 0 ? [`runs: the image's entrypoint, if it has one, with ${words}`] : [];
+}
+
+/** @param workload undefined without a login */
+function formatWorkload(workload: string | null | undefined): readonly string[] {
+  if (workload === undefined) return [];
+  return [`workload: ${workload ?? "known once its image is resolved"}`];
 }
 
 /** Uses the words that the web console uses. */
@@ -112,6 +119,7 @@ export function formatPlacementPlan(
     readonly start: readonly (MemberRef & { readonly placement?: string })[];
     readonly stop: readonly (MemberRef & { readonly id: string })[];
     readonly waiting: string | null;
+    readonly workload?: string | null;
   },
   names: NamesByWallet,
 ): string {
@@ -123,5 +131,6 @@ export function formatPlacementPlan(
     ...plan.stop.map((replica) => `stop ${replica.id} at ${memberName(replica, names)}`),
     ...(plan.waiting === null ? [] : [`waiting: ${plan.waiting}`]),
   ];
-  return lines.length === 0 ? "Nothing would be started or stopped." : lines.join("\n");
+  const changes = lines.length === 0 ? ["Nothing would be started or stopped."] : lines;
+  return [...changes, ...formatWorkload(plan.workload)].join("\n");
 }

@@ -42,6 +42,7 @@ export type SpecOptions = {
   readonly cpu?: number;
   readonly memory?: number;
   readonly egress?: boolean;
+  readonly login?: boolean;
   readonly writable?: readonly string[];
   readonly executable?: readonly string[];
   readonly volume?: readonly Volume[];
@@ -107,6 +108,8 @@ export function addSpecOptions(command: Command): Command {
       wholeNumber(text, 6, 999_999),
     )
     .option("--egress", "allow outbound connections")
+    .option("--login", "let it use the store, as a workload that `deployment show` names")
+    .option("--no-login", "take that away again")
     .option("--writable <folder>", "a writable folder, in memory; repeatable", collect)
     .option(
       "--executable <folder>",
@@ -188,7 +191,7 @@ function withOptions(
     ...before,
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
     ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable, volumes }),
-    ...withoutUndefined({ front: options.front, uses: options.uses }),
+    ...withoutUndefined({ front: options.front, uses: options.uses, login: options.login }),
     ...mergeGroup("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
     ...mergeGroup("policy", before.policy, withoutUndefined({ atMostOnce, restart, stopGraceMs })),
   };

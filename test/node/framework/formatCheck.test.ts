@@ -204,6 +204,7 @@ test.each([
   { volumes: [{ name: "data", path: "/data", readOnly: true }] },
   { user: "node" },
   { writableRoot: true },
+  { login: true },
 ])("a deployment with %j and its dry run are refused while a member runs 0.2.0", (settings) => {
   const leader = createLeader(
     services.find(({ name }) => name === "deployments") ?? expect.unreachable(),

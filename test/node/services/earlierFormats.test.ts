@@ -152,6 +152,7 @@ test("everything that is new since 0.2.0 is refused while a member lacks it, exc
     // These three are written only for specs with `health.kind: "image"` or `project`, which those members reject.
     "dstack-cluster/deployments/replicas/ .hasImageCheck",
     "dstack-cluster/deployments/replicas/ .listening",
+    "dstack-cluster/deployments/replicas/ .login",
     "dstack-cluster/deployments/volumes/ .project",
     "dstack-cluster/jobs/book-versions/",
     // Only a restore writes it, which needs all members to be upgraded.

@@ -6,6 +6,7 @@ import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import { singleKey } from "../../store/bytes.ts";
+import { isAnonymous } from "../credentials/certificate.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 
@@ -68,7 +69,8 @@ export function createDenialHandler({ token, socket }: RequestCredentials) {
     const denied = asCallError(error);
     if (!(denied instanceof CallError) || denied.fault.code !== "command.denied") throw denied;
     const isCertified =
-      socket instanceof TLSSocket && socket.getPeerX509Certificate() !== undefined;
+      !isAnonymous(socket) ||
+      (socket instanceof TLSSocket && socket.getPeerX509Certificate() !== undefined);
     if (isCertified || (typeof token === "string" && token !== "")) throw denied;
     const message =
       "no token: expected the header Authorization: Bearer …, with a token from POST /login or /v3/auth/authenticate";

@@ -8,6 +8,7 @@
  * Safety assumes: no authority in `CLIENT_CA` signs a certificate for somebody else's name.
  */
 import type { X509Certificate } from "node:crypto";
+import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
 import {
@@ -33,7 +34,7 @@ export async function findCertificateUser(
   consistency: Consistency = "local",
   { mayAskLeader = true }: { readonly mayAskLeader?: boolean } = {},
 ): Promise<string | null> {
-  if (!(socket instanceof TLSSocket)) return null;
+  if (!(socket instanceof TLSSocket)) return findBoundUser(socket);
   const peer = getPeerCertificate(socket);
   if (peer === anonymous) return null;
   const nowMs = service.timeMs();
@@ -98,12 +99,25 @@ export function watchCertificate(service: NodeApi, socket: TLSSocket, everyMs: n
 
 /** Whether a connection has no usable certificate. `findCertificateUser` then always returns null for it. */
 export function isAnonymous(socket: unknown): boolean {
-  return !(socket instanceof TLSSocket) || getPeerCertificate(socket) === anonymous;
+  if (socket instanceof TLSSocket) return getPeerCertificate(socket) === anonymous;
+  return findBoundUser(socket) === null;
 }
 
 /** In ms since the Unix epoch. Call `findCertificateUser` for the connection first. */
 export function getCertificateExpiryMs(socket: unknown): number {
+  if (findBoundUser(socket) !== null) return Number.POSITIVE_INFINITY;
   return (socket instanceof TLSSocket ? peerCertificates.get(socket)?.endsMs : null) ?? 0;
+}
+
+const boundUsers = new WeakMap<Socket, string>();
+
+/** Treats a connection without TLS as if it had a certificate of this user that never expires. */
+export function bindUser(socket: Socket, user: string): void {
+  boundUsers.set(socket, user);
+}
+
+function findBoundUser(socket: unknown): string | null {
+  return (socket instanceof Socket ? boundUsers.get(socket) : null) ?? null;
 }
 
 type Subject = { readonly OU?: unknown; readonly CN?: unknown };

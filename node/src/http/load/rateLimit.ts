@@ -4,12 +4,11 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { TLSSocket } from "node:tls";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { getClientNetwork } from "../clientAddress.ts";
-import { findCertificateUser } from "../credentials/certificate.ts";
+import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
 import { verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { getConnection } from "../streamSocket.ts";
@@ -82,7 +81,7 @@ export function createRateLimit(
     network: string,
   ): string | Promise<string> {
     const address = `address ${network}`;
-    if (token === undefined && !(socket instanceof TLSSocket)) return address;
+    if (token === undefined && isAnonymous(socket)) return address;
     // Looked up locally: to ask the leader about each invalid token would cost more than the limit saves.
     const user =
       token === undefined

@@ -259,6 +259,7 @@ function startReplica(
       (spec.policy.atMostOnce ? defaultStopAfterDisconnectMs : null),
     placement,
     ...(stopGraceMs !== undefined && { stopGraceMs }),
+    ...(spec.login === true && { login: true }),
     ...(hasVolumes(spec) && { volumes: assignVolumes(context, deployment, { id, member }) }),
   });
   recordEvent(context, name, { replica: id, member, state: "pending" });

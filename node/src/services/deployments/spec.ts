@@ -195,6 +195,8 @@ const template = {
    * the image's VOLUME folders, and is lost with the container.
    */
   writableRoot: z.boolean().optional(),
+  /** Lets the replicas use the store as a workload, whose name covers this whole template. */
+  login: z.boolean().optional(),
 };
 export const templateSchema = z.object(template);
 export type Template = z.output<typeof templateSchema>;
@@ -289,6 +291,12 @@ function checkCombinations(spec: DeploymentSpec, { addIssue }: z.RefinementCtx):
     if (file !== undefined) refuse(field, `expected folders: ${file} is a file`);
   }
   for (const problem of findVolumeProblems(spec)) refuse("volumes", problem);
+  if (spec.login === true && volumes.length > 0) {
+    refuse(
+      "login",
+      "expected no volumes with it: another version of the deployment could read them, or put code into them",
+    );
+  }
   const { files = [] } = spec;
   const writablePaths = [...writable, ...executable, ...volumePaths].map((path) =>
     posix.resolve("/", path),

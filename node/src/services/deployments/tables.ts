@@ -124,6 +124,8 @@ const replica = z.object({
   /** The ids of its volumes; absent if it has none. */
   volumes: z.array(z.string()).optional(),
   stopGraceMs: z.number().optional(),
+  /** Set if its template has `login`. */
+  login: z.boolean().optional(),
   /** Why the planner chose its member. */
   placement: z.string().optional(),
   ...reportedFields,

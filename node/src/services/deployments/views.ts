@@ -10,6 +10,7 @@ import {
   type PreviousVersion,
   type Replica,
 } from "./tables.ts";
+import { computeWorkloadName } from "./workloadName.ts";
 
 type ViewTables = {
   readonly replicas: Rows<Replica>;
@@ -25,6 +26,8 @@ export function toDeploymentView(tables: ViewTables, deployment: Deployment) {
   const serving = replicas.filter((replica) => isServing(tables, replica));
   return {
     ...deployment,
+    /** The user as whom its replicas use the store; null until its image is resolved. */
+    ...(deployment.spec.login === true && { workload: computeWorkloadName(deployment) }),
     /** Why replicas are missing; null if none are missing, or if they are already starting. */
     waiting: tables.waiting.get(deployment.name) ?? null,
     /** The image that a rollback would run again; null if no other version was healthy. */

@@ -40,6 +40,8 @@ export type Container = {
   readonly ports: Readonly<Record<string, readonly Binding[] | null>>;
   /** The inode of the folder that holds its workload socket; null if the container has no such label. */
   readonly folder: string | null;
+  /** The workload for which it was created; null if it has no login. */
+  readonly workload: string | null;
   /** Its image's id. */
   readonly image: string;
   /** The TCP ports that it or its image declares. */
@@ -64,6 +66,7 @@ export const formatOwner = (wallet: string, endpoint: string): string => `${wall
 export const disconnectLimitLabel = "dstack-cluster.alone-ms-max";
 /** Label with the `templateHash` of its template. */
 const templateLabel = "dstack-cluster.template";
+const workloadLabel = "dstack-cluster.workload";
 const folderLabel = "dstack-cluster.folder";
 /**
  * Overrides the labels that Compose puts on the images that it builds. Containers would otherwise inherit the labels,
@@ -181,6 +184,7 @@ export async function inspectContainer(
     exitReason,
     ports,
     folder,
+    workload: inspected.Config.Labels[workloadLabel] || null,
     image: inspected.Image,
     exposedPorts: Object.keys(inspected.Config.ExposedPorts ?? {})
       .filter((name) => name.endsWith("/tcp"))
@@ -212,6 +216,8 @@ export type CreateContainerOptions = {
   /** `source` is a path that this node sees. */
   readonly fileMounts?: readonly FileMount[];
   readonly env: Readonly<Record<string, string>>;
+  /** The user as whom it may use the store. */
+  readonly workload?: string | null;
   /** The folder that holds its workload socket, as a path that this node sees. */
   readonly folder: string;
 };
@@ -242,6 +248,8 @@ export async function createContainer(
       [replicaKeyLabel]: replicaKey,
       [ownerLabel]: formatOwner(options.member, workloadHost.endpoint),
       [templateLabel]: templateHash(template),
+      // Always set, because a container inherits the labels of its image.
+      [workloadLabel]: options.workload ?? "",
       [folderLabel]: await readInode(folder),
       ...(stopAfterDisconnectMs === null
         ? {}

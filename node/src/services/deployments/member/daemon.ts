@@ -5,7 +5,6 @@
  * members' clocks. A member that is cut off uses this clock to stop its at-most-once replicas before other members
  * start replacements. If this process fails to stop them, its guard does.
  */
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../../errors.ts";
 import type { At } from "../../../framework/service.ts";
@@ -24,7 +23,6 @@ import {
 } from "../tables.ts";
 import { type Boot, createBoot } from "./boot.ts";
 import { listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
-import { removeFiles } from "./fileMounts.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { nowMs } from "./guard.ts";
 import { resolveImage } from "./image.ts";
@@ -35,8 +33,8 @@ import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
 import { isGivenUp } from "./portHolders.ts";
 import {
   type ReplicaSupervisor,
+  removeReplicaFiles,
   type SupervisorDependencies,
-  socketFolderName,
   superviseReplica,
   truncateReason,
 } from "./replica.ts";
@@ -395,7 +393,7 @@ async function removeOrphans(
 ): Promise<void> {
   for (const [replicaKey, { id }] of await listContainers(workloadHost)) {
     if (supervisors.has(replicaKey)) continue;
-    await removeFiles(join(folder, socketFolderName(replicaKey)));
+    await removeReplicaFiles(folder, replicaKey);
     await removeContainer(workloadHost, id, 0);
   }
 }

@@ -4,11 +4,13 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../../errors.ts";
+import type { At } from "../../../framework/service.ts";
 import type { Relays } from "../project/relays.ts";
 import { findNetworkProject } from "../project/services.ts";
 import { isDone } from "../rollout.ts";
 import type { Deployment, Replica, State, Volume } from "../tables.ts";
 import { requireNotMemberPort } from "../urls.ts";
+import { computeWorkloadName } from "../workloadName.ts";
 import type { Boot } from "./boot.ts";
 import {
   type Container,
@@ -26,6 +28,7 @@ import { EngineError } from "./engine.ts";
 import { type OpenSecret, removeFiles, writeFiles } from "./fileMounts.ts";
 import { describeHiddenFiles } from "./hiddenFiles.ts";
 import { ensureImage } from "./image.ts";
+import { buildLoginEnv, createReplicaLogin, type ReplicaLogin } from "./login.ts";
 import { type PortHolder, startOnFreePorts } from "./portHolders.ts";
 import type { GuardClient } from "./startGuard.ts";
 import { mountVolumes } from "./volumes.ts";
@@ -35,7 +38,7 @@ import { openWorkloadSocket, type SocketContext, type WorkloadSocket } from "./w
 export type SupervisorDependencies = {
   readonly workloadHost: WorkloadHost;
   /** The member's context, for the replica's workload socket. */
-  readonly memberContext: SocketContext;
+  readonly memberContext: SocketContext & Pick<At<never>, "serveAs">;
   readonly addresses: () => readonly string[];
   /** The folder for the replicas' workload sockets, on this member's disk. */
   readonly folder: string;
@@ -72,6 +75,7 @@ type ReplicaContext = SupervisorDependencies & {
   /** `NAME/ID`. */
   readonly replicaKey: string;
   readonly replica: Replica;
+  readonly login: ReplicaLogin;
   /** Aborted when the replica should stop. */
   readonly signal: AbortSignal;
   setState(state: State, details?: Partial<ReplicaReport>): void;
@@ -112,12 +116,15 @@ export function superviseReplica(
   let [isRemoved, isUrgent, isClaimedHere] = [false, false, false];
   let stopReason: string | null = null;
   const replicaKey = `${replica.deployment}/${replica.id}`;
+  const folderName = replica.login ? loginFolderName(replicaKey) : socketFolderName(replicaKey);
+  const folder = join(dependencies.folder, folderName);
   const context: ReplicaContext = {
     ...dependencies,
     replica,
     signal,
     replicaKey,
-    folder: join(dependencies.folder, socketFolderName(replicaKey)),
+    folder,
+    login: createReplicaLogin(dependencies.memberContext, folder),
     setState(state, { reason = null, ...details } = {}) {
       const truncatedReason = reason && truncateReason(reason);
       reported = {
@@ -179,6 +186,19 @@ export function superviseReplica(
 /** A short name that is unique to the replica. It has to be short, because the length of a socket's path is limited. */
 export const socketFolderName = (replicaKey: string): string =>
   createHash("sha256").update(replicaKey).digest("hex").slice(0, 16);
+
+/**
+ * The name for a replica with a login. It has 90 bits instead of 64, because whoever deploys could otherwise search for
+ * a deployment that gets the same folder, and with it the login.
+ */
+const loginFolderName = (replicaKey: string): string =>
+  `_${createHash("sha256").update(replicaKey).digest("base64url").slice(0, 15)}`;
+
+/** Removes the files of a replica whose row is gone. @param parent the folder with the replicas' folders */
+export async function removeReplicaFiles(parent: string, replicaKey: string): Promise<void> {
+  for (const toName of [socketFolderName, loginFolderName])
+    await removeFiles(join(parent, toName(replicaKey)));
+}
 
 /** Truncates a reason so that it can be stored, without leaving half of a surrogate pair. */
 export const truncateReason = (reason: string): string =>
@@ -278,7 +298,10 @@ async function runOnce(context: ReplicaContext, deployment: Deployment, isFirstA
   const isReusable = container?.isRunning
     ? isOldGeneration || (await seesFolder(container, folder))
     : isFirstAttempt && container?.hasRun === true;
-  if (!isReusable) {
+  if (isReusable) {
+    // The stored template may no longer be the one that this container runs.
+    await context.login.serve(context.replica.login ? (container?.workload ?? null) : null);
+  } else {
     await context.claim();
     container = await startNewContainer(context, deployment, container);
   }
@@ -335,7 +358,9 @@ async function startNewContainer(
     return loadRegistryAuth(deployment);
   });
   setState("starting");
-  const env = await loadEnv(deployment);
+  const workload = replica.login ? computeWorkloadName(deployment) : null;
+  await context.login.serve(workload);
+  const env = { ...(workload !== null && buildLoginEnv(workload)), ...(await loadEnv(deployment)) };
   const mounts = await mountVolumes(workloadHost, template, context.readVolumes(replica));
   const fileMounts = await writeFiles(folder, deployment, volumes, context.openSecret);
   const project = findNetworkProject(template);
@@ -350,6 +375,7 @@ async function startNewContainer(
       mounts,
       fileMounts,
       env,
+      workload,
       folder,
       stopAfterDisconnectMs: replica.stopAfterDisconnectMs,
     });
@@ -376,7 +402,7 @@ const isOutdated = ({ replica }: ReplicaContext, { generation }: Deployment): bo
 
 /** Retries until nothing is left of the replica. */
 async function removeReplica(
-  { workloadHost, folder, setState, findOwnContainer }: ReplicaContext,
+  { workloadHost, folder, login, setState, findOwnContainer }: ReplicaContext,
   socket: WorkloadSocket | null,
   getGraceSeconds: () => number,
 ): Promise<void> {
@@ -384,6 +410,7 @@ async function removeReplica(
     try {
       const container = await findOwnContainer();
       if (container !== null) await removeContainer(workloadHost, container.id, getGraceSeconds());
+      await login.serve(null);
       await socket?.close();
       await rm(folder, { recursive: true, force: true });
       await removeFiles(folder);
