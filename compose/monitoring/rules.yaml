@@ -160,6 +160,13 @@ groups:
         annotations:
           summary: Callers without a login have nearly used up their share of the store
           description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
+      - alert: EffectFailing
+        expr: max by (service, effect) (dstack_cluster_effects_failing_age_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The effect {{ $labels.effect }} of the service {{ $labels.service }} keeps failing
+          description: The command dstack-cluster effects shows its last error, and the balance of the service's wallet.
       - alert: StoreFull
         expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1
         labels: { severity: critical }

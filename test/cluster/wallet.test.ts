@@ -1,7 +1,8 @@
 /** A service's wallet on a real cluster, as its operator sees it. */
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import type { EffectsReport } from "../../node/src/runtime/hosting/effectsReport.ts";
+import { main as runEffects } from "../../scripts/commands/effects.ts";
+import { checkEffects } from "../../scripts/operations/doctor/effects.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -11,22 +12,26 @@ const SERVICES = resolve("test/support/services/spender.ts");
 const cluster = useCluster({
   adaptNode: (_number, command) => ({ ...command, env: { ...command.env, SERVICES } }),
 });
-const to = `0x${"ab".repeat(20)}`;
 
-test("every member lists a failing effect, and its service's wallet", async () => {
-  const body = JSON.stringify({ to, value: "7" });
-  const response = await fetch(`${cluster.nodes[0]?.url}/spend`, { method: "POST", body });
-  const id = await response.json();
-  for (const { url } of cluster.nodes) {
-    const read = () => getJson<EffectsReport>(`${url}/@cluster/effects`);
-    await expect
-      .poll(async () => (await read()).effects, patience)
-      .toMatchObject([{ service: "spender", name: "pay", id, lastError: expect.any(String) }]);
-    expect((await read()).wallets).toContainEqual({
-      service: "spender",
-      address: expect.stringMatching(/^0x[0-9a-f]{40}$/),
-      balance: "0",
-      pending: expect.any(Array),
-    });
+test("an unaffordable payment shows at every member and in doctor, until root gives it up", async () => {
+  const [url = "", ...otherUrls] = cluster.nodes.map((node) => node.url);
+  const body = JSON.stringify({ to: `0x${"ab".repeat(20)}`, value: "7" });
+  const id = String(await (await fetch(`${url}/spend`, { method: "POST", body })).json());
+  for (const member of [url, ...otherUrls]) {
+    const list = async () => (await runEffects(["--url", member])).text;
+    await expect.poll(list, patience).toMatch(new RegExp(`^spender +pay +${id} .* add funds`, "m"));
+    expect(await list()).toMatch(/^spender +0x[0-9a-f]{40} +0 ETH$/m);
   }
+  const members = [url, ...otherUrls].map((endpoint) => ({ member: { endpoint } }));
+  const diagnose = () => checkEffects(members, patienceMs);
+  await expect
+    .poll(diagnose, patience)
+    .toMatchObject([{ check: "spender: effect pay", found: expect.stringContaining("add funds") }]);
+
+  await runEffects(["--url", url, "--give-up", id]);
+  // The pause between two attempts grows to a minute.
+  await expect
+    .poll(() => getJson(`${url}/spend`), { timeout: patienceMs + 60_000 })
+    .toEqual({ [id]: "given up" });
+  await expect.poll(diagnose, patience).toMatchObject([{ result: "well" }]);
 });

@@ -200,6 +200,18 @@ tests:
             exp_annotations:
               summary: Callers without a login have nearly used up their share of the store
               description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
+  - interval: 1m
+    input_series:
+      - { series: 'dstack_cluster_effects_failing_age_seconds{instance="node1",service="payer",effect="pay",reason="funds"}', values: "0+60x10" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: EffectFailing, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: EffectFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, service: payer, effect: pay }
+            exp_annotations:
+              summary: The effect pay of the service payer keeps failing
+              description: The command dstack-cluster effects shows its last error, and the balance of the service's wallet.
   - interval: 15s
     input_series:
       - { series: 'dstack_cluster_store_full{instance="node1"}', values: "1x20" }

@@ -199,6 +199,8 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
         endpoints: plainEndpoints,
         currentFees,
         chainId,
+        quorum: rpcQuorum,
+        confirmations,
         minedTimeoutMs,
         costMax: options.transactionCostMax,
       },

@@ -3,8 +3,8 @@
  * authors are in `service.ts`.
  */
 import type { z } from "zod";
-import type { EffectContext } from "./atMember.ts";
-import type { CallOptions, ReclaimOptions, ServiceOptions } from "./declarations.ts";
+import type { EffectContext, Mined } from "./atMember.ts";
+import type { CallOptions, EffectOptions, ReclaimOptions, ServiceOptions } from "./declarations.ts";
 import type { Fields } from "./tables.ts";
 
 /** The argument of a service's handler. Its actual type follows from the schemas that are declared with the handler. */
@@ -41,7 +41,8 @@ export type AnyService = {
 
 type DeclaredEffect = {
   readonly schema: z.ZodType;
-  readonly run: (input: AnyContext, context: EffectContext) => Promise<unknown>;
+  readonly options: Partial<EffectOptions>;
+  readonly run: (input: AnyContext, context: EffectContext<Mined | null>) => Promise<unknown>;
   readonly done: (context: AnyContext) => void;
 };
 

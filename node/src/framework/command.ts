@@ -4,7 +4,7 @@
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation]` for a
  * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", input]`.
- * Members send `["reclaim", round]` to free space.
+ * Members send `["reclaim", round]` to free space, and `["give-up", id]` at root's request.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
@@ -35,6 +35,7 @@ import type { Budget, Cluster } from "./declarations.ts";
 import { createDraft, type Draft, type DraftWrite } from "./draft.ts";
 import { type Duty, dutyKey, findDraftDuty } from "./duties.ts";
 import { type CheckedRequest, type OtherMember, requireReadable } from "./formatCheck.ts";
+import { giveUpAsRoot } from "./giveUp.ts";
 import { concealError, hasPrivateFields, requirePrivateState } from "./privateTables.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
 import { type ReclaimRound, runReclaimRound } from "./reclaim.ts";
@@ -68,6 +69,7 @@ export type Command =
   | readonly ["timer", id: string]
   | readonly ["restored", input: AdaptInput]
   | readonly ["reclaim", round: ReclaimRound]
+  | readonly ["give-up", id: string]
   | readonly ["report", name: string, input: unknown]
   | readonly [
       "sent",
@@ -361,6 +363,11 @@ function executeCommand(
     if (round.options.isForced) transaction.rights.requireRoot();
     const lastId = runReclaimRound(service, round, { context, countWrites: () => writes.length });
     return encodeResult(lastId, service.name);
+  }
+  if (command[0] === "give-up") {
+    transaction.rights.requireRoot();
+    giveUpAsRoot(draft, service, command[1]);
+    return encodeResult(null, service.name);
   }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);

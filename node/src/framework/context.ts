@@ -8,6 +8,7 @@ import type { AnyService } from "./anyService.ts";
 import type { Budget, Cluster } from "./declarations.ts";
 import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
+import { giveUpAsService } from "./giveUp.ts";
 import type { Effect, Timer } from "./service.ts";
 import {
   createTableAccessor,
@@ -74,6 +75,7 @@ export function createCommandContext(
       }),
     chargeTo,
     attempt: <Result>(operation: () => Result) => draft.attempt(operation),
+    giveUp: (id: string) => giveUpAsService(draft, service, id),
     cancel(id: string) {
       const duty = findDraftDuty(draft, "timer", id);
       if (duty?.service !== service.name) return false;

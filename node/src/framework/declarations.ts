@@ -58,6 +58,14 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
   precheck?(context: PrecheckContext<z.output<Body>>): Promise<void>;
 };
 
+export type EffectOptions = {
+  /**
+   * Who may give up the effect's transactions: only the service's own code, with `giveUp(id)`, or root as well. Root can
+   * then stop any of them, so the service must handle that as an ordinary outcome.
+   */
+  readonly mayGiveUp: "service" | "root";
+};
+
 export type PrecheckContext<Body> = Pick<
   Asking<Readonly<Record<string, string>>, unknown>,
   "params" | "refuse"

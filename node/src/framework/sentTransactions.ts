@@ -3,21 +3,33 @@
  *
  * Invariant: on one chain, a service's wallet never uses a nonce for two effects, or for two transactions (`nth`) of one effect.
  */
-import { prefixInterval, toBytes } from "../store/bytes.ts";
+import { type Bytes, prefixInterval, toBytes } from "../store/bytes.ts";
 import { type Keyspace, versionAt, visitKeys } from "../store/keyspace.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import type { Draft } from "./draft.ts";
 import { type Duty, findStoredDuty } from "./duties.ts";
+import { isGivenUp } from "./giveUp.ts";
 import { refuse } from "./refusal.ts";
 
-/** The signed versions of one transaction: more than one if it was replaced at a higher price. */
-export type SignedVersions = readonly { readonly nonce: number }[];
+/**
+ * The signed versions of one transaction: more than one if it was replaced at a higher price, or by an empty
+ * transaction because it was given up. The empty ones come last.
+ */
+export type SignedVersions = readonly { readonly nonce: number; readonly isEmpty?: true }[];
+
+export type Recorded<Versions = SignedVersions> = {
+  readonly signed: Versions;
+  readonly isGivenUp: boolean;
+};
 
 /** The chain's id; null for the membership contract's chain. */
 export type ChainId = number | null;
 
 const signedVersionsKey = (id: string, nth: number, chain: ChainId) =>
   toBytes(`service/sent/${id}/${nth}${chainSuffix(chain)}`);
+/** These have their own key, because earlier releases would report a mined one as the effect's transaction. */
+const emptyVersionsKey = (id: string, nth: number, chain: ChainId) =>
+  toBytes(`service/sent/${id}/empty/${nth}${chainSuffix(chain)}`);
 const nonceKey = (service: string, chain: ChainId, generation = 0) =>
   toBytes(
     `service/nonce/${service}${chainSuffix(chain)}${generation === 0 ? "" : `@${generation}`}`,
@@ -38,23 +50,35 @@ export function recordTransaction(
   draft: Draft,
   service: string,
   { id, nth, signed, chain, generation }: PendingTransaction,
-): SignedVersions {
-  const stored = draft.get("system", signedVersionsKey(id, nth, chain))?.value ?? null;
-  const recorded = stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as SignedVersions);
+): Recorded {
+  const [ownKey, emptyKey] = [signedVersionsKey(id, nth, chain), emptyVersionsKey(id, nth, chain)];
+  const read = (key: Bytes) =>
+    parseVersions<SignedVersions[number]>(draft.get("system", key)?.value);
+  const own = read(ownKey);
+  // A restore onto another chain drops the transaction, but not its empty versions.
+  const stored = own.length === 0 ? [] : [...own, ...read(emptyKey)];
+  const recorded = { signed: stored, isGivenUp: isGivenUp(draft, id) };
   const [first] = signed;
-  if (first === undefined) return recorded ?? [];
-  if (recorded !== null) {
-    const isReplacement = signed.length > recorded.length && first.nonce === recorded[0]?.nonce;
+  if (first === undefined) return recorded;
+  if (stored.length > 0) {
+    const isReplacement = signed.length > stored.length && first.nonce === stored[0]?.nonce;
     if (!isReplacement) return recorded;
   } else {
+    if (recorded.isGivenUp) return recorded;
     const key = nonceKey(service, chain, generation);
     const lastNonce = draft.get("system", key)?.value ?? "-1";
     if (first.nonce <= Number(lastNonce))
       refuse(409, "nonce.taken", { next: Number(lastNonce) + 1 });
     draft.put("system", key, toBytes(String(first.nonce)));
   }
-  draft.put("system", signedVersionsKey(id, nth, chain), toBytes(toUtf8(JSON.stringify(signed))));
-  return signed;
+  const byKey = Map.groupBy(signed, ({ isEmpty }) => (isEmpty ? emptyKey : ownKey));
+  for (const [key, versions] of byKey)
+    draft.put("system", key, toBytes(toUtf8(JSON.stringify(versions))));
+  return { ...recorded, signed: [...byKey.values()].flat() };
+}
+
+function parseVersions<Signed>(stored: Bytes | null | undefined): readonly Signed[] {
+  return stored == null ? [] : JSON.parse(fromUtf8(stored) ?? "");
 }
 
 /** Deletes an effect's transaction records. Called when the effect itself is deleted. */
@@ -73,8 +97,9 @@ export function listTransactions<Signed>(
     const [, , id = "", nth] = key.split("/");
     if (value === null || key !== signedVersionsKey(id, Number(nth), chain)) return true;
     const effect = findStoredDuty({ kind: "effect", id }, system, revision);
-    if (effect?.service === service)
-      transactions.push({ effect, signed: JSON.parse(fromUtf8(value) ?? "") });
+    if (effect?.service !== service) return true;
+    const empty = versionAt(system, emptyVersionsKey(id, Number(nth), chain), revision)?.value;
+    transactions.push({ effect, signed: [value, empty].flatMap(parseVersions<Signed>) });
     return true;
   });
   return transactions;

@@ -18,6 +18,7 @@ import type { BootProof, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
 import type { EffectsReport } from "./hosting/effectsReport.ts";
+import type { FailingEffects } from "./hosting/failures.ts";
 import type { AtMember } from "./hosting/memberServices.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { SignedStateProof } from "./proofs/proof.ts";
@@ -333,6 +334,8 @@ export type NodeApi = {
   transactions(): readonly Transaction[];
   /** The pending effects and the services' wallets, as the leader knows them. */
   effects(): Promise<EffectsReport>;
+  /** null unless this member leads. */
+  failingEffects(): readonly FailingEffects[] | null;
   /** Available at any time, also while the node starts. */
   live(): LiveReport;
   /** @param mayRead values of other keys are left out */

@@ -51,7 +51,11 @@ export function formatOverview(
     "",
     `  contract ${deployment.contract} on chain ${deployment.chainId}`,
     `  owner ${owner} (an unlocked development account)`,
-    ...(services === "" ? [] : [`  with the services of ${services}: see ${nodes[0]?.url}/docs`]),
+    ...(services === ""
+      ? []
+      : [
+          `  with the services of ${services}: see ${nodes[0]?.url}/docs, and \`dstack-cluster effects\` for their wallets`,
+        ]),
     `  job book ${jobBook}, receipt verifier ${receiptVerifier}`,
     `  deployment book ${deploymentBook}, governance ${governance}`,
     `  simulated quotes: root certificate ${shortenPath(root)}, collateral at ${pccs}`,

@@ -9,6 +9,7 @@ import {
 } from "../../clusterAccess/docker/clusterContainers.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
+import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
@@ -32,6 +33,7 @@ export async function checkCompose(
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
+    checkEffects(members, timeoutMs),
   ];
   return [checkContainers(project, containers), ...(await Promise.all(checks)).flat()];
 }

@@ -15,6 +15,7 @@ import { openContract } from "../verify/contract.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { describeAccounts } from "./contract.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
+import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
@@ -51,6 +52,7 @@ export async function checkLocalCluster(
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
+    checkEffects(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),
   ];
   return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];

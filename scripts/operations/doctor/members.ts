@@ -25,6 +25,7 @@ import { createNodeClient } from "../verify/node.ts";
 import { checkWeaknesses } from "./audit.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
+import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkSpeed } from "./speed.ts";
 
@@ -84,11 +85,12 @@ export async function checkMembers(
     const measured = reported.map((each) => ({ ...each, endpoint, kmsRoot: kmsRoot ?? "" }));
     return { diagnoses, measured };
   });
-  const [results, chainAccess, speed, files] = await Promise.all([
+  const [results, chainAccess, speed, files, effects] = await Promise.all([
     Promise.all(checks),
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
+    checkEffects(namedMembers, timeoutMs),
   ]);
   const measured = results.flatMap((result) => result.measured);
   const otherMembers = namedMembers.flatMap(({ name }, index) =>
@@ -103,6 +105,7 @@ export async function checkMembers(
     ...chainAccess,
     ...speed,
     ...files,
+    ...effects,
     ...weaknesses,
   ];
 }

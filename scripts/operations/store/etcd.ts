@@ -283,6 +283,8 @@ function describeRefusal(response: HttpResponse): string {
   const { error, message, detail, code } = fields;
   if (code === "request.unknownPath" && String(detail).includes("/last-signed"))
     return `${url} runs a release that does not keep its last signed state: restore the last backup`;
+  if (code === "request.unknownPath" && String(detail).includes("/@cluster/effects"))
+    return `${url} runs a release that does not list effects: upgrade that member`;
   if (code === "request.unknownPath" && String(detail).includes("/@cluster/"))
     return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);

@@ -220,6 +220,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
       return proof;
     },
     effects: async () => ({ effects: [], wallets: [] }),
+    failingEffects: () => null,
     appCompose: () => '{ "name":"Zürich" }\n',
     admit: () => Promise.reject(new Error("there is nobody to judge quotes here")),
     appSecret: () => Promise.resolve("5e".repeat(32)),

@@ -20,6 +20,7 @@ test.each([
   ["adapter", []],
   ["canteen", []],
   ["store", ["save", "-"]],
+  ["effects", []],
   ["doctor", []],
   ["workload", [workload, "--remove"]],
   ["permit-cold-start", ["node3"]],

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { allFailedError, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
 import { retryWhileBusy } from "../endpoints/retries.ts";
-import { classifyError, type Endpoint, hexCount } from "../endpoints/rpc.ts";
+import { classifyError, type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import type { SentTransaction } from "./unmined.ts";
 
 export type Delivery = {
@@ -77,6 +77,19 @@ export function createDelivery(
 
   const broadcast = (raw: string) => retryWhileBusy(() => sendToAll(raw));
   return { broadcast, waitForReceipt };
+}
+
+/** @param confirmations how many blocks the transaction needs, including its own */
+export async function isConfirmedAt(
+  endpoint: Endpoint,
+  hash: string,
+  confirmations: number,
+): Promise<boolean> {
+  // The head is read first, so that a reorganisation in between cannot add to the depth.
+  const head = parseResult(hexCount, await endpoint.call("eth_blockNumber", []), "eth_blockNumber");
+  const method = "eth_getTransactionReceipt";
+  const receipt = parseResult(receiptSchema, await endpoint.call(method, [hash]), method);
+  return receipt !== null && Number(head) - Number(receipt.blockNumber) + 1 >= confirmations;
 }
 
 /** Returns null if the transaction is not mined, as far as the current endpoint knows. */

@@ -65,16 +65,21 @@ export function capFees(max: bigint, { maxFeePerGas, maxPriorityFeePerGas }: Fee
  * problem
  */
 export function replacementFees(previousFees: Fees, marketFees: Fees, max: bigint): Fees | null {
+  const fees = raiseFees(previousFees, marketFees);
+  const isTooExpensive =
+    fees.maxFeePerGas > max || fees.maxFeePerGas > marketFees.maxFeePerGas * marketPriceFactorMax;
+  return isTooExpensive ? null : fees;
+}
+
+/** The fees of a replacement, without any limit. */
+export function raiseFees(previousFees: Fees, marketFees: Fees): Fees {
   const raised = (price: bigint) => price + price / 4n + 1n;
   const higher = (a: bigint, b: bigint) => (a > b ? a : b);
-  const fees = {
+  return {
     maxFeePerGas: higher(raised(previousFees.maxFeePerGas), marketFees.maxFeePerGas),
     maxPriorityFeePerGas: higher(
       raised(previousFees.maxPriorityFeePerGas),
       marketFees.maxPriorityFeePerGas,
     ),
   };
-  const isTooExpensive =
-    fees.maxFeePerGas > max || fees.maxFeePerGas > marketFees.maxFeePerGas * marketPriceFactorMax;
-  return isTooExpensive ? null : fees;
 }

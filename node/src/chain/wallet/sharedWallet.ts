@@ -5,18 +5,27 @@
 
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
-import type { SharedWallet, SignedTransaction } from "../../runtime/hosting/sharedWallet.ts";
+import {
+  type Account,
+  type SharedWallet,
+  type SignedTransaction,
+  WalletError,
+} from "../../runtime/hosting/sharedWallet.ts";
 import { failover } from "../endpoints/failover.ts";
+import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { type Endpoint, hexCount, hexWei, parseResult } from "../endpoints/rpc.ts";
-import { ChainError } from "../errors.ts";
 import { type Fees, isSignedBy, signTransaction } from "../signed/envelope.ts";
-import { createDelivery, type Delivery } from "./delivery.ts";
-import { capFees, createFeeEstimator, replacementFees } from "./fees.ts";
+import { readMaxCost, requireAffordable, type WalletState } from "./affordability.ts";
+import { createDelivery, type Delivery, isConfirmedAt } from "./delivery.ts";
+import { capFees, createFeeEstimator, raiseFees, replacementFees } from "./fees.ts";
 
 export type SharedWalletOptions = {
   readonly endpoints: readonly Endpoint[];
   readonly currentFees: () => Promise<Fees>;
   readonly chainId: number;
+  /** How many endpoints must confirm that a transaction was given up, and after how many blocks. */
+  readonly quorum: number;
+  readonly confirmations: number;
   /** Maximum cost of one transaction without its value, in wei. */
   readonly costMax: bigint;
   readonly minedTimeoutMs: number;
@@ -37,8 +46,9 @@ export function createSharedWallets(
     // If the given endpoints serve the cluster's own chain, the wallet has the same nonces there, so it is the same
     // wallet.
     if (chainId === homeChain.chainId) return homeChainFactory;
+    const quorum = Math.floor(endpoints.length / 2) + 1;
     return createWalletFactory(
-      { ...homeChain, endpoints, currentFees: createFeeEstimator(endpoints, 1), chainId },
+      { ...homeChain, endpoints, quorum, currentFees: createFeeEstimator(endpoints, 1), chainId },
       chainId,
     );
   }
@@ -90,6 +100,7 @@ function createWalletFactory(
     const { raw, hash } = signTransaction(wallet, unsigned);
     const { maxFeePerGas, maxPriorityFeePerGas } = fees;
     return {
+      from: wallet.address,
       nonce,
       hash,
       raw,
@@ -98,42 +109,63 @@ function createWalletFactory(
     };
   }
 
-  async function readAccount(
-    method: "eth_getBalance" | "eth_getTransactionCount",
-    { address }: Wallet,
-  ): Promise<bigint> {
-    const schema = method === "eth_getBalance" ? hexWei : hexCount;
-    return BigInt(parseResult(schema, await endpoints.call(method, [address, "latest"]), method));
+  async function readAccount({ address }: Wallet): Promise<Account> {
+    const read = async (method: string, schema: typeof hexCount) =>
+      BigInt(parseResult(schema, await endpoints.call(method, [address, "latest"]), method));
+    // In this order, a transaction that is mined in between counts as both paid and pending, and never as neither.
+    const minedCount = Number(await read("eth_getTransactionCount", hexCount));
+    return { minedCount, balance: await read("eth_getBalance", hexWei) };
+  }
+
+  async function readState(
+    wallet: Wallet,
+    recorded: WalletState["recorded"],
+  ): Promise<WalletState> {
+    return { ...(await readAccount(wallet)), address: wallet.address, recorded };
   }
 
   return (wallet) => ({
     address: wallet.address,
     chain,
-    async readAccount() {
-      // In this order, a transaction that is mined in between counts as both paid and pending, and never as neither.
-      const minedCount = Number(await readAccount("eth_getTransactionCount", wallet));
-      return { minedCount, balance: await readAccount("eth_getBalance", wallet) };
-    },
-    async sign(outgoing, nonceMin) {
+    readAccount: () => readAccount(wallet),
+    async sign(outgoing, nonceMin, recorded) {
+      const state = await readState(wallet, recorded);
+      const nonce = Math.max(nonceMin, state.minedCount);
+      // Without this, an empty wallet would fail in the simulation, with a reason that differs between endpoints.
+      const value = BigInt(toCallRequest(outgoing).value);
+      requireAffordable(state, nonce, value);
       const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
-      const mined = Number(await readAccount("eth_getTransactionCount", wallet));
-      const nonce = Math.max(nonceMin, mined);
-      return signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
+      const signed = signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
+      return requirePayable(state, signed);
     },
-    async raiseFee(outgoing, previous) {
+    async raiseFee(outgoing, previous, recorded) {
+      const state = await readState(wallet, recorded);
+      requireUnusedNonce(state, previous);
+      requirePayable(state, previous);
       const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
-      const fees = replacementFees(parseFees(previous), marketFees, feeMax);
-      if (fees === null) {
-        const reason = `${previous.hash} is still pending, and a higher fee would not help`;
-        throw new ChainError({ code: "chain.congested", waiting: 1 }, reason);
-      }
-      return signOutgoing(wallet, outgoing, gas, previous.nonce, fees);
+      const fees = chooseHigherFees(state, previous, marketFees, feeMax);
+      return requirePayable(state, signOutgoing(wallet, outgoing, gas, previous.nonce, fees));
+    },
+    async signEmpty(previous, recorded) {
+      const state = await readState(wallet, recorded);
+      if (state.minedCount > previous.nonce) return null;
+      const empty = { to: wallet.address };
+      const { gas, marketFees } = await estimateCost(wallet, empty);
+      // It may exceed the limit on fees by one step, because the chain's nodes would not accept it otherwise.
+      const fees = raiseFees(parseFees(previous), capFees(options.costMax / gas, marketFees));
+      return requirePayable(state, signOutgoing(wallet, empty, gas, previous.nonce, fees));
     },
     send: (signed) => sendAny(delivery, signed, options.minedTimeoutMs),
-    hasSigned: ({ raw }) => isSignedBy(wallet, raw),
+    isConfirmed: (hash) =>
+      readWithQuorum(options.endpoints, options.quorum, {
+        query: (endpoint) => isConfirmedAt(endpoint, hash, options.confirmations),
+        toKey: String,
+        isPreferred: (isConfirmed) => isConfirmed,
+      }),
+    hasSigned: ({ from, raw }) =>
+      from === undefined ? isSignedBy(wallet, raw) : from === wallet.address,
     async sendBalance(to, nonceMin) {
-      const balance = await readAccount("eth_getBalance", wallet);
-      const nonce = Number(await readAccount("eth_getTransactionCount", wallet));
+      const { balance, minedCount: nonce } = await readAccount(wallet);
       if (balance === 0n || nonce < nonceMin) return;
       const { gas, marketFees, feeMax } = await estimateCost(wallet, { to });
       const fees = capFees(feeMax, marketFees);
@@ -144,6 +176,35 @@ function createWalletFactory(
       await sendAny(delivery, [signed], options.minedTimeoutMs);
     },
   });
+}
+
+function requirePayable(state: WalletState, signed: SignedTransaction): SignedTransaction {
+  requireAffordable(state, signed.nonce, readMaxCost(signed));
+  return signed;
+}
+
+function requireUnusedNonce({ minedCount }: Account, { nonce, hash }: SignedTransaction): void {
+  if (minedCount <= nonce) return;
+  const summary = `the nonce of ${hash} is mined, but the RPC endpoint has no receipt for it`;
+  throw new WalletError("unmined", summary);
+}
+
+/** @throws WalletError if the fee is not what keeps the transaction waiting */
+function chooseHigherFees(
+  { minedCount }: Account,
+  previous: SignedTransaction,
+  marketFees: Fees,
+  feeMax: bigint,
+): Fees {
+  const previousFees = parseFees(previous);
+  if (minedCount < previous.nonce && previousFees.maxFeePerGas >= marketFees.maxFeePerGas) {
+    const summary = `${previous.hash} waits for the wallet's earlier transaction with nonce ${minedCount}`;
+    throw new WalletError("unmined", summary);
+  }
+  const fees = replacementFees(previousFees, marketFees, feeMax);
+  if (fees !== null) return fees;
+  const summary = `${previous.hash} is still pending, and a higher fee would not help, or would exceed TRANSACTION_GWEI_MAX`;
+  throw new WalletError("unmined", summary);
 }
 
 async function sendAny(

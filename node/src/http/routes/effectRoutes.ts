@@ -1,7 +1,15 @@
-/** The routes with which root inspects the services' effects and wallets. */
+/** The routes with which root inspects the services' effects and wallets, and gives up transactions. */
 import type { Context } from "hono";
-import { createDenialHandler, readCallerRights } from "../auth/caller.ts";
+import { readResult, toRequest } from "../../framework/command.ts";
+import { findStoredDuty } from "../../framework/duties.ts";
+import { createUnknownEffectRefusal } from "../../framework/giveUp.ts";
+import { CallError } from "../../runtime/calls/calls.ts";
+import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
+import { readBody } from "../message/body.ts";
+import { readStringFields } from "../message/jsonBody.ts";
+import { problemType, RequestError } from "../message/problem.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
+import { toRefusalResponse } from "./calls.ts";
 import { type AppOptions, type Endpoint, getCredentials } from "./endpoint.ts";
 
 export const effectRoutes: readonly Endpoint[] = [
@@ -11,12 +19,53 @@ export const effectRoutes: readonly Endpoint[] = [
     about: "the pending effects with their last errors, and the services' wallets; needs root",
     handle: listEffects,
   },
+  {
+    method: "POST",
+    path: "/@cluster/effects/give-up",
+    about: "gives up an effect's transactions, if its service allows that; needs root",
+    body: { id: "the effect's id, as GET /@cluster/effects lists it" },
+    handle: giveUp,
+  },
 ];
 
-async function listEffects({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+async function listEffects(options: AppOptions, context: Context): Promise<HttpResponse> {
+  await requireRoot(options, context);
+  return jsonResponse(await options.service.effects());
+}
+
+async function giveUp(options: AppOptions, context: Context): Promise<HttpResponse> {
+  const { service } = options;
+  await requireRoot(options, context);
+  const id = await readId(context);
+  const duty = await service.store.read("local", ({ system }, moment) =>
+    findStoredDuty({ kind: "effect", id }, system, moment.system),
+  );
+  if (duty === null) return toRefusalResponse(createUnknownEffectRefusal());
+  const caller = await identifyCaller(service, getCredentials(context));
+  const request = toRequest({ name: duty.service }, ["give-up", id], {
+    caller,
+    idempotencyKey: null,
+  });
+  const { status, body } = readResult((await service.command(request, true)).result);
+  if (status === 200) return jsonResponse({ id, service: duty.service, name: duty.name });
+  if (status >= 400) return { status, type: problemType, headers: {}, body };
+  // Earlier releases take the command for a timer or an effect that has finished.
+  const reason = "the leader's release cannot give up transactions: upgrade all members first";
+  throw new CallError({ code: "command.refused", reason }, reason);
+}
+
+async function readId(context: Context): Promise<string> {
+  const example = '{"id": "0000000000000042-000001"}';
+  const { id = "" } = await readStringFields(await readBody(context.req.raw), ["id"], example);
+  if (/^\d{16}-\d{6,}$/.test(id)) return id;
+  const message = `id: expected the id of an effect, as in ${example}`;
+  throw new RequestError({ code: "request.invalid", name: "id" }, message);
+}
+
+/** Afterwards, this member has applied everything that was committed before the request. */
+async function requireRoot({ service }: AppOptions, context: Context): Promise<void> {
   const credentials = getCredentials(context);
   await readCallerRights(service, credentials, "linearizable")
     .then((rights) => rights.requireRoot())
     .catch(createDenialHandler(credentials));
-  return jsonResponse(await service.effects());
 }

@@ -118,7 +118,7 @@ export const nodeRoutes: readonly Endpoint[] = [
       "200 while the node is healthy; `away` lists the dependencies that are unreachable; ?verbose",
     query: {
       verbose:
-        "adds the services, the clock, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
+        "adds the services, their failing effects, the clock, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
     },
     handle: health,
   },
@@ -347,6 +347,7 @@ async function health(
     parts: await service.dependencyStatuses(),
     clock: service.clock(),
     files: service.filesHealth(),
+    failingEffects: service.failingEffects(),
     certificates: listCertificates?.(),
     services: services.filter(isActive).map(({ name }) => name),
   };

@@ -123,6 +123,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     peers: () => requireReport(nodeState, () => peerStatuses(nodeState)),
     transactions: () => nodeState.chain?.funds.recentTransactions() ?? [],
     effects: () => fetchEffects(options),
+    failingEffects: () => nodeState.member?.duties.listFailing() ?? null,
     live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
     ...createMachineReports(nodeState),
     log(from, limit, mayRead) {

@@ -9,16 +9,21 @@ import type { Term } from "../../consensus/state/ids.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { type Host, toRequest } from "../../framework/command.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
-import type { EffectContext } from "../../framework/service.ts";
+import type { EffectContext, Mined } from "../../framework/service.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { ServingLeader } from "../calls/currentLeader.ts";
-import type { Log } from "../ports.ts";
+import type { Count, Log } from "../ports.ts";
 import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
 import type { Replicated } from "../state/replicated.ts";
 import { createDutyQueue, type QueuedDuty } from "./dutyQueue.ts";
 import { createEffectsReporter, type EffectsReport } from "./effectsReport.ts";
-import { describeFailure } from "./failures.ts";
+import {
+  createFailureGauges,
+  describeFailure,
+  type FailingEffects,
+  groupFailures,
+} from "./failures.ts";
 import { bindSecrets, secretPath } from "./serviceSecrets.ts";
 import type { OpenSharedWallet } from "./sharedWallet.ts";
 import {
@@ -46,6 +51,7 @@ export type DutiesOptions = {
   readonly within: Host["runInServiceScope"];
   readonly outside: <Result>(run: () => Result) => Result;
   readonly log: Pick<Log, "warn">;
+  readonly count: Count;
 };
 
 export type Duties = {
@@ -53,11 +59,14 @@ export type Duties = {
   sweep(serving: ServingLeader | null): void;
   /** It lists no effects unless this member leads. */
   report(): Promise<EffectsReport>;
+  /** null unless this member leads. */
+  listFailing(): readonly FailingEffects[] | null;
   /** Resolves once nothing is in progress. */
   settled(): Promise<void>;
 };
 
 const effectMsMax = 60_000;
+const gaugesEveryMs = 1_000;
 const retryBackoff = { firstMs: 200, maxMs: 60_000 } as const;
 
 export function createDuties(options: DutiesOptions): Duties {
@@ -71,6 +80,22 @@ export function createDuties(options: DutiesOptions): Duties {
   let indexOffset = 0;
   let leadershipAbort = new AbortController();
   const inFlight = new Set<Promise<void>>();
+
+  const setGauges = createFailureGauges(options.count);
+  let nextGaugesMs = 0;
+
+  function listFailing(): readonly FailingEffects[] {
+    return groupFailures(
+      dutyQueue.list().filter(({ kind }) => kind === "effect"),
+      wallMs(),
+    );
+  }
+
+  function updateGauges(): void {
+    if (nowMs() < nextGaugesMs) return;
+    nextGaugesMs = nowMs() + gaugesEveryMs;
+    setGauges(listFailing());
+  }
 
   function forgetDuties(): void {
     leadershipAbort.abort();
@@ -102,11 +127,12 @@ export function createDuties(options: DutiesOptions): Duties {
       task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return;
       task.failures += 1;
-      task.lastError = describeFailure(service, error);
-      const { kind, name, id } = duty;
+      const { kind, name, id, dueMs } = duty;
+      const startedMs = dueMs || task.foundMs;
+      task.lastFailure = { name, startedMs, ...describeFailure(service, error) };
       const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
       log.warn(
-        { ...fields, reason: task.lastError },
+        { ...fields, reason: task.lastFailure.message },
         `${kind === "timer" ? "a timer" : "an effect"} failed, and will be retried`,
       );
     }
@@ -117,6 +143,7 @@ export function createDuties(options: DutiesOptions): Duties {
       const term = serving?.isSelf === true ? serving.term : null;
       if (term !== leaderTerm) forgetDuties();
       leaderTerm = term;
+      updateGauges();
       if (term === null || !options.isTermApplied()) return;
       const dueDuties = replicated().read(({ system }, moment, lookup) => {
         // A restore replaces all duties.
@@ -134,6 +161,7 @@ export function createDuties(options: DutiesOptions): Duties {
         else startDuty(duty, queued);
       }
     },
+    listFailing: () => (leaderTerm === null ? null : listFailing()),
     report: createEffectsReporter({
       ...options,
       listQueued: () => dutyQueue.list(),
@@ -176,7 +204,7 @@ async function runDuty(
   if (effect === undefined) throw new Error(`this version has no effect named ${name}`);
   const abortSignal = AbortSignal.any([signal, AbortSignal.timeout(effectMsMax)]);
   let transactionCount = 0;
-  const context: EffectContext = {
+  const context: EffectContext<Mined | null> = {
     id,
     attempt,
     signal: abortSignal,
@@ -185,11 +213,13 @@ async function runDuty(
         async () => (await openServiceWallets(options, service.name)).wallet.address,
       ),
     ...bindSecrets(options.secrets, service.name, runOutsideService),
-    transact(outgoing) {
+    async transact(outgoing) {
       transactionCount += 1;
-      return runOutsideService(() =>
+      const mined = await runOutsideService(() =>
         options.transact(service, { id, nth: transactionCount }, outgoing),
       );
+      if (mined !== null || effect.options.mayGiveUp !== undefined) return mined;
+      throw new Error(`a transaction was given up, but this version of ${name} lacks mayGiveUp`);
     },
   };
   const result = await Promise.race([

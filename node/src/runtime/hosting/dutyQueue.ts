@@ -1,6 +1,7 @@
 /** Chooses which timers and effects of services to run next. Each service has its own limits. */
 import { listEffectsAfter, listTimersDueBy, type PendingDuty } from "../../framework/duties.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
+import type { Failure } from "./failures.ts";
 
 /** `nextAttemptMs` is the earliest time of the duty's next attempt. It is infinite while an attempt is in progress. */
 export type QueuedDuty = PendingDuty & {
@@ -9,7 +10,7 @@ export type QueuedDuty = PendingDuty & {
   readonly foundMs: number;
   attempts: number;
   failures: number;
-  lastError: string | null;
+  lastFailure: Failure | null;
   nextAttemptMs: number;
 };
 
@@ -47,7 +48,7 @@ export function createDutyQueue(): DutyQueue {
           foundMs: wallMs,
           attempts: 0,
           failures: 0,
-          lastError: null,
+          lastFailure: null,
           nextAttemptMs: 0,
         });
       }

@@ -100,7 +100,8 @@ export function createEffectsReporter(
       failingFirst.slice(0, listedMax).flatMap((task) => {
         const duty = findStoredDuty(task, system, moment.system);
         if (duty === null) return [];
-        const { service, id, failures, lastError } = task;
+        const { service, id, failures } = task;
+        const lastError = task.lastFailure?.message ?? null;
         // Earlier releases did not store when an effect was started.
         const ageMs = toAgeMs(duty.dueMs || task.foundMs);
         return [{ service, name: duty.name, id, failures, ageMs, lastError }];

@@ -1,18 +1,88 @@
 /**
- * What the operator learns about a failed timer or effect. An error's text may quote rows, so it is withheld for a
+ * What the operator learns about failing timers and effects. An error's text may quote rows, so it is withheld for a
  * service that has private tables.
  */
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
+import type { Count } from "../ports.ts";
+import { WalletError } from "./sharedWallet.ts";
+
+export type Failure = {
+  /** The declared name of the timer or effect. */
+  readonly name: string;
+  /** When it was started, in milliseconds since the Unix epoch. */
+  readonly startedMs: number;
+  readonly reason: WalletError["reason"] | "other";
+  readonly message: string;
+};
+
+/** The pending effects of one declaration whose last attempts have failed for the same reason. Anyone may see this. */
+export type FailingEffects = {
+  readonly service: string;
+  readonly effect: string;
+  readonly reason: Failure["reason"];
+  readonly count: number;
+  /** The age of the oldest. */
+  readonly ageMs: number;
+};
 
 const messageLengthMax = 500;
 
-export function describeFailure(service: Pick<AnyService, "fields">, error: unknown): string {
-  if (hasPrivateFields(service))
-    return "the error is hidden, because the service has private tables";
-  return getErrorMessage(error).slice(0, messageLengthMax).toWellFormed();
+export function describeFailure(
+  service: Pick<AnyService, "fields">,
+  error: unknown,
+): Pick<Failure, "reason" | "message"> {
+  const walletError = findWalletError(error);
+  const message = hasPrivateFields(service)
+    ? (walletError?.summary ?? "the message is withheld, because the service has private tables")
+    : getErrorMessage(error).slice(0, messageLengthMax).toWellFormed();
+  return { reason: walletError?.reason ?? "other", message };
+}
+
+/** An effect may throw its own error, with the wallet's as the cause. */
+function findWalletError(error: unknown): WalletError | undefined {
+  try {
+    return [error, (error as Error).cause].find((each) => each instanceof WalletError);
+  } catch {
+    // A service may throw null, or an object that throws when it is examined.
+    return undefined;
+  }
 }
 
 function hasPrivateFields({ fields }: Pick<AnyService, "fields">): boolean {
   return Object.values(fields).some(({ options }) => "private" in options && options.private);
+}
+
+export function groupFailures(
+  effects: readonly { readonly service: string; readonly lastFailure: Failure | null }[],
+  wallMs: number,
+): readonly FailingEffects[] {
+  const groups = new Map<string, FailingEffects>();
+  for (const { service, lastFailure } of effects) {
+    if (lastFailure === null) continue;
+    const { name: effect, reason, startedMs } = lastFailure;
+    const key = `${service} ${effect} ${reason}`;
+    const { count = 0, ageMs = 0 } = groups.get(key) ?? {};
+    const oldestMs = Math.max(ageMs, Math.round(wallMs - startedMs));
+    groups.set(key, { service, effect, reason, count: count + 1, ageMs: oldestMs });
+  }
+  return [...groups.values()];
+}
+
+/** @returns a function that sets the metrics to these groups, and to 0 for those that no longer fail */
+export function createFailureGauges(count: Count): (groups: readonly FailingEffects[]) => void {
+  let previous: readonly FailingEffects[] = [];
+
+  function add(groups: readonly FailingEffects[], sign: 1 | -1): void {
+    for (const { count: effectCount, ageMs, ...labels } of groups) {
+      count("effects_failing", labels, sign * effectCount);
+      count("effects_failing_age_seconds", labels, sign * Math.round(ageMs / 1_000));
+    }
+  }
+
+  return (groups) => {
+    add(previous, -1);
+    add(groups, 1);
+    previous = groups;
+  };
 }

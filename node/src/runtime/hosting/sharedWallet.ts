@@ -14,7 +14,24 @@ export type SignedTransaction = {
   readonly maxPriorityFeePerGas: string;
   /** The cluster time at which the first version was signed. Earlier releases did not record it. */
   readonly signedMs?: number;
+  /** The wallet's address. Earlier releases did not record it. */
+  readonly from?: string;
+  /** It only uses up the nonce of a transaction that was given up. */
+  readonly isEmpty?: true;
 };
+
+/** Why a wallet cannot get a transaction mined now. */
+export class WalletError extends Error {
+  readonly reason: "funds" | "unmined";
+  /** The message without the amounts, which may come from private tables. */
+  readonly summary: string;
+
+  constructor(reason: WalletError["reason"], summary: string, amounts?: string) {
+    super(amounts === undefined ? summary : `${summary} (${amounts})`);
+    this.reason = reason;
+    this.summary = summary;
+  }
+}
 
 export type Account = {
   /** In wei. */
@@ -29,7 +46,10 @@ export type Account = {
  */
 export type OpenSharedWallet = (key: string, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
 
-/** Rejects with a ChainError. */
+/** All signed versions of the transactions that the wallet has signed for pending effects. */
+type Recorded = readonly SignedTransaction[];
+
+/** Rejects with a ChainError or a WalletError. It signs only what it can pay for after all earlier transactions. */
 export type SharedWallet = {
   readonly address: string;
   /** The id of the chain that the nonces belong to; null for the membership contract's chain. */
@@ -39,9 +59,17 @@ export type SharedWallet = {
    * Signs a transaction without sending it.
    * @param nonceMin lower nonces belong to other transactions
    */
-  sign(outgoing: Outgoing, nonceMin: number): Promise<SignedTransaction>;
+  sign(outgoing: Outgoing, nonceMin: number, recorded: Recorded): Promise<SignedTransaction>;
   /** Signs a replacement transaction, at a price high enough for the chain's nodes to accept it. */
-  raiseFee(outgoing: Outgoing, previous: SignedTransaction): Promise<SignedTransaction>;
+  raiseFee(
+    outgoing: Outgoing,
+    previous: SignedTransaction,
+    recorded: Recorded,
+  ): Promise<SignedTransaction>;
+  /** Signs a replacement that does nothing. @returns null if the nonce is mined already */
+  signEmpty(previous: SignedTransaction, recorded: Recorded): Promise<SignedTransaction | null>;
+  /** Whether a quorum of the endpoints has this transaction in a block with enough confirmations. */
+  isConfirmed(hash: string): Promise<boolean>;
   /**
    * Sends the last transaction in `signed`, and waits until any transaction in that list is mined.
    * @returns null if none is mined in time

@@ -1,17 +1,24 @@
 /**
  * Transactions of an effect. Each is recorded in a log entry before it is sent, so that
  * the chain executes it only once.
+ *
+ * A transaction that is given up is replaced by an empty one with the same nonce, so the chain mines only one of the two.
  */
 
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, toRequest } from "../../framework/command.ts";
-import { nextNonce, type PendingTransaction } from "../../framework/sentTransactions.ts";
+import {
+  listTransactions,
+  nextNonce,
+  type PendingTransaction,
+  type Recorded,
+} from "../../framework/sentTransactions.ts";
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";
-import type { SharedWallet, SignedTransaction } from "./sharedWallet.ts";
+import { type SharedWallet, type SignedTransaction, WalletError } from "./sharedWallet.ts";
 
 export type TransactOptions = {
   readonly replicated: () => Pick<Replicated, "read">;
@@ -32,13 +39,22 @@ export type ServiceWallets = {
   listFormer(): Promise<readonly SharedWallet[]>;
 };
 
+/** Resolves to null if the transaction was given up. */
 export type Transact = (
   service: AnyService,
   position: { readonly id: string; readonly nth: number },
   outgoing: Outgoing,
-) => Promise<Mined>;
+) => Promise<Mined | null>;
 
+type Versions = readonly SignedTransaction[];
 type TransactionKey = Pick<PendingTransaction, "id" | "nth" | "chain" | "generation">;
+
+type Attempt = {
+  readonly service: AnyService;
+  readonly key: TransactionKey;
+  readonly wallets: ServiceWallets;
+  readonly outgoing: Outgoing;
+};
 
 export function createTransact({
   replicated,
@@ -56,8 +72,8 @@ export function createTransact({
   async function record(
     service: AnyService,
     { id, nth, chain, generation = 0 }: TransactionKey,
-    signed: readonly SignedTransaction[],
-  ): Promise<readonly SignedTransaction[]> {
+    signed: Versions,
+  ): Promise<Recorded<Versions>> {
     const origin = { caller: null, idempotencyKey: null };
     const command = ["sent", id, nth, signed, chain] as const;
     const request = toRequest(
@@ -67,7 +83,7 @@ export function createTransact({
     );
     const { status, body } = readResult((await executeRequest(encodeRequest(request))).result);
     if (status !== 200) throw new Error(`the transaction was not recorded: ${body}`);
-    return JSON.parse(body) as readonly SignedTransaction[];
+    return JSON.parse(body) as Recorded<Versions>;
   }
 
   function readNextNonce(
@@ -92,32 +108,95 @@ export function createTransact({
     }
   }
 
+  /** Signs and records the transaction, unless it has a nonce already or is given up. */
+  function takeNonce({ service, key, wallets, outgoing }: Attempt): Promise<Recorded<Versions>> {
+    const { wallet, generation } = wallets;
+    const recording = queue.then(async () => {
+      const recorded = await record(service, key, []);
+      if (recorded.signed.length > 0 || recorded.isGivenUp) return recorded;
+      if (generation > 0) await collectFormerCoins(service.name, wallets);
+      const nonceMin = readNextNonce(service.name, wallets);
+      const signed = await wallet.sign(
+        outgoing,
+        nonceMin,
+        listRecorded(replicated(), service.name, wallet),
+      );
+      return record(service, key, [{ ...signed, signedMs: wallMs() }]);
+    });
+    queue = recording.catch(() => undefined);
+    return recording;
+  }
+
+  async function addEmptyVersion(
+    { service, key, wallets }: Attempt,
+    signed: Versions,
+  ): Promise<Versions> {
+    const previous = findHighestOffer(signed);
+    if (previous.isEmpty) return signed;
+    const signer = await findSigner(wallets, previous);
+    const empty = await signer.signEmpty(
+      previous,
+      listRecorded(replicated(), service.name, signer),
+    );
+    if (empty === null) return signed;
+    return (await record(service, key, [...signed, { ...empty, isEmpty: true }])).signed;
+  }
+
+  async function raiseFee(
+    { service, key, wallets, outgoing }: Attempt,
+    signed: Versions,
+  ): Promise<never> {
+    const previous = findHighestOffer(signed);
+    const { isEmpty } = previous;
+    const signer = await findSigner(wallets, previous);
+    const recorded = listRecorded(replicated(), service.name, signer);
+    const raised = await signer.raiseFee(
+      isEmpty ? { to: signer.address } : outgoing,
+      previous,
+      recorded,
+    );
+    await record(service, key, [...signed, { ...raised, ...(isEmpty && { isEmpty }) }]);
+    throw new WalletError(
+      "unmined",
+      `${previous.hash} was not mined in time: the next attempt offers a higher fee`,
+    );
+  }
+
   return async (service, effect, outgoing) => {
     const wallets = await openWallets(service.name, outgoing.rpcUrls);
     const { wallet, generation } = wallets;
     const key = { ...effect, chain: wallet.chain, generation };
-    const recording = queue.then(async () => {
-      const recorded = await record(service, key, []);
-      if (recorded.length > 0) return recorded;
-      if (generation > 0) await collectFormerCoins(service.name, wallets);
-      const nonceMin = readNextNonce(service.name, wallets);
-      return record(service, key, [
-        { ...(await wallet.sign(outgoing, nonceMin)), signedMs: wallMs() },
-      ]);
-    });
-    queue = recording.catch(() => undefined);
-    const signed = await recording;
+    const attempt = { service, key, wallets, outgoing };
+    const recorded = await takeNonce(attempt);
+    if (recorded.signed.length === 0) return null;
+    const signed = recorded.isGivenUp
+      ? await addEmptyVersion(attempt, recorded.signed)
+      : recorded.signed;
     const mined = await wallet.send(signed);
-    if (mined !== null) return mined;
-    const lastSigned = signed.at(-1);
-    if (lastSigned !== undefined) {
-      const signer = await findSigner(wallets, lastSigned);
-      await record(service, key, [...signed, await signer.raiseFee(outgoing, lastSigned)]);
-    }
-    throw new Error(
-      `${lastSigned?.hash} was not mined in time: the next attempt offers a higher fee`,
-    );
+    if (mined === null) return raiseFee(attempt, signed);
+    if (!signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash)) return mined;
+    // The service may now pay in another way. So neither one endpoint nor a short fork may be able to cause this result.
+    if (await wallet.isConfirmed(mined.hash)) return null;
+    throw new WalletError("unmined", `the empty transaction ${mined.hash} is not confirmed yet`);
   };
+}
+
+function listRecorded(
+  replicated: Pick<Replicated, "read">,
+  service: string,
+  { chain, hasSigned }: SharedWallet,
+): Versions {
+  const transactions = replicated.read(({ system }, moment) =>
+    listTransactions<SignedTransaction>(system, moment.system, { service, chain }),
+  );
+  return transactions.flatMap(({ signed }) => signed.filter(hasSigned));
+}
+
+/** The version that a replacement has to outbid. */
+function findHighestOffer(signed: Versions): SignedTransaction {
+  return signed.reduce((highest, version) =>
+    BigInt(version.maxFeePerGas) >= BigInt(highest.maxFeePerGas) ? version : highest,
+  );
 }
 
 /** Only the wallet that signed a transaction can replace it. With another wallet, both would be executed. */

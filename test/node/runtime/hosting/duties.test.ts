@@ -23,6 +23,7 @@ test("a new leader checks for pending effects only after applying the earlier te
     shareWallet: unused,
     within: (_service, run) => run(),
     outside: (run) => run(),
+    count: () => undefined,
     log: { warn: () => undefined },
   });
   const boot = { member: memberId(`0x${"1".repeat(40)}`), bootKey: bootKey("1".repeat(64)) };

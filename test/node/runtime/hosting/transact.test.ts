@@ -3,6 +3,7 @@ import { isSignedBy, signTransaction } from "../../../../node/src/chain/signed/e
 import { service } from "../../../../node/src/framework/service.ts";
 import type { SharedWallet } from "../../../../node/src/runtime/hosting/sharedWallet.ts";
 import { createTransact } from "../../../../node/src/runtime/hosting/transact.ts";
+import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
 
 const to = `0x${"7a".repeat(20)}` as const;
@@ -24,15 +25,20 @@ test("a transaction that the former wallet signed is replaced only by that walle
       readAccount: async () => ({ balance: 10n ** 18n, minedCount: 7 }),
       sign: async () => signed,
       raiseFee: vi.fn(async () => signed),
+      signEmpty: () => expect.unreachable(),
+      isConfirmed: () => expect.unreachable(),
       send: async () => null,
       hasSigned: ({ raw }) => isSignedBy(key, raw),
       sendBalance: () => expect.unreachable(),
     };
   }) as [SharedWallet, SharedWallet];
-  const recorded = [await former.sign({ to }, 0)];
+  const recorded = [await former.sign({ to }, 0, [])];
+  const store = emptyStore();
   const transact = createTransact({
-    replicated: () => expect.unreachable(),
-    executeRequest: async () => ({ result: `200${JSON.stringify(recorded)}` }),
+    replicated: () => ({ read: (read) => read(store, currentMoment(store), () => null) }),
+    executeRequest: async () => ({
+      result: `200${JSON.stringify({ signed: recorded, isGivenUp: false })}`,
+    }),
     openWallets: async () => ({ wallet, generation: 1, listFormer: async () => [former] }),
     wallMs: () => 0,
     log: { warn: () => undefined },

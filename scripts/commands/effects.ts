@@ -1,0 +1,112 @@
+/** `effects`: lists the services' wallets and pending effects, or gives up an effect's transactions. */
+import type { Command } from "commander";
+import * as Value from "ox/Value";
+import { z } from "zod";
+import { withClusterOptions } from "../clusterAccess/options.ts";
+import { columns } from "../lib/columns.ts";
+import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import type { Etcd } from "../operations/store/etcd.ts";
+import { withStore } from "./shared/openStore.ts";
+import { type StoreAccessOptions, withStoreAccessOptions } from "./shared/storeAccess.ts";
+
+const effectSchema = z.looseObject({
+  service: z.string(),
+  name: z.string(),
+  id: z.string(),
+  failures: z.number(),
+  ageMs: z.number(),
+  lastError: z.string().nullable(),
+});
+const walletSchema = z.looseObject({
+  service: z.string(),
+  address: z.string(),
+  balance: z.string().regex(/^\d+$/).nullable(),
+  pending: z.array(z.looseObject({ nonce: z.number(), hash: z.string(), ageMs: z.number() })),
+});
+const reportSchema = z.object({ effects: z.array(effectSchema), wallets: z.array(walletSchema) });
+
+const notes = `
+--give-up works only for an effect that its service has declared with mayGiveUp: "root". A transaction that was already
+sent may still be mined. The effect learns whether it was.
+
+With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
+`;
+
+export function command(): Command {
+  const effects = newCommand({
+    name: "effects",
+    description:
+      "Lists each service's wallet with its address and balance, and the pending effects with their last errors.",
+    notes,
+    examples: [
+      ["effects", "lists those of the local cluster"],
+      ["effects --give-up ID", "gives up the transactions of that effect"],
+    ],
+    exitMeanings: ["listed, or requested", "refused, or no member responded"],
+  }).option("--give-up <id>", "give up this effect's transactions that are not mined yet");
+  return withStoreAccessOptions(withClusterOptions(effects));
+}
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const parsed = command().parse(args, { from: "user" });
+  const { giveUp: id, ...options } = parsed.opts<StoreAccessOptions & { giveUp?: string }>();
+  return await withStore(options, (etcd) => (id === undefined ? list(etcd) : giveUp(etcd, id)));
+}
+
+async function giveUp(etcd: Etcd, id: string): Promise<Result> {
+  const document = await etcd.call("/@cluster/effects/give-up", { body: { id } });
+  const text = `Requested. The effect ${id} learns the outcome at its next attempt, and then leaves the list.`;
+  return { exitCode: exitCodes.success, document, text };
+}
+
+async function list(etcd: Etcd): Promise<Result> {
+  const response = await etcd.call("/@cluster/effects", { method: "GET", body: new Uint8Array() });
+  const document = reportSchema.parse(response);
+  const { wallets, effects } = document;
+  const tables = [
+    formatTable(
+      ["service", "wallet", "balance"],
+      wallets.map(toWalletRow),
+      "No service has a wallet.",
+    ),
+    formatTable(
+      ["service", "nonce", "pending transaction", "age"],
+      wallets.flatMap(toTransactionRows),
+      "No transaction is pending.",
+    ),
+    formatTable(
+      ["service", "effect", "id", "age", "failures", "last error"],
+      effects.map(toEffectRow),
+      "No effect is pending.",
+    ),
+  ];
+  return { exitCode: exitCodes.success, document, text: tables.join("\n\n") };
+}
+
+type Wallet = z.infer<typeof walletSchema>;
+
+function toWalletRow({ service, address, balance }: Wallet): readonly string[] {
+  const coins = balance === null ? "unknown" : `${Value.formatEther(BigInt(balance))} ETH`;
+  return [service, address, coins];
+}
+
+function toTransactionRows({ service, pending }: Wallet): readonly (readonly string[])[] {
+  return pending.map(({ nonce, hash, ageMs }) => [service, String(nonce), hash, formatAge(ageMs)]);
+}
+
+function toEffectRow(effect: z.infer<typeof effectSchema>): readonly string[] {
+  const { service, name, id, ageMs, failures, lastError } = effect;
+  return [service, name, id, formatAge(ageMs), String(failures), lastError ?? "-"];
+}
+
+function formatTable(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  ifEmpty: string,
+): string {
+  return rows.length === 0 ? ifEmpty : columns([header, ...rows]).join("\n");
+}
+
+function formatAge(ms: number): string {
+  return ms < 120_000 ? `${Math.round(ms / 1_000)} s` : `${Math.round(ms / 60_000)} min`;
+}

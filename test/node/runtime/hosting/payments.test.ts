@@ -1,0 +1,255 @@
+/** A service's wallet on a real chain, with the real routes and state machine of one leader. */
+import { randomBytes } from "node:crypto";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createFeeEstimator } from "../../../../node/src/chain/wallet/fees.ts";
+import { createSharedWallets } from "../../../../node/src/chain/wallet/sharedWallet.ts";
+import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus/state/ids.ts";
+import { toRequest } from "../../../../node/src/framework/command.ts";
+import { createApp } from "../../../../node/src/http/app.ts";
+import { createDuties } from "../../../../node/src/runtime/hosting/duties.ts";
+import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
+import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
+import { visitKeys } from "../../../../node/src/store/keyspace.ts";
+import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
+import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { spender } from "../../../support/services/spender.ts";
+import { fixture } from "../../http/fixture.ts";
+
+const tenthOfEther = 10n ** 17n;
+const boot = { member: memberId(`0x${"1".repeat(40)}`), bootKey: bootKey("1".repeat(64)) };
+let anvil: Anvil;
+let rpc: Endpoint;
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
+  await anvil.rpc("evm_setAutomine", [false]);
+});
+beforeEach(() => anvil.rpc("anvil_dropAllTransactions").then(() => undefined));
+afterAll(() => anvil.stop());
+
+const mine = () => anvil.rpc("evm_mine");
+
+/** The service's wallet starts with half an ether. No block is mined unless the test does it. */
+async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 } = {}) {
+  const wallet = createWallet(randomBytes(32));
+  const to = `0x${randomBytes(20).toString("hex")}`;
+  const fund = (wei: bigint) =>
+    anvil.rpc("anvil_setBalance", [wallet.address, `0x${wei.toString(16)}`]);
+  await fund(5n * tenthOfEther);
+  const clock = { nowMs: 1_000, term: 1 };
+  const nowMs = () => clock.nowMs;
+  const store = loneStore({ nowMs }, [spender]);
+  const execute = (request: Request) => store.executeRequest(request, { aborted: false });
+  const readState = () => store.read("local", (...state) => state);
+  let state = await readState();
+  const currentFees = createFeeEstimator([rpc], 1);
+  const chain = { endpoints, quorum, confirmations, currentFees, chainId: 31_337 };
+  const open = createSharedWallets(
+    { ...chain, costMax: tenthOfEther, minedTimeoutMs: 50 },
+    () => rpc,
+  );
+  const metrics = createMetrics();
+  const duties = createDuties({
+    services: [spender],
+    replicated: () => ({ read: (read) => read(...state) }),
+    isTermApplied: () => true,
+    nowMs,
+    wallMs: nowMs,
+    async executeRequest(request) {
+      const outcome = await execute(decodeRequest(request) ?? expect.unreachable());
+      state = await readState();
+      return outcome;
+    },
+    secrets: { current: async () => ({ secret: "", generation: 0 }), former: async () => [] },
+    shareWallet: () => open(wallet),
+    within: (_service, run) => run(),
+    outside: (run) => run(),
+    log: { warn: () => undefined },
+    count: metrics.count,
+  });
+  const app = createApp({ ...fixture({ store }), services: [spender] });
+
+  async function send(method: string, path: string, body?: object) {
+    const response = await app.request(path, { method, body: JSON.stringify(body) ?? null });
+    return JSON.parse(await response.text());
+  }
+
+  return {
+    fund,
+    send,
+    metrics,
+    report: duties.report,
+    pay: (wei: bigint, mayGiveUp = "root"): Promise<string> =>
+      send("POST", "/spend", { to, value: String(wei), mayGiveUp }),
+    giveUp: (id: string) => send("POST", "/@cluster/effects/give-up", { id }),
+    outcomes: () => send("GET", "/spend"),
+    received: async () => BigInt(await anvil.rpc<string>("eth_getBalance", [to, "latest"])),
+    killLeader() {
+      clock.term += 1;
+    },
+    /** Tries each pending effect once. */
+    async attempt(): Promise<void> {
+      clock.nowMs += 60_000;
+      state = await readState();
+      duties.sweep({ ...boot, term: term(clock.term), mandate: mandate(1), isSelf: true });
+      await duties.settled();
+    },
+    listRecords(): Readonly<Record<string, string>> {
+      const records: Record<string, string> = {};
+      const interval = prefixInterval(toBytes("service/sent/"));
+      visitKeys(state[0].system, interval, state[1].system, ({ key, value }) => {
+        records[key] = String(value);
+        return true;
+      });
+      return records;
+    },
+  };
+}
+
+test("a payment that the wallet cannot afford takes no nonce, and is sent once it is funded", async () => {
+  const leader = await createLeader();
+  const [first, second] = [
+    await leader.pay(3n * tenthOfEther),
+    await leader.pay(3n * tenthOfEther),
+  ];
+  const small = await leader.pay(7n);
+  await leader.attempt();
+  const { effects, wallets } = await leader.report();
+  expect(wallets[0]?.pending.map(({ nonce }) => nonce)).toEqual([0, 1]);
+  expect(effects.map(({ lastError }) => lastError)).toEqual([
+    expect.stringContaining("was not mined in time"),
+    expect.stringMatching(
+      /add funds to it \(it has 0.5 ETH, of which pending transactions need 0.300/,
+    ),
+    expect.stringContaining("waits for the wallet's earlier transaction with nonce 0"),
+  ]);
+
+  await mine();
+  await leader.attempt();
+  expect(await leader.outcomes()).toEqual({ [first]: "paid", [small]: "paid" });
+  await leader.attempt();
+  const labels = '{service="spender",effect="pay",reason="funds"}';
+  expect(leader.metrics.render()).toContain(`effects_failing${labels} 1\n`);
+  expect(leader.metrics.render()).toContain(`effects_failing_age_seconds${labels} 180\n`);
+
+  await leader.fund(5n * tenthOfEther);
+  await leader.attempt();
+  await mine();
+  await leader.attempt();
+  await leader.attempt();
+  expect(await leader.outcomes()).toMatchObject({ [second]: "paid" });
+  expect(await leader.received()).toBe(6n * tenthOfEther + 7n);
+  expect(leader.metrics.render()).toContain(`effects_failing${labels} 0\n`);
+});
+
+test("a payment of the whole balance takes no nonce, because its fee is not covered", async () => {
+  const leader = await createLeader();
+  await leader.pay(5n * tenthOfEther);
+  await leader.attempt();
+  expect(await leader.report()).toMatchObject({
+    effects: [{ lastError: expect.stringContaining("add funds") }],
+    wallets: [{ pending: [] }],
+  });
+});
+
+test("a payment that is given up before it has a nonce is never sent", async () => {
+  const leader = await createLeader();
+  const id = await leader.pay(9n * tenthOfEther, "service");
+  await leader.attempt();
+  expect(await leader.send("DELETE", `/spend/${id}`)).toBe(true);
+  await leader.fund(20n * tenthOfEther);
+  await leader.attempt();
+  await mine();
+  expect(await leader.outcomes()).toEqual({ [id]: "given up" });
+  expect(await leader.received()).toBe(0n);
+  expect(await leader.send("DELETE", `/spend/${id}`)).toBe(false);
+});
+
+test("a stuck transaction that is given up frees its nonce, also across a change of leader", async () => {
+  const leader = await createLeader();
+  const [stuck, later] = [await leader.pay(3n * tenthOfEther), await leader.pay(7n)];
+  await leader.attempt();
+  await leader.fund(tenthOfEther);
+  expect(await leader.giveUp(stuck)).toEqual({ id: stuck, service: "spender", name: "pay" });
+  await leader.attempt();
+
+  // Earlier releases read only the key that ends in the transaction's number.
+  const records = leader.listRecords();
+  expect(records[`service/sent/${stuck}/given-up`]).toBe("1");
+  expect(records[`service/sent/${stuck}/1`]).not.toContain("isEmpty");
+  expect(records[`service/sent/${stuck}/empty/1`]).toMatch(
+    /^\[\{"from":"0x\w{40}","nonce":0,"hash":"0x\w{64}","raw":"0x02\w+","maxFeePerGas":"\d+","maxPriorityFeePerGas":"\d+","isEmpty":true\}/,
+  );
+
+  leader.killLeader();
+  await mine();
+  await leader.attempt();
+  expect(await leader.outcomes()).toEqual({ [stuck]: "given up", [later]: "paid" });
+  expect(await leader.received()).toBe(7n);
+  expect(leader.listRecords()).toEqual({});
+});
+
+test("a transaction that is mined in place of its empty replacement counts as paid", async () => {
+  const leader = await createLeader();
+  const id = await leader.pay(7n);
+  await leader.attempt();
+  await leader.giveUp(id);
+  await leader.attempt();
+  const [{ raw }] = JSON.parse(leader.listRecords()[`service/sent/${id}/1`] ?? "");
+  await anvil.rpc("anvil_dropAllTransactions");
+  await anvil.rpc("eth_sendRawTransaction", [raw]);
+  await mine();
+  leader.killLeader();
+  await leader.attempt();
+  expect(await leader.outcomes()).toEqual({ [id]: "paid" });
+  expect(await leader.received()).toBe(7n);
+});
+
+test("an empty transaction counts only once a quorum of endpoints has it deep enough", async () => {
+  let isBehind = true;
+  const second: Endpoint = {
+    name: "second",
+    call: async (...args) =>
+      isBehind && args[0] === "eth_blockNumber" ? "0x0" : rpc.call(...args),
+  };
+  const leader = await createLeader({ endpoints: [rpc, second], quorum: 2, confirmations: 2 });
+  const id = await leader.pay(7n);
+  await leader.attempt();
+  await leader.giveUp(id);
+  await leader.attempt();
+  for (const block of [1, 2]) {
+    await mine();
+    await leader.attempt();
+    expect(await leader.outcomes(), `after block ${block}`).toEqual({});
+  }
+  isBehind = false;
+  await leader.attempt();
+  expect(await leader.outcomes()).toEqual({ [id]: "given up" });
+});
+
+test("an effect is given up only by those whom its declaration names", async () => {
+  const leader = await createLeader();
+  const [fixed, own] = [await leader.pay(1n, "nobody"), await leader.pay(1n, "service")];
+  for (const id of [fixed, own])
+    expect(await leader.giveUp(id)).toMatchObject({ status: 409, code: "effect.protected" });
+  expect(await leader.send("DELETE", `/spend/${fixed}`)).toMatchObject({ code: "command.failed" });
+  expect(await leader.giveUp(`${"0".repeat(16)}-000001`)).toMatchObject({ code: "effect.unknown" });
+  expect(await leader.giveUp("7")).toMatchObject({ code: "request.invalid" });
+  await leader.attempt();
+  await mine();
+  await leader.attempt();
+  expect(await leader.outcomes()).toEqual({ [fixed]: "paid", [own]: "paid" });
+});
+
+test("the leader gives up an effect only for root", async () => {
+  const store = loneStore({ rootPassword: "" }, [spender]);
+  const request = toRequest(spender, ["give-up", "1"], { caller: null, idempotencyKey: null });
+  await expect(store.executeRequest(request, { aborted: false })).rejects.toMatchObject({
+    fault: { code: "command.denied" },
+  });
+});
