@@ -1,4 +1,4 @@
 # `docker compose up` from here: three nodes on this machine. See docs/local-cluster.md.
 name: dstack-cluster
 include:
-  - compose/cluster.yaml
+  - compose/cluster${SERVICES:+-with-services}.yaml
