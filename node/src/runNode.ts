@@ -4,8 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import { readConfig } from "./config/config.ts";
-import { describe } from "./errors.ts";
-import { getCurrentService } from "./runtime/hosting/serviceHost.ts";
+import type { AnyService } from "./framework/anyService.ts";
+import { describeUncaught, getCurrentService } from "./runtime/hosting/serviceHost.ts";
 import { printableLines } from "./runtime/lib/printable.ts";
 import { describeStartFailure, exitBadConfiguration, startNode } from "./startNode.ts";
 import { readFiles } from "./startup/configuredFiles.ts";
@@ -61,16 +61,17 @@ async function start(): Promise<SignalHandlers> {
     log.error({ exitCode, why: translateStack(why) }, "ending");
     process.exit(exitCode);
   };
+  let services: readonly AnyService[] = [];
   process.on("uncaughtException", (error) => {
     const service = getCurrentService();
-    const why = describe(error);
+    const why = describeUncaught(error, services);
     // An exception in the node's own code ends the process, as it would without this handler.
     if (service === undefined) exit(1, why);
     else log.error({ service, reason: why }, "uncaught exception in a service's background task");
   });
   const metrics = createMetrics();
   const { files } = filesResult;
-  const services = await loadServices(config.services, config, config);
+  services = await loadServices(config.services, config, config);
   const node = await startNode({
     config,
     environment: process.env,

@@ -60,7 +60,7 @@ async function giveUp(etcd: Etcd, id: string): Promise<Result> {
 }
 
 async function list(etcd: Etcd): Promise<Result> {
-  const response = await etcd.call("/@cluster/effects", { method: "GET", body: new Uint8Array() });
+  const response = await etcd.call("/@cluster/effects", { method: "GET", body: {} });
   const document = reportSchema.parse(response);
   const { wallets, effects } = document;
   const tables = [

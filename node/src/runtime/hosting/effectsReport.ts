@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { AnyService } from "../../framework/anyService.ts";
 import { findStoredDuty } from "../../framework/duties.ts";
 import { listTransactions } from "../../framework/sentTransactions.ts";
-import type { Replicated } from "../state/replicated.ts";
+import type { Moment, Store } from "../../store/store.ts";
 import type { QueuedDuty } from "./dutyQueue.ts";
 import type { Account, SharedWallet, SignedTransaction } from "./sharedWallet.ts";
 
@@ -39,7 +39,7 @@ export type WalletStatus = {
 
 export type EffectsReporterOptions = {
   readonly services: readonly AnyService[];
-  readonly replicated: () => Pick<Replicated, "read">;
+  readonly replicated: () => { read<Value>(read: (store: Store, moment: Moment) => Value): Value };
   readonly listQueued: () => readonly QueuedDuty[];
   readonly openWallet: (service: string) => Promise<SharedWallet>;
   readonly nowMs: () => number;

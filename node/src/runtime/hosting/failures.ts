@@ -4,6 +4,7 @@
  */
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
+import { hasPrivateFields } from "../../framework/privateTables.ts";
 import type { Count } from "../ports.ts";
 import { WalletError } from "./sharedWallet.ts";
 
@@ -47,10 +48,6 @@ function findWalletError(error: unknown): WalletError | undefined {
     // A service may throw null, or an object that throws when it is examined.
     return undefined;
   }
-}
-
-function hasPrivateFields({ fields }: Pick<AnyService, "fields">): boolean {
-  return Object.values(fields).some(({ options }) => "private" in options && options.private);
 }
 
 export function groupFailures(

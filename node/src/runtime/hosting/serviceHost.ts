@@ -1,7 +1,9 @@
 /** Gives services' commands their context on the leader, and records how they ran. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { describe } from "../../errors.ts";
+import type { AnyService } from "../../framework/anyService.ts";
 import type { Host } from "../../framework/command.ts";
+import { concealError } from "../../framework/privateTables.ts";
 import { EtcdError, errors } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
@@ -13,6 +15,12 @@ export const getCurrentService = (): string | undefined => currentServiceStorage
 /** Runs the node's own code at a service's request. */
 export const runOutsideService = <Result>(run: () => Result): Result =>
   currentServiceStorage.exit(run);
+
+/** Describes an exception for the log. Its message is withheld if it comes from a service with private tables. */
+export function describeUncaught(error: unknown, services: readonly AnyService[]): string {
+  const service = services.find(({ name }) => name === getCurrentService());
+  return describe(service === undefined ? error : concealError(service, error));
+}
 
 /** Runs a service's code without a time limit. */
 export function runAsService<Result>(service: string, run: () => Result): Result {

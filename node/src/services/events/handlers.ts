@@ -14,6 +14,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { getErrorMessage } from "../../errors.ts";
+import { concealError } from "../../framework/privateTables.ts";
 import {
   type Fields,
   type QueryContext,
@@ -85,7 +86,13 @@ export function onEvents<Tables extends Fields & OnChain>(
     const tables = context as unknown as WriteContext;
     const batch = startBatch(id, tables.chainHandlers.get(id) ?? initialHandlerState);
     const isDone = handleBatch(tables, { id, source, timer, byAnyone, forgets }, batch, (event) => {
-      const result: unknown = handle(event, context);
+      let result: unknown;
+      try {
+        result = handle(event, context);
+      } catch (error) {
+        // The message is stored in a table that is not private.
+        throw concealError(definition, error);
+      }
       if (!(result instanceof Promise)) return;
       result.catch(() => undefined);
       throw new Error("it returned a promise: asynchronous work belongs in an effect");

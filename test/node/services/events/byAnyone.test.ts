@@ -132,3 +132,20 @@ test("an event source is read again from the start if the chain reverts more eve
   ]);
   expect(get("/notes")).toEqual(expect.arrayContaining(["2 confirmed: 4", "3 confirmed: 5"]));
 });
+
+test("the error of a handler is not stored if its service has private tables", async () => {
+  const sealed = service("sealed", { ...onChain, bids: table(z.int(), { private: true }) });
+  onEvents(sealed, "vault", () => {
+    throw new Error("Ada bids 4711");
+  });
+  const [chain, cluster] = [plainChain(), inMemory([events, sealed])];
+  const body = { address: shop, events: [paid], startBlock: 0 };
+  cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "vault" }, body });
+  chain.mine([1]);
+  for (const member of cluster.cluster.members)
+    await pollAllSources(cluster.at(events, member, chain.rpc()), reports);
+  await cluster.advance(0);
+  expect(cluster.call("GET /api/v1/events/unprocessed", { query: {} }).body).toMatchObject([
+    { handler: "sealed/vault", error: expect.stringMatching(/^the message is withheld/) },
+  ]);
+});
