@@ -75,6 +75,8 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   const urls = cluster.nodes.map(({ url }) => url);
   const [first = ""] = urls;
   expect(manifest.version).not.toBe(releases[olderRelease]);
+  // A node of 0.1.0 is healthy once it knows the leader, and refuses writes until it is connected to that leader.
+  await expect.poll(() => getJson(`${first}/counter`)).toMatchObject({ value: 0 });
   const ordered = await increment(first, { key: "order-17", by: 5 });
 
   const increments = startLoad(urls, 3);
