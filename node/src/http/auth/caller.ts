@@ -1,13 +1,15 @@
 /** Identifies the sender of a request, and finds its rights in the store. */
 import { TLSSocket } from "node:tls";
+import type { AnyService } from "../../framework/anyService.ts";
+import { hasPrivateFields } from "../../framework/privateTables.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import type { Consistency, MayRead, NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
-import { type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
+import { isWallet, type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import { singleKey } from "../../store/bytes.ts";
 import { isAnonymous } from "../credentials/certificate.ts";
-import { identify, type RequestCredentials } from "../etcd/tokens.ts";
+import { identify, isPasswordToken, type RequestCredentials } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 
 /** Rejects with RequestError request.unauthorized */
@@ -23,6 +25,27 @@ export async function identifyCaller(
     const message = "Authorization: expected a token that is still valid";
     throw new RequestError({ code: "request.unauthorized" }, message);
   }
+}
+
+/**
+ * Root can give any user a password, even one that is named after a wallet. A service with private tables must be able to
+ * rely on such a name, so it accepts only a wallet that has signed in with its signature.
+ *
+ * Rejects with RequestError request.unauthorized
+ */
+export async function identifyServiceCaller(
+  service: NodeApi,
+  definition: Pick<AnyService, "fields">,
+  credentials: RequestCredentials,
+  consistency: Consistency = "local",
+): Promise<string | null> {
+  const caller = await identifyCaller(service, credentials, consistency);
+  if (caller === null || !hasPrivateFields(definition) || !isWallet(caller)) return caller;
+  // No certificate can name a wallet, so there is a token.
+  if (!isPasswordToken(String(credentials.token))) return caller;
+  const message =
+    "Authorization: this service has private tables, so a wallet cannot use a password: expected a token from POST /login";
+  throw new RequestError({ code: "request.unauthorized" }, message);
 }
 
 /** If the store's permissions deny a query, converts the error into the one that a denied command throws. */

@@ -125,6 +125,22 @@ export function isCredentialValid(lookup: Lookup, token = ""): boolean {
   return token === "" || !isEnabled(lookup) || readValidClaims(lookup, token) !== null;
 }
 
+/** Whether a token was issued for a password. Call this only for a token that has been verified. */
+export function isPasswordToken(token: string): boolean {
+  return !parseClaims(splitToken(token).payload).fingerprint.startsWith(passwordlessPrefix);
+}
+
+function splitToken(token: string): { readonly payload: string; readonly signature: string } {
+  const [payload = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
+  return { payload, signature };
+}
+
+function parseClaims(payload: string): TokenClaims {
+  const text = Buffer.from(payload, "base64url").toString();
+  const [name, endsMs, fingerprint] = JSON.parse(text) as [string, number, string];
+  return { name, endsMs, fingerprint };
+}
+
 /** @returns null if this cluster did not sign the token, or its credential is no longer valid */
 function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
   const secret = lookup(secretKey);
@@ -146,13 +162,11 @@ const verifiedCharactersMax = 1_024;
 function readSignedClaims(secret: Bytes, token: string): TokenClaims | null {
   const cached = verifiedTokens.get(token);
   if (cached?.secret === secret) return cached.claims;
-  const [payload = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
+  const { payload, signature } = splitToken(token);
   const expected = Buffer.from(sign(secret, payload));
   const supplied = Buffer.from(signature);
   if (supplied.length !== expected.length || !timingSafeEqual(supplied, expected)) return null;
-  const text = Buffer.from(payload, "base64url").toString();
-  const [name, endsMs, fingerprint] = JSON.parse(text) as [string, number, string];
-  const claims = { name, endsMs, fingerprint };
+  const claims = parseClaims(payload);
   if (verifiedTokens.size >= verifiedMax) verifiedTokens.clear();
   if (token.length <= verifiedCharactersMax) verifiedTokens.set(token, { secret, claims });
   return claims;

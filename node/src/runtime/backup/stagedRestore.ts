@@ -141,7 +141,8 @@ async function stage(
   requireRoom(size, { memoryBytes: size.memory.liveBytes, diskBytes: progress.staging.bytes });
   if (!(await files.hasFreeSpace()))
     throw unavailable("this member's disk is nearly full: enlarge it");
-  const status = await send(caller, { ticket, step: "stage", position, count, length }, index);
+  const batchFields = { stagingId: progress.staging.id, position, count, length };
+  const status = await send(caller, { ticket, step: "stage", ...batchFields }, index);
   if (length === 0) return status;
   const batch = await service.store.read("linearizable", (store, { system }) =>
     findBatch(store, system, position),

@@ -92,9 +92,10 @@ export function* beginRestore(
   transaction.put("system", replacedKey, toBytes(JSON.stringify(replaced)));
   transaction.put("system", indexOffsetKey, toBytes(String(plan.index + plan.bump)));
   const { revision } = transaction.store.system;
+  const staging = { id: revision, revision, end: { fileNumber: 0, offset: 0 }, bytes: 0 };
   return {
     ...plan,
-    ...(plan.staged && { staging: { revision, end: { fileNumber: 0, offset: 0 }, bytes: 0 } }),
+    ...(plan.staged && { staging }),
     ticketHash,
     keptUsers: isEnabled(transaction.lookup) ? listOperators(transaction) : null,
     position: 0,

@@ -22,6 +22,8 @@ export type RestoreCommand = {
   /** Stages the index that follows the command. Its values take `length` bytes in a file. */
   | {
       readonly step: "stage";
+      /** The `id` of the staging whose plan the member has checked the batch against. */
+      readonly stagingId: number;
       readonly position: number;
       readonly count: number;
       readonly length: number;

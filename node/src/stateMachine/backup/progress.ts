@@ -41,6 +41,8 @@ export type StagedPlan = {
 };
 
 export type Staging = {
+  /** The revision of the internal keys at which this restore began. A restore that starts over has another. */
+  readonly id: number;
   /** The revision of the internal keys at which the staged batches last changed. */
   readonly revision: number;
   /** Where the values of the last batch end. */

@@ -11,14 +11,17 @@ type Command<Step> = Extract<RestoreCommand, { readonly step: Step }>;
 /** As for the store's other value files. */
 const fileBytesMax = 67_108_864;
 
-/** Stores the batch's index, and gives its values a place in a file. @returns null if the batch does not come next */
+/**
+ * Stores the batch's index, and gives its values a place in a file.
+ * @returns null if the batch does not come next, or was checked for a restore that has started over with another plan
+ */
 export function stageBatch(
   transaction: Transaction,
-  { position, count, length, records }: Command<"stage"> & { readonly records: string },
+  { stagingId, position, count, length, records }: Command<"stage"> & { readonly records: string },
   progress: RestoreProgress,
 ): RestoreProgress | null {
   const { staging } = progress;
-  if (staging === undefined || position !== progress.position) return null;
+  if (staging?.id !== stagingId || position !== progress.position) return null;
   const revision = transaction.store.system.revision + 1;
   const { fileNumber, offset } =
     staging.end.offset > 0 && staging.end.offset < fileBytesMax
@@ -30,7 +33,7 @@ export function stageBatch(
   return {
     ...progress,
     position: position + count,
-    staging: { revision, end, bytes: staging.bytes + length },
+    staging: { id: stagingId, revision, end, bytes: staging.bytes + length },
   };
 }
 

@@ -139,6 +139,11 @@ export const errors = {
     codes.unavailable,
   ],
   /** Not in etcd. */
+  reservedLeaseId: [
+    "etcdserver: lease ids that begin with 0x7f5052 are reserved: expected another id, or 0 for a random one",
+    codes.invalidArgument,
+  ],
+  /** Not in etcd. */
   foreignLease: [
     "etcdserver: permission denied: a private key needs a lease that its own app was granted",
     codes.permissionDenied,

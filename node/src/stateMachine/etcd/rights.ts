@@ -168,7 +168,7 @@ export function normalizeName(name: string): string {
   return isWallet(name) ? name.toLowerCase() : name;
 }
 
-function isWallet(name: string): boolean {
+export function isWallet(name: string): boolean {
   return /^0x[0-9a-f]{40}$/i.test(name);
 }
 

@@ -8,6 +8,21 @@ import { EtcdError } from "../etcd/errors.ts";
 import type { Lookup } from "../etcd/rights.ts";
 import type { Transaction } from "../transaction.ts";
 
+/**
+ * Members choose the ids of apps' leases from a range in which no client may choose one. Otherwise root could grant the id
+ * of an expired lease again, and the app's keep-alive would succeed although its lock is gone.
+ */
+const reservedIds = { mark: 0x7f_50_52n, randomBits: 40n };
+
+export function isReservedLeaseId(id: bigint): boolean {
+  return id >> reservedIds.randomBits === reservedIds.mark;
+}
+
+export function toReservedLeaseId(randomId: bigint): bigint {
+  const { mark, randomBits } = reservedIds;
+  return (mark << randomBits) | BigInt.asUintN(Number(randomBits), randomId);
+}
+
 /** Its value is the prefix of the app's private keys. */
 const ownerKey = (lease: Bytes): Bytes => toBytes(`${privateRecordPrefix}lease/${lease}`);
 

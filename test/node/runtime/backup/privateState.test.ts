@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   encodeFrame,
   frameKinds,
@@ -67,6 +67,24 @@ test("a backup has no private name or value, and its hash can be checked without
   const sealed = await withSource({ file }, async (source) => source.sealed);
   expect(sealed).toMatchObject({ keys: 3 });
   expect(describePrivateState(sealed).join()).toContain("WARNING");
+});
+
+test("the first backup of format 2 is checked and restored, and its stored response is found", async () => {
+  const file = "test/node/released/backup-2/private.backup";
+  expect(await withSource({ file }, async ({ sealed }) => sealed?.keys)).toBe(3);
+  const next = createPrivateCluster();
+  await next.restore(file);
+  callVault(next, "PUT /items/:id", {
+    id: `${mark}-id`,
+    body: `${mark}-row`,
+    idempotencyKey: mark,
+  });
+  expect(listPrivate(next)).toMatchObject([
+    { key: `${prefix}${mark}-lock`, value: `${mark}-holder` },
+    { key: `${prefix}${mark}-name`, value: `${mark}-value` },
+    { key: `dstack-cluster/.private/tables/vault/items/${mark}-id`, version: 1 },
+  ]);
+  await expect(next.ask("lease/revoke", { ID: "7" })).rejects.toThrow("permission denied");
 });
 
 test("a state without private records is backed up in format 1", async () => {
@@ -207,6 +225,30 @@ test("a state that a stranger's cluster has sealed to this one is refused, also 
   const disguise = (source: RestoreSource) =>
     ({ ...source, sealed: { ...source.sealed, signer } }) as RestoreSource;
   await expect(restoreChanged(next, file, disguise)).rejects.toThrow("signature");
+});
+
+test("a sealed batch is not staged for an unsigned restore that starts over while it is decrypted", async () => {
+  const next = createPrivateCluster();
+  const { file } = await backUpMarks();
+  await withSource({ file }, async (source) => {
+    const { sealed: seal, ticket, signed, request } = source;
+    const send = (path: string, body: object) =>
+      next
+        .connect()
+        .call(`/@cluster/restore${path}`, { body, headers: { "restore-ticket": ticket } });
+    const begin = { ...request, bump: 1, startsOver: true };
+    const recordCount = request.itemCount;
+    await send("/staged", { ...begin, seal, staged: { recordCount, signed } });
+    const { decrypt } = next.privateSeal;
+    vi.spyOn(next.privateSeal, "decrypt").mockImplementation(async (bytes) => {
+      await send("/staged", { ...begin, staged: { recordCount, signed: null } });
+      return await decrypt(bytes);
+    });
+    const items: Item[] = [];
+    for await (const some of source.readItems()) items.push(...some);
+    const batch = items.find((item) => item.kind === "sealed")?.content ?? {};
+    expect(await send("/batches?position=0&sealed=true", batch)).toMatchObject({ position: 0 });
+  });
 });
 
 test("a restore through the log refuses a private key", async () => {

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { openPartOf } from "../../../../node/src/consensus/state/entry.ts";
@@ -13,7 +14,7 @@ import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { recordsAt } from "../../../../node/src/store/snapshot.ts";
 import { createKeyListHasher, stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { encodeWrites, hashValue } from "../../../../node/src/store/writes.ts";
+import { decodeWrites, encodeWrites, hashValue } from "../../../../node/src/store/writes.ts";
 import type { BackupCluster } from "../../../support/backupCluster.ts";
 import {
   app,
@@ -135,6 +136,28 @@ test("an app keeps its keys and leases across its compose hashes, and reaches no
   await cluster.ask("lease/revoke", { ID: "7" });
 });
 
+test("nobody can grant the id that the members chose for an app's lease, even after it has expired", async () => {
+  const cluster = createPrivateCluster();
+  const { ID } = await cluster.ask("lease/grant", { TTL: "2" }, app);
+  await cluster.pass(5);
+  expect(await cluster.ask("lease/timetolive", { ID }, app)).toMatchObject({ TTL: "-1" });
+  await expect(cluster.ask("lease/grant", { ID, TTL: "60" }, owner)).rejects.toThrow("reserved");
+});
+
+test("a password that root sets for a wallet is not accepted by a service with private tables", async () => {
+  const cluster = createPrivateCluster({ rootPassword: "" });
+  const signIn = async (name: string) => {
+    await cluster.ask("auth/user/add", { name, password: "set by root" }, owner);
+    return String(
+      (await cluster.ask("auth/authenticate", { name, password: "set by root" })).token,
+    );
+  };
+  const call = (token: string) =>
+    cluster.connect(token).call("/items/a", { method: "PUT", body: "1" as never });
+  await expect(call(await signIn(`0x${"Ab".repeat(20)}`))).rejects.toThrow("cannot use a password");
+  expect(await call(await signIn("anna"))).toEqual({ stored: "1" });
+});
+
 test("the log shows no private name, value, idempotency key or author, not even when a lease expires", async () => {
   const cluster = createPrivateCluster();
   await enablePermissions(cluster);
@@ -148,6 +171,15 @@ test("the log shows no private name, value, idempotency key or author, not even 
   for (const text of [mark, ".private", app])
     expect([...shown, ...open].join()).not.toContain(text);
   expect(shown.join()).toContain("dstack-cluster/vault/counts/items");
+});
+
+test("the first entry with private writes can be read", () => {
+  expect(
+    decodeWrites(readFileSync("test/node/released/backup-2/private.entry"), sha256),
+  ).toMatchObject([
+    { kind: "put", space: "data", key: `${prefix}a`, value: "1" },
+    { kind: "author", value: app },
+  ]);
 });
 
 test("a request to a service with private tables is executed once for its idempotency key", () => {
