@@ -149,7 +149,7 @@ test("everything that is new since 0.2.0 is refused while a member lacks it, exc
     "POST /deploy",
     "PUT /api/v1/deployments/:",
     "dstack-cluster/deployments/members/ .name",
-    // These three are written only for specs with `health.kind: "image"` or `project`, which those members reject.
+    // These four are written only for specs with `health.kind: "image"`, `project` or `login`, which those members reject.
     "dstack-cluster/deployments/replicas/ .hasImageCheck",
     "dstack-cluster/deployments/replicas/ .listening",
     "dstack-cluster/deployments/replicas/ .login",
