@@ -18,7 +18,11 @@ const botId = "e583e47afdf30ac88a82d0d57ce233617d10d349";
 
 async function startReplica() {
   const replica = spawn(process.execPath, [program, ...appArgs("bot"), "--role", "bot", "--json"]);
-  onTestFinished(() => void replica.kill());
+  const exited = once(replica, "exit");
+  onTestFinished(async () => {
+    replica.kill();
+    expect(await exited).toEqual([0, null]);
+  });
   const [output] = await once(replica.stdout, "data");
   const { url, appId } = JSON.parse(String(output)) as { url: string; appId: string };
   const etcd = new Etcd3({ hosts: url });
