@@ -14,6 +14,7 @@ import { checkFiles } from "./files.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
 import { checkSpeed } from "./speed.ts";
+import { checkStandby } from "./standby.ts";
 
 export async function checkCompose(
   { project, openChain, readContract }: ComposeCluster,
@@ -34,6 +35,7 @@ export async function checkCompose(
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
     checkEffects(members, timeoutMs),
+    checkStandby(members, timeoutMs),
   ];
   return [checkContainers(project, containers), ...(await Promise.all(checks)).flat()];
 }

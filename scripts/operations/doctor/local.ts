@@ -20,6 +20,7 @@ import { checkFiles } from "./files.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
 import { checkSpeed } from "./speed.ts";
+import { checkStandby } from "./standby.ts";
 
 export async function checkLocalCluster(
   layout: Layout,
@@ -53,6 +54,7 @@ export async function checkLocalCluster(
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
     checkEffects(members, timeoutMs),
+    checkStandby(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),
   ];
   return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];

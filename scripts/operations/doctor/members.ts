@@ -28,6 +28,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkSpeed } from "./speed.ts";
+import { checkStandby } from "./standby.ts";
 
 const fundedDaysMin = 30;
 const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
@@ -85,12 +86,13 @@ export async function checkMembers(
     const measured = reported.map((each) => ({ ...each, endpoint, kmsRoot: kmsRoot ?? "" }));
     return { diagnoses, measured };
   });
-  const [results, chainAccess, speed, files, effects] = await Promise.all([
+  const [results, chainAccess, speed, files, effects, standby] = await Promise.all([
     Promise.all(checks),
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
     checkEffects(namedMembers, timeoutMs),
+    checkStandby(namedMembers, timeoutMs),
   ]);
   const measured = results.flatMap((result) => result.measured);
   const otherMembers = namedMembers.flatMap(({ name }, index) =>
@@ -106,6 +108,7 @@ export async function checkMembers(
     ...speed,
     ...files,
     ...effects,
+    ...standby,
     ...weaknesses,
   ];
 }

@@ -77,9 +77,13 @@ async function setLimit({ service }: AppOptions, context: Context): Promise<Http
   return jsonResponse(parsed.data);
 }
 
-async function describeKeys({ privateSeal }: AppOptions): Promise<HttpResponse> {
+async function describeKeys({ service, privateSeal }: AppOptions): Promise<HttpResponse> {
   if (privateSeal === undefined) throw unavailable("this node has no store to back up");
-  return jsonResponse(await privateSeal.readKeys());
+  // This is no secret, because the log shows when private keys are written.
+  const hasPrivateKeys = await service.store.read("local", (store, moment) =>
+    listOwners(store, moment).some(({ keys }) => keys > 0),
+  );
+  return jsonResponse({ ...(await privateSeal.readKeys()), hasPrivateKeys });
 }
 
 function unavailable(reason: string): CallError {
