@@ -18,6 +18,7 @@ import type { deployments } from "../src/services/deployments/index.ts";
 import type { governance } from "../src/services/governance/index.ts";
 import type { jobs } from "../src/services/jobs/index.ts";
 import type { workers } from "../src/services/workers/index.ts";
+import type { OwnerUsage } from "../src/stateMachine/private/owners.ts";
 
 type Result<Service extends Declared, Route extends RoutesOf<Service>> = ResultOf<
   CallsOf<Service>[Route]
@@ -31,13 +32,7 @@ export type Status = NodeStatus;
 export type Link = PeerLink;
 export type Mandate = Report["mandates"][number];
 export type Grant = NonNullable<Report["contract"]>["grants"][number];
-export type PrivateOwner = {
-  readonly owner: string;
-  readonly prefix: string;
-  readonly keys: number;
-  readonly bytes: number;
-  readonly limit: number | null;
-};
+export type PrivateOwner = OwnerUsage;
 export type Measurements = Extract<Member["attested"], { readonly composeHash: unknown }>;
 
 export type Effects = EffectsReport;

@@ -336,11 +336,31 @@ test("the console shows users and workloads with their roles and permissions", a
 test("the overview warns of a failing effect, and links to its error and its service's wallet", async () => {
   const body = JSON.stringify({ to: `0x${"ab".repeat(20)}`, value: "7" });
   expect((await fetch(`${url(0)}/spend`, { method: "POST", body })).ok).toBe(true);
-  const page = await open(0);
+  const page = await browser.newPage();
+  // A browser cannot reach the other members if it does not accept their certificates.
+  await page.route("**/ws/metrics", (route) => route.abort());
+  await page.goto(url(pickFollower(await leader())));
   await page.getByRole("link", { name: /of spender (is|are) failing/ }).click(patience);
   const effect = page.getByRole("row", { name: /^spender: pay/ });
   expect(await effect.locator('[data-name="Last error"]').textContent()).toMatch(/\w+ \w+/);
   await page.getByRole("row", { name: /^spender 0x[0-9a-f]{40} 0 coins/ }).waitFor();
+});
+
+test("the Store tab shows the size and limit of private state", async () => {
+  const body = JSON.stringify({ owner: "tables/auction", limit: 2_048 });
+  const setLimit = () => fetch(`${url(0)}/@cluster/private/limit`, { method: "PUT", body });
+  await expect.poll(async () => (await setLimit()).status, patience).toBe(200);
+  const page = await open(0, "#store");
+  await page.getByRole("row", { name: "tables/auction 0 0 B 2.0 KiB, 0 % used" }).waitFor();
+  await page.getByLabel("Prefix").fill("dstack-cluster/");
+  await page.getByRole("button", { name: "Browse" }).click();
+  await page
+    .getByRole("link", { name: /^dstack-cluster\// })
+    .first()
+    .waitFor();
+  await page.getByLabel("Prefix").fill("dstack-cluster/.private/");
+  await page.getByRole("button", { name: "Browse" }).click();
+  await page.getByText("This is private state").waitFor();
 });
 
 test("the routes are folded by service, and can be searched", async () => {
@@ -501,6 +521,7 @@ test("the console shows each user only what the user may read, and nothing after
   const page = await open(0);
   const visit = (name: string) => page.locator("#views").getByRole("link", { name }).click();
   await page.locator(".counter").getByText("sign in to see it").waitFor();
+  await page.getByRole("link", { name: /of spender (is|are) failing/ }).waitFor(patience);
   await visit("Services");
   await page.getByText("Sign in as root to see failing effects").waitFor();
   await visit("Users");

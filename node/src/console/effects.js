@@ -1,4 +1,4 @@
-/** The services' failing effects and their wallets, which only root may read. */
+/** The services' failing effects and their wallets. Only root may read the details. */
 import { get, isDenial } from "./api.js";
 import { h, panel, setText } from "./dom.js";
 import { arePermissionsOn } from "./etcd.js";
@@ -10,6 +10,8 @@ import { liveTable } from "./table.js";
 /** @import { Effect, Effects, ServiceWallet } from "../../browser/responses.ts" */
 /** @import { Panel } from "./dom.js" */
 /** @import { Anchor, Columns } from "./table.js" */
+
+/** @typedef {{ service: string, count: number, ageMs: number }} FailureGroup `ageMs` is the age of the oldest effect. */
 
 /** Each request makes the leader ask the chain for the wallets' balances. */
 const warningIntervalMs = 10_000;
@@ -100,28 +102,36 @@ export function effectTables() {
 }
 
 /**
- * The overview's warning, with a link to the Services tab.
+ * The overview's warning, with a link to the Services tab. It comes from the leader's report, which needs no login. If
+ * the browser cannot reach the leader, this node fetches the effects instead, but only for root.
  *
  * @returns {Panel}
  */
 export function effectWarning() {
   const link = h("a", { href: "#services" });
   const element = h("ul", { class: "failing", hidden: "" }, h("li", {}, link));
+  /** @type {readonly FailureGroup[]} */
+  let fetched = [];
   let fetchedMs = Number.NEGATIVE_INFINITY;
   const load = serialize(async () => {
     fetchedMs = Number.POSITIVE_INFINITY;
     // If this fails, the cluster has no leader or the node is down, which the headline reports.
-    const text = describeFailing(selectFailing(await fetchEffects().catch(() => null)));
-    setText(link, text);
-    element.hidden = text === "";
+    const effects = selectFailing(await fetchEffects().catch(() => null));
+    fetched = effects.map(({ service, ageMs }) => ({ service, ageMs, count: 1 }));
     fetchedMs = performance.now();
   });
-  onSession(load);
   return {
     element,
-    update({ health }) {
+    update({ status, health, failingEffects }, reports) {
+      const leaderReport = reports.get(status.leader?.wallet ?? "");
+      const reported = failingEffects ?? leaderReport?.failingEffects;
+      if (reported !== undefined) fetched = [];
       const isVisible = !document.hidden && element.parentElement?.checkVisibility();
-      if (health.ok && isVisible && performance.now() - fetchedMs > warningIntervalMs) void load();
+      const isDue = health.ok && isVisible && performance.now() - fetchedMs > warningIntervalMs;
+      if (reported === undefined && leaderReport === null && isDue) void load();
+      const text = describeFailing(reported ?? fetched);
+      setText(link, text);
+      element.hidden = text === "";
     },
   };
 }
@@ -129,13 +139,14 @@ export function effectWarning() {
 /** @param {Effects | null} report */
 const selectFailing = (report) => report?.effects.filter(({ failures }) => failures > 0) ?? [];
 
-/** @param {readonly Effect[]} failing */
+/** @param {readonly FailureGroup[]} failing */
 export function describeFailing(failing) {
   if (failing.length === 0) return "";
   const names = [...new Set(failing.map(({ service }) => service))].join(", ");
   const oldest = duration(Math.max(...failing.map(({ ageMs }) => ageMs)));
-  const age = failing.length === 1 ? "is failing. It is" : "are failing. The oldest is";
-  return `${pluralize(failing.length, "effect")} of ${names} ${age} ${oldest} old.`;
+  const total = failing.reduce((sum, group) => sum + group.count, 0);
+  const age = total === 1 ? "is failing. It is" : "are failing. The oldest is";
+  return `${pluralize(total, "effect")} of ${names} ${age} ${oldest} old.`;
 }
 
 /**

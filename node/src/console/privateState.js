@@ -3,7 +3,6 @@ import { get } from "./api.js";
 import { h, panel, setText } from "./dom.js";
 import { arePermissionsOn } from "./etcd.js";
 import { bytes, count } from "./format.js";
-import { hasRoute } from "./routes.js";
 import { serialize } from "./serialize.js";
 import { userName } from "./session.js";
 import { nearlyFullShare } from "./storage.js";
@@ -38,10 +37,9 @@ export function privateState() {
 }
 
 async function fetchOwners() {
-  if (!(await hasRoute("/@cluster/private"))) return [];
   if (userName() === null && (await arePermissionsOn())) return [];
-  /** @type {{ owners?: PrivateOwner[] }} */
-  const { owners = [] } = await get("@cluster/private");
+  /** @type {{ owners: PrivateOwner[] }} */
+  const { owners } = await get("@cluster/private");
   return owners;
 }
 

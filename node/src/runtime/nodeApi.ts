@@ -414,6 +414,8 @@ export type LiveReport = {
   readonly timings: Timings | null;
   /** null until the member has started. */
   readonly storage: StorageReport | null;
+  /** Only the leader reports them. */
+  readonly failingEffects?: readonly FailingEffects[];
 };
 
 /** `quotaBytes` is null if there is no quota. */

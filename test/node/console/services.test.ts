@@ -38,10 +38,10 @@ test("a search for routes keeps those that contain all its words", () => {
 
 test("the warning about failing effects names their services and the oldest age", () => {
   const effects = [
-    { service: "payer", ageMs: 5_000 },
-    { service: "payer", ageMs: 480_000 },
+    { service: "payer", count: 2, ageMs: 5_000 },
+    { service: "payer", count: 1, ageMs: 480_000 },
   ];
-  expect(describeFailing(effects)).toBe("2 effects of payer are failing. The oldest is 8 min old.");
+  expect(describeFailing(effects)).toBe("3 effects of payer are failing. The oldest is 8 min old.");
   expect(describeFailing([])).toBe("");
 });
 

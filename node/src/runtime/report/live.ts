@@ -18,7 +18,7 @@ import { memberStatuses, peerStatuses } from "./memberReport.ts";
 import { getHealth, getNodeStatus } from "./report.ts";
 
 type NullableField = {
-  [Name in keyof LiveReport]: null extends LiveReport[Name] ? Name : never;
+  [Name in keyof LiveReport]-?: null extends LiveReport[Name] ? Name : never;
 }[keyof LiveReport];
 
 const absenceReasons: Readonly<Record<NullableField, string>> = {
@@ -63,6 +63,7 @@ export function createLiveReporter({
     const peers = peerStatuses(nodeState)?.map(toPeerLink) ?? null;
     const peerWallets = peers?.map(({ wallet }) => wallet) ?? [];
     const mandates = nodeState.mandates?.latest() ?? [];
+    const failingEffects = nodeState.member?.duties.listFailing();
     return {
       timeMs: wallMs(),
       status: getNodeStatus(nodeState, nowMs()),
@@ -78,6 +79,7 @@ export function createLiveReporter({
       calls: null,
       timings: nodeState.timings?.report(peerWallets, mandates) ?? null,
       storage: measureStorage(nodeState),
+      ...(failingEffects && { failingEffects }),
     };
   };
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
+import type { FailingEffects } from "../../../../node/src/runtime/hosting/failures.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
@@ -20,6 +21,10 @@ const usage = {
   disk: { totalBytes: 9, liveBytes: 5, quotaBytes: Number.POSITIVE_INFINITY },
 };
 
+const failingEffects: readonly FailingEffects[] = [
+  { service: "payer", effect: "pay", reason: "funds", count: 2, ageMs: 9 },
+];
+
 /** A node whose chain has an anchor for this index, or none. */
 function createReporter(anchorIndex: number | null) {
   let replica: Replica;
@@ -35,6 +40,7 @@ function createReporter(anchorIndex: number | null) {
       read: (read) => read(emptyStore(), currentMoment(emptyStore()), () => null),
     } as Member["replicated"],
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
+    duties: { listFailing: () => failingEffects } as Member["duties"],
     removal: () => null,
     disk: () => ({ ok: true }),
     peers: () => null,
@@ -99,6 +105,10 @@ test("the report lists the roles that the contract grants to its owner and to wo
     { user: "0xab", role: "root" },
     { user: "app/hash", role: "shop" },
   ]);
+});
+
+test("the leader's report lists the failing effects", () => {
+  expect(createReporter(null)(1, 0).failingEffects).toEqual(failingEffects);
 });
 
 test("a node that has just started reports null for everything that it does not know yet", () => {
