@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -125,6 +125,11 @@ test(
   },
   installMs,
 );
+
+test("the package has the examples of private state", async () => {
+  const examples = join(folder, "node_modules/dstack-cluster/scripts/examples/privateState");
+  expect((await readdir(examples)).toSorted()).toEqual(["auction.ts", "bid.js", "bot.py"]);
+});
 
 /** A user's environment with that Node.js, and without the programs of the clone. */
 async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {

@@ -1,0 +1,178 @@
+/** Follows "Try it" in docs/private-state.md, with the files that the package ships. It needs etcdctl and python3-etcd3. */
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { shellWord } from "../../scripts/lib/shellWord.ts";
+import { program } from "../support/commandLine.ts";
+import { sharedFolder } from "../support/folders.ts";
+import { patienceMs } from "../support/patience.ts";
+import { freePort } from "../support/processes.ts";
+
+const execute = promisify(execFile);
+const page = readFileSync("docs/private-state.md", "utf8");
+const section = page.slice(page.indexOf("## Try it"), page.indexOf("## Threat model"));
+const blocks = [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, block = ""]) => block);
+const folder = sharedFolder();
+const basePort = await findBasePort(3);
+const proxyPort = await freePort();
+const proxy = `127.0.0.1:${proxyPort}`;
+const lotMs = 60_000;
+const options = {
+  cwd: folder,
+  env: {
+    ...process.env,
+    DSTACK_CLUSTER_DATA_DIR: join(folder, "cluster"),
+    ETCDCTL_ENDPOINTS: proxy,
+  },
+};
+
+let python = "";
+
+// In place of the page's `npm install`, which package.test.ts covers.
+beforeAll(async () => {
+  python = findPython();
+  await execute(process.execPath, ["scripts/build/package.ts"]);
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module" }));
+  mkdirSync(join(folder, "node_modules"));
+  symlinkSync(resolve("."), join(folder, "node_modules/dstack-cluster"));
+});
+
+afterAll(() => run("npx dstack-cluster stop || true"));
+
+test("both examples keep root out, and survive a new password, a killed leader and a restore", {
+  timeout: 600_000,
+}, async () => {
+  await run(findBlock("cp "));
+  openTerminal(findBlock("connect"));
+  const bots = [openTerminal(findBlock("bot.py")), openTerminal(findBlock("bot.py"))];
+  const listReports = () => bots.flatMap(({ read }) => parseReports(read()));
+  const hash = await waitForHash(bots);
+  await expect.poll(() => run(`curl -sf http://${proxy}/health`)).toBeTypeOf("string");
+
+  const [ada] = /0x[0-9a-f]{40}/.exec(await run(findBlock("bid.js"))) ?? [];
+  // The vase may close before the backup. This lot is still open after the restore.
+  await run(findBlock("bid.js").replaceAll("vase", "lamp").replace(": 60}", ": 3600}"));
+  const log = await run(`curl -sf http://${proxy}/log?limit=1000`);
+  expect(log).toContain("auction/lots/lamp");
+  expect(log).not.toContain(ada);
+
+  const [enable = "", ...reads] = findBlock("auth enable").trim().split("\n");
+  await run(enable);
+  const [, appId] = /as the workload (\w+)/.exec(bots[0]?.read() ?? "") ?? [];
+  expect(reads).toEqual([expect.stringContaining("/bids/"), expect.stringContaining(`${appId}/`)]);
+  for (const read of reads) await expect(run(read)).rejects.toThrow("permission denied");
+  const overwrite = `${reads[1]?.replace(" get ", " put ")} forged`;
+  await expect(run(overwrite)).rejects.toThrow("permission denied");
+
+  for (const fault of findBlock("passwd").trim().split("\n")) {
+    await run(fault);
+    // One report may have been on its way.
+    const count = listReports().length + 1;
+    await expect.poll(() => listReports().length).toBeGreaterThan(count);
+  }
+
+  await expectTakeover(bots);
+  await Promise.all(bots.map(({ stop }) => stop()));
+  expect(new Set(listReports()).size).toBe(listReports().length);
+
+  await run(findBlock("restore"));
+  const restored = openTerminal(findBlock("bot.py"));
+  expect(await waitForHash([restored])).toBe(hash);
+  await expect.poll(restored.read).toContain("signed report");
+  expect(parseReports(restored.read())[0]).toBeGreaterThan(Math.max(...listReports()));
+  const readResult = async () => JSON.parse(await run(blocks.at(-1) ?? "")).result;
+  await expect
+    .poll(readResult, { timeout: lotMs + patienceMs, interval: 500 })
+    .toEqual({ winner: ada, price: 750 });
+  await expect(run("node bid.js ada.key lamp 1")).rejects.toThrow("bid.exists");
+  for (const read of reads) {
+    await expect(run(read.replace(":first", ":second"))).rejects.toThrow("permission denied");
+  }
+});
+
+/** Cuts the leading bot off by pausing its sidecar. It has to step down without hearing from the store. */
+async function expectTakeover(bots: readonly Terminal[]): Promise<void> {
+  const readRoles = () =>
+    bots.map(({ read }) =>
+      read()
+        .match(/the leader|on standby/g)
+        ?.at(-1),
+    );
+  let roles = readRoles();
+  const readSorted = () => {
+    roles = readRoles();
+    return roles.toSorted();
+  };
+  await expect.poll(readSorted).toEqual(["on standby", "the leader"]);
+  const leader = bots[roles.indexOf("the leader")];
+  leader?.signal("SIGSTOP");
+  await expect.poll(readRoles).toEqual(roles.toReversed());
+  leader?.signal("SIGCONT");
+}
+
+/** @returns the hash of the secret, which all these bots must print */
+async function waitForHash(bots: readonly Terminal[]): Promise<string | undefined> {
+  const pattern = /SHA-256 is ([0-9a-f]{64})/;
+  for (const { read } of bots) await expect.poll(read).toMatch(pattern);
+  const [hash, ...others] = new Set(bots.map(({ read }) => pattern.exec(read())?.[1]));
+  expect(others).toEqual([]);
+  return hash;
+}
+
+function parseReports(output: string): number[] {
+  return [...output.matchAll(/signed report (\d+):/g)].map(([, number]) => Number(number));
+}
+
+function findBlock(text: string): string {
+  const block = blocks.find((candidate) => candidate.includes(text));
+  if (block === undefined) throw new Error(`the page has no commands with "${text}"`);
+  return block;
+}
+
+/** Debian installs etcd3 for its own Python, which may not be the first on the PATH. */
+function findPython(): string {
+  const hasEtcd3 = (path: string) => spawnSync(path, ["-c", "import etcd3"]).status === 0;
+  const found = ["/usr/bin/python3", "python3"].find(hasEtcd3);
+  if (found === undefined) throw new Error("no python3 can import etcd3: run .ci/packages");
+  return found;
+}
+
+/** Moves the page's commands to free ports, and skips npx, which would build the package each time. */
+function adapt(commands: string): string {
+  return commands
+    .replaceAll("npx dstack-cluster", [process.execPath, resolve(program)].map(shellWord).join(" "))
+    .replaceAll("--detach", `--detach --base-port ${basePort}`)
+    .replaceAll("--root dev", `--root dev --port ${proxyPort}`)
+    .replaceAll("127.0.0.1:2379", proxy)
+    .replaceAll(/^node bid\.js .*/gm, `$& http://${proxy}`)
+    .replaceAll("python3", python);
+}
+
+async function run(commands: string): Promise<string> {
+  return (await execute("bash", ["-ec", adapt(commands)], options)).stdout;
+}
+
+type Terminal = ReturnType<typeof openTerminal>;
+
+/** Runs a command that goes on until it is stopped. */
+function openTerminal(command: string) {
+  const child = spawn("bash", ["-c", `exec ${adapt(command)}`], options);
+  const closed = once(child, "close");
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on("data", (chunk) => {
+      output += chunk;
+    });
+  }
+  async function stop(): Promise<void> {
+    child.kill("SIGTERM");
+    child.kill("SIGCONT");
+    await closed;
+  }
+  onTestFinished(stop);
+  return { read: () => output, signal: (name: NodeJS.Signals) => child.kill(name), stop };
+}
