@@ -11,7 +11,7 @@ const fail = (content: unknown): never => {
 
 const expire = safe.timer("expire", item, (c) => void c.items.delete(c.input.id));
 const failingTimer = safe.timer("fail", item, (c) => fail(c.input));
-const failingEffect = safe.effect("fail", item, async (c) => fail(c.input));
+const failingEffect = safe.effect("fail", item, async (input) => fail(input));
 
 safe.command("POST /safe/items", { open: true, body: item }, (c) => {
   c.items.set(c.body.id, c.body.content);

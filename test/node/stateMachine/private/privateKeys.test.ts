@@ -148,9 +148,8 @@ test("a password that root sets for a wallet is not accepted by a service with p
   const cluster = createPrivateCluster({ rootPassword: "" });
   const signIn = async (name: string) => {
     await cluster.ask("auth/user/add", { name, password: "set by root" }, owner);
-    return String(
-      (await cluster.ask("auth/authenticate", { name, password: "set by root" })).token,
-    );
+    const { token } = await cluster.ask("auth/authenticate", { name, password: "set by root" });
+    return String(token);
   };
   const call = (token: string) =>
     cluster.connect(token).call("/items/a", { method: "PUT", body: "1" as never });
