@@ -16,6 +16,7 @@ const effectSchema = z.looseObject({
   failures: z.number(),
   ageMs: z.number(),
   lastError: z.string().nullable(),
+  isGivenUp: z.boolean().optional(),
 });
 const walletSchema = z.looseObject({
   service: z.string(),
@@ -96,7 +97,8 @@ function toTransactionRows({ service, pending }: Wallet): readonly (readonly str
 
 function toEffectRow(effect: z.infer<typeof effectSchema>): readonly string[] {
   const { service, name, id, ageMs, failures, lastError } = effect;
-  return [service, name, id, formatAge(ageMs), String(failures), lastError ?? "-"];
+  const state = effect.isGivenUp ? "given up at its next attempt" : (lastError ?? "-");
+  return [service, name, id, formatAge(ageMs), String(failures), state];
 }
 
 function formatTable(

@@ -11,10 +11,10 @@ import { findDraftDuty } from "./duties.ts";
 import { Refusal, refuse } from "./refusal.ts";
 
 /** It is among the effect's transactions, so every release deletes it together with the effect. */
-const requestKey = (id: string) => toBytes(`service/sent/${id}/given-up`);
+export const giveUpKey = (id: string) => toBytes(`service/sent/${id}/given-up`);
 
 export function isGivenUp(draft: Draft, id: string): boolean {
-  return (draft.get("system", requestKey(id))?.value ?? null) !== null;
+  return (draft.get("system", giveUpKey(id))?.value ?? null) !== null;
 }
 
 /** @returns whether the effect was still pending */
@@ -23,7 +23,7 @@ export function giveUpAsService(draft: Draft, service: AnyService, id: string): 
   if (duty?.service !== service.name) return false;
   if (service.effects.get(duty.name)?.options.mayGiveUp === undefined)
     throw new Error(`${duty.name} cannot be given up: expected it to be declared with mayGiveUp`);
-  draft.put("system", requestKey(id), toBytes("1"));
+  draft.put("system", giveUpKey(id), toBytes("1"));
   return true;
 }
 
@@ -35,7 +35,7 @@ export function giveUpAsRoot(draft: Draft, service: AnyService, id: string): voi
     const detail = `root may not give up ${service.name}'s effect ${duty.name}, because it is not declared with mayGiveUp: "root". Fund the wallet, or change the service`;
     refuse(409, "effect.protected", { detail });
   }
-  draft.put("system", requestKey(id), toBytes("1"));
+  draft.put("system", giveUpKey(id), toBytes("1"));
 }
 
 export function createUnknownEffectRefusal(): Refusal {

@@ -11,7 +11,7 @@ export function describePrivateState(sealed: SealedSummary | undefined): readonl
   if (sealed === undefined) return [];
   const { keys, memoryBytes, recipients, signer } = sealed;
   const [, ...others] = recipients;
-  const content = `Its private state (${keys} ${keys === 1 ? "key" : "keys"}, ${formatSize(memoryBytes)}) is sealed, and the backup key does not open it.`;
+  const content = `Its private state (${keys} ${keys === 1 ? "key" : "keys"}, ${formatSize(memoryBytes)}) is sealed, so that only enclaves can open it.`;
   if (others.length === 0) {
     return [
       content,

@@ -1,6 +1,7 @@
 /** The routes that describe private state, and limit it (docs/private-state.md). */
 import type { Context } from "hono";
 import { z } from "zod";
+import { hasPrivateFields } from "../../framework/privateTables.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { resolveRights } from "../../stateMachine/etcd/rights.ts";
@@ -57,7 +58,10 @@ const limitSchema = z.strictObject({
   limit: z.int("expected a number of bytes, or null").nonnegative().nullable(),
 });
 
-async function setLimit({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+async function setLimit(
+  { service, services }: AppOptions,
+  context: Context,
+): Promise<HttpResponse> {
   const credentials = getCredentials(context);
   const caller = await identifyCaller(service, credentials);
   const isAvailable = await service.store
@@ -69,6 +73,16 @@ async function setLimit({ service }: AppOptions, context: Context): Promise<Http
   const parsed = limitSchema.safeParse(await parseJsonBody(await readBody(context.req.raw)));
   if (!parsed.success)
     throw invalid("body", `the body: ${z.prettifyError(parsed.error).replaceAll(/\s+/g, " ")}`);
+  const { owner, limit } = parsed.data;
+  const tableOwners = services.filter(hasPrivateFields).map(({ name }) => `tables/${name}`);
+  // An app may get its limit before its role, and a service's limit may be removed after the service.
+  if (owner.startsWith("tables/") && limit !== null && !tableOwners.includes(owner)) {
+    const expected = [...tableOwners, "apps/APP_ID"].join(" or ");
+    throw invalid(
+      "owner",
+      `owner: ${owner} is no service with private tables: expected ${expected}`,
+    );
+  }
   if (!isAvailable) throw unavailable(errors.privateUnavailable[0].replace("etcdserver: ", ""));
   const command = JSON.stringify(parsed.data satisfies LimitCommand);
   await service

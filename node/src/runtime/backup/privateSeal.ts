@@ -78,7 +78,9 @@ export function createPrivateSeal(options: PrivateSealOptions): PrivateSeal {
   async function readKeys(): Promise<SealKeys> {
     const recipient = await toRecipient(await toIdentity(await readSecret(paths.identity)));
     const signer = formatSigner(toSigningKey(await readSecret(paths.signer)));
-    return { recipient, signer, otherRecipients, otherSigners };
+    // An operator may mistake this cluster's key for its standby's.
+    const others = otherRecipients.filter((other) => other !== recipient);
+    return { recipient, signer, otherRecipients: others, otherSigners };
   }
 
   return {

@@ -2,7 +2,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { AnyService } from "../../framework/anyService.ts";
 import { findStoredDuty } from "../../framework/duties.ts";
+import { giveUpKey } from "../../framework/giveUp.ts";
 import { listTransactions } from "../../framework/sentTransactions.ts";
+import { versionAt } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { QueuedDuty } from "./dutyQueue.ts";
 import type { Account, SharedWallet, SignedTransaction } from "./sharedWallet.ts";
@@ -26,6 +28,8 @@ export type EffectStatus = {
   readonly failures: number;
   readonly ageMs: number;
   readonly lastError: string | null;
+  /** Present once it has been asked to give up its transactions, which it does at its next attempt. */
+  readonly isGivenUp?: true;
 };
 
 export type WalletStatus = {
@@ -104,7 +108,9 @@ export function createEffectsReporter(
         const lastError = task.lastFailure?.message ?? null;
         // Earlier releases did not store when an effect was started.
         const ageMs = toAgeMs(duty.dueMs || task.foundMs);
-        return [{ service, name: duty.name, id, failures, ageMs, lastError }];
+        const isGivenUp = versionAt(system, giveUpKey(id), moment.system) !== null;
+        const status = { service, name: duty.name, id, failures, ageMs, lastError };
+        return [isGivenUp ? { ...status, isGivenUp } : status];
       }),
     );
   }

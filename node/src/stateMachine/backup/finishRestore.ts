@@ -113,7 +113,7 @@ function listGeneralNotes(
       `Effects that were pending at the time of the backup run again, with the same ids: ${effectCount}. If the old cluster finished one later, its receiver must recognize the id.`,
     origin.contract !== null &&
       !origin.isSameContract &&
-      "Services have other secrets and wallets here, because those derive from the app's key. Fund the new wallets, and give them the roles of the old ones. Only CVMs of the old app can spend from the old wallets, or open what the old secrets encrypted.",
+      "Unless this is a local cluster, services have other secrets and wallets here, because those derive from the app's key. Fund the new wallets, and give them the roles of the old ones. Only CVMs of the old app can spend from the old wallets, or open what the old secrets encrypted.",
     origin.contract !== null &&
       !origin.isSameContract &&
       "Roles that the old contract's owner gave to workloads are on the chain, not in the backup. Give them again with `dstack-cluster workload`.",

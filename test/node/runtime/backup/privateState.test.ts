@@ -137,6 +137,12 @@ test("a cluster with another key restores private state only if each cluster nam
   expect(listPrivate(next)).toEqual(listPrivate(old));
 });
 
+test("a cluster's own key does not count as a standby", async () => {
+  const { recipient } = await createPrivateCluster().privateSeal.readKeys();
+  const { privateSeal } = createPrivateCluster({ privateRecipients: [recipient] });
+  expect((await privateSeal.readKeys()).otherRecipients).toEqual([]);
+});
+
 test("after a rotation of the app's key, a backup from before opens only if its signer is named", async () => {
   const { old, file } = await backUpMarks({ appKeys: ["first"] });
   const rotated = { appKeys: ["second", "first"] };

@@ -177,6 +177,8 @@ test("a stuck transaction that is given up frees its nonce, also across a change
   await leader.fund(tenthOfEther);
   expect(await leader.giveUp(stuck)).toEqual({ id: stuck, service: "spender", name: "pay" });
   await leader.attempt();
+  const { effects } = await leader.report();
+  expect(effects.filter(({ isGivenUp }) => isGivenUp)).toMatchObject([{ id: stuck }]);
 
   // Earlier releases read only the key that ends in the transaction's number.
   const records = leader.listRecords();

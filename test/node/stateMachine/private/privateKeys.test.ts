@@ -290,6 +290,9 @@ describe("root's limit", () => {
   test("needs an owner's name, and root", async () => {
     const cluster = createPrivateCluster();
     await expect(setLimit(cluster, { owner: "bot", limit: 1 })).rejects.toThrow("apps/APP_ID");
+    await expect(setLimit(cluster, { owner: "tables/valut", limit: 1 })).rejects.toThrow(
+      "tables/vault",
+    );
     await enablePermissions(cluster);
     await expect(setLimit(cluster, { owner: appOwner, limit: 1 })).rejects.toThrow("401");
     expect((await cluster.app.request("/@cluster/private")).status).toBe(401);
