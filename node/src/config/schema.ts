@@ -157,7 +157,7 @@ export const schema = z.object({
     "the recipients of other clusters, such as age1…, separated by commas",
     readRecipients,
   ).default([]),
-  PRIVATE_BACKUP_SIGNERS: text(
+  PRIVATE_BACKUP_SIGNERS: secret(
     "the signers of other clusters, 64 hex digits each, separated by commas",
     readSigners,
   ).default([]),

@@ -75,7 +75,7 @@ async function restore(
 }
 
 function describeResult(
-  { description, counts, notes: fileNotes, request }: RestoreSource,
+  { description, counts, sealed, notes: fileNotes, request }: RestoreSource,
   { revision, renumbered, resumedAt, wasFinished, notes: clusterNotes }: RestoreResult,
   signerNotes: readonly string[],
 ): Result {
@@ -84,6 +84,7 @@ function describeResult(
     wasFinished
       ? `Nothing was changed: ${description}, was already restored into this cluster.`
       : `Restored ${description}: ${formatCounts(counts)}.`,
+    ...(sealed ? [`Its private state has ${formatCounts({ keys: sealed.keys })} more.`] : []),
     `The cluster is at revision ${revision}.`,
     ...(notes.length === 0 ? [] : ["", "Note:", ...notes.map((note) => `  - ${note}`)]),
   ];
@@ -91,6 +92,7 @@ function describeResult(
     backupRevision: request.revision,
     revision,
     ...counts,
+    ...(sealed && { privateKeys: sealed.keys }),
     renumbered,
     resumedAt,
     wasFinished,

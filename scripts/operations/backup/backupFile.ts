@@ -12,9 +12,10 @@ import {
 import { longTexts } from "../../../node/src/runtime/lib/longTexts.ts";
 import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
+import { allLeases } from "../../../node/src/stateMachine/etcd/leases.ts";
 import { enabledKey, rootKey } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { sha256Bytes } from "../../../node/src/storage/digest.ts";
-import { noBytes } from "../../../node/src/store/bytes.ts";
+import { isWithin, noBytes } from "../../../node/src/store/bytes.ts";
 import { reader, setNativeTextCodec } from "../../../node/src/store/codec.ts";
 import { readRecord } from "../../../node/src/store/snapshot.ts";
 import { createKeyListHasher, type PrivateLeaf } from "../../../node/src/store/stateHash.ts";
@@ -60,6 +61,7 @@ export async function checkBackupFile(
   const fileRows = new Map<string, string>();
   const authKeys = new Set<string>([enabledKey, rootKey]);
   const lostKeys: string[] = [];
+  const sealedLeases: Version[] = [];
   const hashedRecords: HashedRecord[] = [];
   const sealedCounts = { records: 0, hashes: 0 };
   let [header, ticket]: [BackupHeader | null, string] = [null, ""];
@@ -89,6 +91,7 @@ export async function checkBackupFile(
       hasher.add(kind === "lost" ? "data" : "system", record, record.value ?? noBytes);
       if (kind === "hidden") sealedCounts.hashes += 1;
       else hashedRecords.push({ kind, record });
+      if (kind === "hidden" && isWithin(record.key, allLeases)) sealedLeases.push(record);
       if (kind === "lost") lostKeys.push(record.key);
     }
   }
@@ -123,7 +126,7 @@ export async function checkBackupFile(
     description: `the backup of revision ${header.revision}, taken at ${new Date(time).toISOString()}`,
     request: { ...describeOrigin(header), ...counter.sizes, memoryBytes, permissions },
     signed: { stateHash: header.certified.checkpoint.stateHash, compacted: header.compacted },
-    ...(sealed && { sealed }),
+    ...(sealed && { sealed, sealedLeases }),
     hashedRecords,
     counts: counter.counts,
     notes: describeGaps({ missingFiles, lostKeys }),

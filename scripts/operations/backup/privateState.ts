@@ -1,10 +1,13 @@
 /** What the commands do with the sealed private state of a backup. */
 import { createHash } from "node:crypto";
 import type { SealedSummary } from "../../../node/src/runtime/backup/format.ts";
+import { endedLease } from "../../../node/src/stateMachine/etcd/leases.ts";
 import type { OwnerUsage } from "../../../node/src/stateMachine/private/owners.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
+import { saltBytes } from "../../../node/src/store/writes.ts";
 import { formatSize } from "../../lib/progress.ts";
 import { type Etcd, RefusalError } from "../store/etcd.ts";
-import type { RestoreSource } from "./source.ts";
+import type { Item, RestoreSource } from "./source.ts";
 
 /** For `backup` and `backup --check`. */
 export function describePrivateState(sealed: SealedSummary | undefined): readonly string[] {
@@ -46,9 +49,14 @@ export async function requireNoPrivateState(etcd: Pick<Etcd, "call">): Promise<v
  * @throws DamageError
  */
 export async function withoutPrivateState(source: RestoreSource): Promise<RestoreSource> {
-  const { sealed, checkStateHash, request, ...rest } = source;
+  const { sealed, sealedLeases = [], checkStateHash, request, ...rest } = source;
   if (sealed === undefined) return source;
   await checkStateHash?.();
+  // Otherwise a holder could renew its lease although its lock is gone. The leader deletes their ordinary keys.
+  const endedLeases = sealedLeases.map((record): Item => {
+    const salt = toBytes("\0".repeat(saltBytes));
+    return { kind: "record", space: "system", record: { ...record, salt, value: endedLease } };
+  });
   return {
     ...rest,
     // A restore of the whole file must not resume this one, nor the other way round.
@@ -56,14 +64,15 @@ export async function withoutPrivateState(source: RestoreSource): Promise<Restor
     signed: null,
     request: {
       ...request,
-      itemCount: request.itemCount - sealed.records,
+      itemCount: request.itemCount - sealed.records + endedLeases.length,
       memoryBytes: Math.max(0, request.memoryBytes - sealed.memoryBytes),
     },
     notes: [
       ...source.notes,
-      "The private state is left out: the private keys of apps, and the private tables, timers and effects of services that have such tables.",
+      "The private state is left out: the private keys and leases of apps, and the private tables, timers and effects of services that have such tables.",
     ],
     async *readItems() {
+      yield endedLeases;
       for await (const items of source.readItems())
         yield items.filter(({ kind }) => kind !== "sealed");
     },

@@ -29,6 +29,8 @@ export type RestoreSource = {
   readonly signed: StagedPlan["signed"];
   /** Present if some items are sealed. */
   readonly sealed?: SealedSummary;
+  /** The records of the leases among the sealed items, with hashes in place of their values. */
+  readonly sealedLeases?: readonly Version[];
   /** Present if that check was left to the members. Call it if they do not do it. @throws DamageError */
   readonly checkStateHash?: () => Promise<unknown>;
   readonly hashedRecords: readonly HashedRecord[];

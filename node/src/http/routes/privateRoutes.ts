@@ -54,7 +54,9 @@ async function describeOwners({ service }: AppOptions, context: Context): Promis
 }
 
 const limitSchema = z.strictObject({
-  owner: z.string().regex(ownerPattern, "expected apps/APP_ID or tables/SERVICE"),
+  owner: z
+    .string()
+    .regex(ownerPattern, "expected apps/APP_ID, with 40 lower-case hex digits, or tables/SERVICE"),
   limit: z.int("expected a number of bytes, or null").nonnegative().nullable(),
 });
 

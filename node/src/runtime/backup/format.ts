@@ -61,9 +61,10 @@ export const frameBytesMax = 8 * 1_024 * 1_024;
 /** The internal keys whose values never leave the enclave. */
 export const withheldKeys: readonly string[] = [secretKey];
 
-/** The internal keys that may be sealed although their names are not secret: stored responses, timers and effects. */
+/** The internal keys that may be sealed although their names are not secret: stored responses, leases, timers and effects. */
 export const hiddenPrefixes: readonly string[] = [
   "idempotency/",
+  "lease/record/",
   "service/timer/",
   "service/effect/",
 ];

@@ -3,7 +3,9 @@ import type { AnyService } from "../../framework/anyService.ts";
 import { findDutyService } from "../../framework/duties.ts";
 import { hasPrivateFields } from "../../framework/privateTables.ts";
 import { recordKinds } from "../../stateMachine/backup/stagedBatches.ts";
+import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";
 import { isPrivateOutcome } from "../../stateMachine/idempotency.ts";
+import { parseOwnerKey } from "../../stateMachine/private/privateLeases.ts";
 import { copyWritten, writeCharacters, writeNumber, writer } from "../../store/codec.ts";
 import { memorySize } from "../../store/keyspace.ts";
 import { isPrivateRecord, privateStateKey } from "../../store/privateKeys.ts";
@@ -32,6 +34,7 @@ const frameBytes = 262_144;
 
 /**
  * The timers, effects and stored responses of a service with private tables may repeat its rows, so they are sealed too.
+ * So are the leases of apps, which must not outlive their keys in a restore without private state.
  * @returns both parts in their original order
  */
 export function* selectPrivateRecords(
@@ -42,9 +45,14 @@ export function* selectPrivateRecords(
   const sealed = { data: [] as Version[], system: [] as Version[], memoryBytes: 0 };
   if (!all.system.some(({ key }) => key === privateStateKey)) return { open: all, sealed };
   const names = new Set(services.filter(hasPrivateFields).map(({ name }) => name));
+  const leases = all.system.flatMap(({ key }) => parseOwnerKey(key) ?? []);
+  const leaseKeys = new Set(leases.map(leaseRecordKey));
+  const isRelated = (record: Version) =>
+    leaseKeys.has(record.key) ||
+    isPrivateOutcome(record) ||
+    names.has(findDutyService(record) ?? "");
   const isSealed = (space: SpaceName, record: Version) =>
-    isPrivateRecord(space, record.key) ||
-    (space === "system" && (isPrivateOutcome(record) || names.has(findDutyService(record) ?? "")));
+    isPrivateRecord(space, record.key) || (space === "system" && isRelated(record));
   for (const space of spaces) {
     for (const [index, record] of all[space].entries()) {
       if (isSealed(space, record)) {

@@ -184,7 +184,7 @@ function* findRefusal(
   }
   if (unfinished !== null) {
     if (startsOver) return null;
-    return `the restore of another backup, of revision ${unfinished.revision}, is unfinished: repeat it with that file, or discard it with --start-over`;
+    return `the restore of another backup, of revision ${unfinished.revision}, is unfinished: repeat it with that file and the same options, or discard it with --start-over`;
   }
   // The permission to restore must not last, even if root deletes all keys later.
   if (transaction.lookup(finishedKey) !== null)

@@ -24,7 +24,13 @@ export function toReservedLeaseId(randomId: bigint): bigint {
 }
 
 /** Its value is the prefix of the app's private keys. */
-const ownerKey = (lease: Bytes): Bytes => toBytes(`${privateRecordPrefix}lease/${lease}`);
+const ownerKey = (lease: Bytes): Bytes => toBytes(ownerPrefix + lease);
+const ownerPrefix = `${privateRecordPrefix}lease/`;
+
+/** The lease whose owner an internal key records; null for any other key. */
+export function parseOwnerKey(key: Bytes): Bytes | null {
+  return key.startsWith(ownerPrefix) ? toBytes(key.slice(ownerPrefix.length)) : null;
+}
 
 export function recordLeaseOwner({ rights, lookup, put }: Transaction, lease: Bytes): void {
   if (rights.privatePrefix === null) return;

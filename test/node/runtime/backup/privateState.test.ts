@@ -164,6 +164,18 @@ test("--without-private restores the rest into any cluster", async () => {
   ]);
 });
 
+test("--without-private ends an app's leases, and deletes the ordinary keys that they hold", async () => {
+  const old = createPrivateCluster();
+  await plantMarks(old);
+  await old.ask("kv/put", put("held", "1", "7"), app);
+  const next = createPrivateCluster();
+  await restoreChanged(next, await old.backUp(), withoutPrivateState);
+  expect(await next.ask("lease/timetolive", { ID: "7" })).toMatchObject({ TTL: "-1" });
+  await next.pass(5);
+  expect(await next.ask("lease/leases", {})).not.toHaveProperty("leases");
+  expect(next.list("data").map(({ key }) => key)).not.toContain("held");
+});
+
 const changeRow = (source: RestoreSource, change: object) =>
   withItems(source, (item) =>
     item.kind === "record" && item.record.key.includes("vault/counts")
