@@ -1,9 +1,8 @@
 /** Reads a private key from a key file. */
 
 import { randomBytes } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
-import { decodeText } from "../../node/src/lib/textFile.ts";
+import { decodeText, readBytes } from "../../node/src/lib/textFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 import { printLine } from "./terminal.ts";
@@ -14,13 +13,13 @@ import { printLine } from "./terminal.ts";
  */
 export async function loadOrCreateKey(file: string): Promise<string> {
   try {
-    const text = decodeText(await readFile(file)).trim();
+    const text = decodeText(readBytes(file)).trim();
     if (/^(0x)?[0-9a-fA-F]{64}$/.test(text)) return `0x${text.replace(/^0x/, "")}`;
     throw new UsageError(`--key ${file}: expected 64 hex digits`);
   } catch (error) {
     if (error instanceof UsageError) throw error;
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") {
-      throw new UsageError(`--key ${file}: ${describeError(error)}`);
+      throw new UsageError(`--key ${file}: ${describeError(error).replace(`${file}: `, "")}`);
     }
   }
   const key = `0x${randomBytes(32).toString("hex")}`;

@@ -3,7 +3,7 @@
  * is refused with its position; nothing is guessed.
  */
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readSync } from "node:fs";
 
 /** The message describes the problem with the text, and starts with the file's name if that is known. */
 export class TextError extends Error {
@@ -12,13 +12,56 @@ export class TextError extends Error {
 
 const lineEnd = /\r\n?|\n/;
 const expectedEncoding = "expected UTF-8, or UTF-16 with a byte-order mark";
+const mebibyte = 1_048_576;
+/** Far above any key, certificate or settings file. Without a limit, a wrong file could fill the memory. */
+const inputBytesMax = 16 * mebibyte;
+/** Enough for a line with the largest value that etcd stores, in base64. */
+const lineLengthMax = 64 * mebibyte;
+const chunkBytes = 65_536;
+
+/**
+ * Reads a file that a user names. It counts the bytes as they arrive, because a pipe or a device reports no size.
+ *
+ * @throws TextError with the file's name if the file is too large, or the system's error
+ */
+export function readBytes(file: string, bytesMax = inputBytesMax): Buffer {
+  const descriptor = openSync(file, "r");
+  try {
+    const [chunks, buffer] = [[] as Buffer[], Buffer.alloc(chunkBytes)];
+    for (let bytes = 0; bytes <= bytesMax; ) {
+      const length = readSync(descriptor, buffer);
+      if (length === 0) return Buffer.concat(chunks);
+      chunks.push(Buffer.from(buffer.subarray(0, length)));
+      bytes += length;
+    }
+    throw new TextError(`${file}: ${describeExcess(bytesMax)}`);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Like `readBytes`, for a stream such as the standard input. @throws TextError if it is too long */
+export async function readStreamBytes(stream: AsyncIterable<Uint8Array | string>): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of stream) {
+    chunks.push(Buffer.from(chunk));
+    bytes += Buffer.byteLength(chunk);
+    if (bytes > inputBytesMax) throw new TextError(describeExcess(inputBytesMax));
+  }
+  return Buffer.concat(chunks);
+}
+
+function describeExcess(bytesMax: number): string {
+  return `it is too large; expected at most ${bytesMax / mebibyte} MiB`;
+}
 
 /**
  * @returns the text, as `decodeText` does
  * @throws TextError with the file's name, or the system's error
  */
 export function readText(file: string): string {
-  return withFileName(file, () => decodeText(readFileSync(file)));
+  return parseFile(file, decodeText);
 }
 
 /** @returns null if there is no such file @throws as `readText` */
@@ -36,12 +79,13 @@ export function readTextIfExists(file: string): string | null {
  * @throws TextError with the file's name, or the system's error
  */
 export function readPem(file: string): string {
-  return withFileName(file, () => extractPem(readFileSync(file)));
+  return parseFile(file, extractPem);
 }
 
-function withFileName(file: string, read: () => string): string {
+function parseFile(file: string, parse: (bytes: Uint8Array) => string): string {
+  const bytes = readBytes(file);
   try {
-    return read();
+    return parse(bytes);
   } catch (error) {
     throw error instanceof TextError ? new TextError(`${file}: ${error.message}`) : error;
   }
@@ -67,6 +111,8 @@ export async function* linesIn(
   let [partialLine, number] = ["", 0];
   for await (const piece of decodeChunks(chunks)) {
     partialLine += piece;
+    if (partialLine.length > lineLengthMax)
+      throw new TextError(`line ${number + 1}: ${describeExcess(lineLengthMax)}`);
     if (!lineEnd.test(piece)) continue;
     // A carriage return at the end may be the first half of a line end.
     const lines = partialLine.split(/\r\n|\r(?!$)|\n/);
@@ -109,7 +155,7 @@ function detectEncoding([first, second]: Uint8Array): string {
 /** Zero bytes indicate UTF-16 without a byte-order mark, UTF-32 or a binary file. */
 function normalizeText(text: string): string {
   if (text.includes("\0")) throw new TextError(`it has zero bytes; ${expectedEncoding}`);
-  return splitLines(text).join("\n");
+  return text.replace(/\r\n?/g, "\n");
 }
 
 export function splitLines(text: string): readonly string[] {

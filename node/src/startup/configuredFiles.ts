@@ -1,11 +1,10 @@
 /** The files that the configuration names, read before anything is started. */
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import type { ClientTls, FilePaths } from "../config/config.ts";
 import type { ServerTls } from "../http/tls.ts";
-import { extractPem } from "../lib/textFile.ts";
+import { extractPem, readBytes } from "../lib/textFile.ts";
 import type { Log } from "../runtime/ports.ts";
 import { type OsMeasurements, readOsMeasurements } from "../tee/osMeasurements.ts";
 import { readSavedKeys, type SavedKeys, savedKeysPath } from "../tee/own/savedKeys.ts";
@@ -54,7 +53,7 @@ export async function readFiles(paths: FilePaths, log: Log): Promise<ReadFilesRe
   const attestationRoot =
     root === undefined
       ? readRoot(Buffer.from(intelRoot))
-      : tryRead("ATTESTATION_ROOT", root, (file) => readRoot(readFileSync(file)));
+      : tryRead("ATTESTATION_ROOT", root, (file) => readRoot(readBytes(file)));
   const osMeasurements =
     images === undefined ? [] : tryRead("OS_MEASUREMENTS", images, readOsMeasurements);
   const walletSecret =
@@ -82,10 +81,10 @@ export async function readFiles(paths: FilePaths, log: Log): Promise<ReadFilesRe
 function readCertificate(tls: ClientTls, tryRead: TryRead): ServerTls | null | undefined {
   if (tls.kind !== "files") return null;
   const certificate = tryRead("TLS_CERT", tls.certificate, (file) =>
-    parseCertificateChain(readFileSync(file)),
+    parseCertificateChain(readBytes(file)),
   );
   const privateKey = tryRead("TLS_KEY", tls.key, (file) =>
-    parsePrivateKey(readFileSync(file), certificate, tls.certificate),
+    parsePrivateKey(readBytes(file), certificate, tls.certificate),
   );
   return certificate === undefined || privateKey === undefined
     ? undefined

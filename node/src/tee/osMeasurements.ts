@@ -7,9 +7,8 @@
  * (processors, memory, devices) as well, and so differs between machines that run one image.
  */
 
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { decodeText, parseJsonText } from "../lib/textFile.ts";
+import { decodeText, parseJsonText, readBytes } from "../lib/textFile.ts";
 
 export type OsMeasurements = {
   readonly name: string;
@@ -40,7 +39,7 @@ const schema = z
 export function readOsMeasurements(file: string): readonly OsMeasurements[] {
   let value: unknown;
   try {
-    value = parseJsonText(decodeText(readFileSync(file)));
+    value = parseJsonText(decodeText(readBytes(file)));
   } catch (error) {
     throw new Error(`the OS measurements cannot be read from ${file}: ${(error as Error).message}`);
   }

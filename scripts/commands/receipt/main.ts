@@ -1,7 +1,6 @@
 /** Verifies a receipt: reads it and the roster, runs the checks, and prints their results. */
 
-import { buffer } from "node:stream/consumers";
-import { decodeText } from "../../../node/src/lib/textFile.ts";
+import { decodeText, readStreamBytes } from "../../../node/src/lib/textFile.ts";
 import { findChain, findContract, findRecord } from "../../clusterAccess/find.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
@@ -61,7 +60,7 @@ async function readSignerNames(
 
 async function readReceipt(file: string): Promise<string> {
   return file === "-"
-    ? withUsageErrors(buffer(process.stdin).then(decodeText))
+    ? withUsageErrors(readStreamBytes(process.stdin).then(decodeText))
     : readArgumentFile(file);
 }
 

@@ -1,8 +1,7 @@
 /** Prints a compose hash, and adds it to or removes it from the contract's allowlist. */
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { buffer } from "node:stream/consumers";
+import { readBytes, readStreamBytes } from "../../../node/src/lib/textFile.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -91,10 +90,11 @@ async function updateAllowlist(
 }
 
 async function readInput(file: string): Promise<Uint8Array> {
-  if (file === "-") return buffer(process.stdin);
-  return readFile(file).catch((error: unknown) => {
+  try {
+    return file === "-" ? await readStreamBytes(process.stdin) : readBytes(file);
+  } catch (error) {
     throw new UsageError(describeError(error), { cause: error });
-  });
+  }
 }
 
 function parseFile(name: string, file: Uint8Array): Fields {

@@ -5,12 +5,12 @@
 import assert from "node:assert";
 import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
 import { lagRetryDelaysMs } from "../../../node/src/chain/endpoints/retries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { addGasMargin } from "../../lib/gasLimit.ts";
@@ -181,7 +181,7 @@ async function explainPasswordFile(error: Error, { passwordFile }: SignerOptions
   const isFile =
     passwordFile !== undefined && statSync(passwordFile, { throwIfNoEntry: false })?.isFile();
   if (!isFile) throw error;
-  const firstBytesHex = (await readFile(passwordFile)).toString("hex", 0, 2);
+  const firstBytesHex = readBytes(passwordFile).toString("hex", 0, 2);
   if (!/^(efbb|fffe|feff|00..|..00)$/.test(firstBytesHex)) throw error;
   throw new UsageError(
     `--password-file ${passwordFile}: it has a byte-order mark or is UTF-16; expected UTF-8 without the mark`,

@@ -1,8 +1,7 @@
 /** Reads the file of `--file`: a deployment's settings as JSON, or a Compose project as YAML or JSON. */
 import { statSync } from "node:fs";
-import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import { decodeText, TextError } from "../../../node/src/lib/textFile.ts";
+import { decodeText, readStreamBytes, TextError } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -45,7 +44,7 @@ export async function readSpecFile(file: string): Promise<SpecFile> {
 async function readStandardInput(): Promise<string> {
   if (process.stdin.isTTY) throw new UsageError("--file -: expected JSON or YAML through a pipe");
   try {
-    return decodeText(await buffer(process.stdin));
+    return decodeText(await readStreamBytes(process.stdin));
   } catch (error) {
     throw error instanceof TextError ? new UsageError(`--file -: ${error.message}`) : error;
   }

@@ -2,12 +2,13 @@
  * Posts a paid job. The reward goes to the contract first. From then on the cluster knows the job's creator, and
  * accepts files and a description from that account.
  */
-import { readFile } from "node:fs/promises";
+
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { z } from "zod";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
 import {
@@ -187,13 +188,7 @@ type Files = {
 export async function readJobFiles({ module: program, inputs: names }: JobSpec): Promise<Files> {
   const all = new Map<string, Uint8Array>();
   async function add(option: string, file: string): Promise<string> {
-    const bytes = await readFile(file).catch((error: unknown) => {
-      throw new UsageError(`${option} ${file}: ${describeError(error).replace(`${file}: `, "")}`);
-    });
-    if (bytes.length > fileBytesMax) {
-      const sizeProblem = `expected at most ${fileBytesMax} bytes, got ${bytes.length}`;
-      throw new UsageError(`${option} ${file}: ${sizeProblem}`);
-    }
+    const bytes = readJobFile(option, file);
     if (option === "--module" && !WebAssembly.validate(bytes)) {
       const expected = "expected a WebAssembly module, compiled for a target such as wasm32-wasip1";
       throw new UsageError(`${option} ${file}: ${expected}`);
@@ -206,6 +201,14 @@ export async function readJobFiles({ module: program, inputs: names }: JobSpec):
   const inputs: string[] = [];
   for (const name of names) inputs.push(await add("--input", name));
   return { all, module, inputs };
+}
+
+function readJobFile(option: string, file: string): Buffer {
+  try {
+    return readBytes(file, fileBytesMax);
+  } catch (error) {
+    throw new UsageError(`${option} ${file}: ${describeError(error).replace(`${file}: `, "")}`);
+  }
 }
 
 /** Builds the job's description, except for its deadline. */

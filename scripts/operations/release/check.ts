@@ -1,6 +1,7 @@
 /** Compares the record of a release with a new build, and with the template file that the record names. */
-import { readFile } from "node:fs/promises";
+
 import { dirname, join } from "node:path";
+import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { readCommit } from "./commit.ts";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
 import { isByDigest, parseImageDigest } from "./image.ts";
@@ -59,7 +60,7 @@ export function isReproduced(checks: readonly Check[]): boolean {
 }
 
 async function checkFile(file: string, release: Release): Promise<readonly Check[]> {
-  const bytes = await readFile(file);
+  const bytes = readBytes(file);
   const { docker_compose_file } = parseAppCompose(bytes);
   const templateImage = /^\s*image: (\S+)$/m.exec(String(docker_compose_file))?.[1] ?? "none";
   return [

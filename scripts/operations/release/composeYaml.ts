@@ -21,9 +21,12 @@ const composeTime =
 const unescapedControl = /[\u007f-\u009f\u2028\u2029\ufffe\uffff]/;
 /** From here on, Go prints a floating-point number with an exponent, and an integer without. */
 const exponentFrom = 1e6;
+/** The parser needs about a hundred times the memory of its text. */
+const lengthMax = 1_048_576;
 
 /** Resolves the anchors. @throws Error with the first problem, and its line */
 export function parseComposeYaml(text: string): unknown {
+  if (text.length > lengthMax) throw new Error("it is too large; expected at most 1 MiB");
   const lineCounter = new LineCounter();
   const document = parseDocument(text, {
     merge: true,

@@ -1,6 +1,7 @@
 /** Finds the cluster to verify and the root certificate to trust, from the options and from a local cluster. */
-import { readFileSync } from "node:fs";
+
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/osMeasurements.ts";
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
@@ -137,7 +138,7 @@ export function loadTrust(
 }
 
 function readRootFile(file: string): Certificate {
-  const bytes = readFileSync(file);
+  const bytes = readBytes(file);
   try {
     return readRoot(bytes);
   } catch (error) {

@@ -9,10 +9,10 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFolder, writeDurably } from "../../lib/durableFile.ts";
-import { decodeText } from "../../lib/textFile.ts";
+import { decodeText, readBytes } from "../../lib/textFile.ts";
 import type { Log } from "../../runtime/ports.ts";
 
 /**
@@ -40,7 +40,7 @@ export async function readWalletSecret(file: string, log: Log): Promise<string> 
         "there was no wallet secret: a new one was generated, so the wallet is new",
       );
     }
-    const secret = parseWalletSecret(readFileSync(file));
+    const secret = parseWalletSecret(readBytes(file));
     // Needed also when another process has only just created the file.
     await syncFolder(dirname(file));
     return secret;

@@ -44,3 +44,34 @@ test("Compose's warnings are passed on, and an override file that is not read is
     expect.stringContaining("compose.override.yaml is not read"),
   ]);
 });
+
+/** Each level has nine aliases of the level before it. */
+function nestAliases(levels: number): string {
+  const lines = Array.from({ length: levels }, (_, level) => {
+    const aliases = Array(9).fill(`*a${level}`).join(", ");
+    return `x-${level + 1}: &a${level + 1} [${aliases}]`;
+  });
+  return ["x-0: &a0 text", ...lines].join("\n");
+}
+
+test("aliases that multiply are refused before Compose expands them, and ordinary ones are passed on", async () => {
+  const docker = `echo '{"services": {}}'`;
+  await expect(readSpecFile(createFile("compose.yaml", nestAliases(10), docker))).rejects.toThrow(
+    "too large once its aliases are expanded; expected at most 100000 values",
+  );
+  const { content } = await readSpecFile(createFile("compose.yaml", nestAliases(3), docker));
+  expect(content).toEqual({ services: {} });
+});
+
+test("output of Compose that never ends is refused for its size", async () => {
+  const file = createFile("compose.yaml", "services:", "/bin/cat /dev/zero");
+  await expect(readSpecFile(file)).rejects.toThrow("Compose expands it to more than 64 MiB");
+});
+
+test("an env_file whose lines Compose has joined is named in a warning", async () => {
+  const project = { services: { web: { environment: { A: "1\rB=2" } } } };
+  const file = createFile("compose.yaml", "services:", `printf %s '${JSON.stringify(project)}'`);
+  expect((await readSpecFile(file)).warnings).toEqual([
+    expect.stringContaining("Compose read B as part of another variable"),
+  ]);
+});
