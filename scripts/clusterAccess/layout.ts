@@ -1,6 +1,6 @@
 /** The files and folders of a local cluster, below its data directory. */
-import { readdirSync, realpathSync, rmSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
+import { existsSync, readdirSync, realpathSync, rmSync, statSync } from "node:fs";
+import { mkdtemp, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { makePrivateFolder } from "../../node/src/lib/folder.ts";
@@ -24,6 +24,8 @@ export type Layout = {
 /** `sun_path` of Linux holds 107 bytes before its final zero; macOS holds 103. */
 const socketPathBytesMax = 103;
 const temporarySocketPrefix = "dstack-sockets-";
+/** In a temporary socket folder: a link to the data directory. */
+const dataLinkName = "data";
 
 export function createLayout(dataDir: string): Layout {
   const root = resolve(dataDir);
@@ -54,10 +56,21 @@ export async function makeSocketDir(layout: Layout): Promise<string> {
   const preferredDir = join(layout.dataDir, "sockets");
   const longestSocketPath = guestSocket(preferredDir, `node${nodeNumberMax}`);
   if (Buffer.byteLength(longestSocketPath) > socketPathBytesMax) {
-    return mkdtemp(join(realpathSync(tmpdir()), temporarySocketPrefix));
+    const temporaryDir = await mkdtemp(join(realpathSync(tmpdir()), temporarySocketPrefix));
+    await symlink(layout.dataDir, join(temporaryDir, dataLinkName));
+    return temporaryDir;
   }
   await makePrivateFolder(preferredDir);
   return preferredDir;
+}
+
+/** Whether a socket folder belongs to another cluster's data directory. After a move, that directory is gone. */
+export function isForeignSocketDir(socketDir: string, dataDir: string): boolean {
+  const isTemporary = basename(socketDir).startsWith(temporarySocketPrefix);
+  const owner = isTemporary ? join(socketDir, dataLinkName) : dirname(socketDir);
+  if (!existsSync(createLayout(owner).record)) return false;
+  const [own, other] = [statSync(dataDir, { bigint: true }), statSync(owner, { bigint: true })];
+  return own.dev !== other.dev || own.ino !== other.ino;
 }
 
 /** Removes the socket folder only if it is a temporary one, outside the data directory. */

@@ -1,9 +1,11 @@
 /** `cluster.json`: describes the cluster in a data directory, and lists its running processes. */
 import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { z } from "zod";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
 import { StartError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
+import { isForeignSocketDir } from "./layout.ts";
 import { nodeNumberMax } from "./ports.ts";
 
 const processSchema = z.object({
@@ -64,10 +66,17 @@ export function readRecord(path: string): ClusterRecord | null {
     );
   }
   const parsed = readJson(text, recordSchema);
-  if (parsed.ok) return parsed.value;
+  if (parsed.ok) return withoutOriginal(parsed.value, dirname(path));
   throw new StartError(
     `${path} is damaged (${parsed.problem}); --fresh starts over without its data`,
   );
+}
+
+/** In a copy of a data directory, the record names the processes, sockets and containers of the original. */
+function withoutOriginal(record: ClusterRecord, dataDir: string): ClusterRecord {
+  if (!isForeignSocketDir(record.socketDir, dataDir)) return record;
+  const { dockerSocket: _, ...data } = record;
+  return { ...data, socketDir: join(dataDir, "sockets"), supervisor: null, processes: [] };
 }
 
 /** Replaces the file atomically, so that no reader sees a partial file, even after a crash. */

@@ -1,6 +1,11 @@
-import { writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import {
+  createLayout,
+  makeSocketDir,
+  removeTemporarySockets,
+} from "../../../scripts/clusterAccess/layout.ts";
 import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -47,4 +52,36 @@ test("a cluster.json in another format version is rejected with advice", () => {
 test("a cluster.json may have a block time of less than a second", () => {
   const text = first.replace('"blockTimeSeconds": null', '"blockTimeSeconds": 0.2');
   expect(readRecord(writeRecordFile(text))?.blockTimeSeconds).toBe(0.2);
+});
+
+test.each([
+  ["short", "original"],
+  ["too long for sockets", "deep".repeat(30)],
+])("a copy of a running cluster whose path is %s counts as stopped", async (_, name) => {
+  const parent = temporaryFolder();
+  const locate = (folder: string) => createLayout(join(parent, folder));
+  const [original, copy, link, moved] = [
+    locate(name),
+    locate("copy"),
+    locate("link"),
+    locate("moved"),
+  ];
+  mkdirSync(original.dataDir);
+  const socketDir = await makeSocketDir(original);
+  onTestFinished(() => removeTemporarySockets(socketDir));
+  const supervisor = { name: "starter", pid: 7, bornAt: "1" };
+  const running = { supervisor, processes: [supervisor], socketDir, dockerSocket: "/engine.sock" };
+  writeFileSync(original.record, JSON.stringify({ ...JSON.parse(first), ...running }));
+  cpSync(original.dataDir, copy.dataDir, { recursive: true });
+  symlinkSync(original.dataDir, link.dataDir);
+
+  expect(readRecord(copy.record)).toEqual({
+    ...JSON.parse(first),
+    tls: false,
+    socketDir: join(copy.dataDir, "sockets"),
+  });
+  expect(readRecord(original.record)).toMatchObject(running);
+  expect(readRecord(link.record)).toMatchObject(running);
+  renameSync(original.dataDir, moved.dataDir);
+  expect(readRecord(moved.record)).toMatchObject(running);
 });
