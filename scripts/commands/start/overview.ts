@@ -7,6 +7,7 @@ import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { Identity } from "../../local/members/identities.ts";
+import { describeOutsideStores } from "./outsideStores.ts";
 
 export type OverviewDetails = {
   /** The address of the contract's owner, who is also the store's root user. */
@@ -60,6 +61,7 @@ export function formatOverview(
     `  deployment book ${deploymentBook}, governance ${governance}`,
     `  simulated quotes: root certificate ${shortenPath(root)}, collateral at ${pccs}`,
     `  data in ${shortenPath(layout.dataDir)}, logs in ${shortenPath(layout.logDir)}`,
+    ...describeOutsideStores(process.env).map((line) => `  ${line}`),
     "",
     "Try:",
     ...exampleCommands(
