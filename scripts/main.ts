@@ -11,9 +11,9 @@ const [{ run }, { flushOutput }] = await Promise.all([
   import("./lib/terminal.ts"),
 ]);
 const exitCode = await run(process.argv.slice(2));
-await flushOutput();
+const isWritten = await flushOutput();
 // A cancelled command may still wait for an answer on which nothing depends.
-process.exit(exitCode);
+process.exit(exitCode === 0 && !isWritten ? 1 : exitCode);
 
 /** If `dstack-cluster.js` is killed, the command must not go on unseen, with its locks. */
 function endWithLauncher(): void {

@@ -2,12 +2,20 @@
  * All human-readable output goes through this file. Much of it comes from nodes, endpoints and files, which must not be
  * able to send control characters to the terminal. Errors may repeat a password or an API key, which is removed here.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { printableLines } from "../../node/src/runtime/lib/printable.ts";
 import { createRedactor } from "./redact.ts";
 
-// Ignore write errors. A reader that closes the pipe, as `head` does, must not end a program in the middle of its work:
-// a fault would stay half injected, or `start` would leave its processes behind.
-for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
+/** The reader has closed the pipe or the socket, as `head` does. */
+const closedCodes = ["EPIPE", "ECONNRESET"];
+let outputError: NodeJS.ErrnoException | null = null;
+
+// A write error must not end a program in the middle of its work: a fault would stay half injected, or `start` would
+// leave its processes behind. `flushOutput` reports it afterwards.
+process.stderr.on("error", () => undefined);
+process.stdout.on("error", (error) => {
+  outputError ??= error;
+});
 
 let isStdoutReserved = false;
 let redact = (text: string): string => text;
@@ -52,9 +60,21 @@ export function printError(text: string): void {
   process.stderr.write(`${printableLines(redact(text))}\n`);
 }
 
-/** Resolves once all output is written, or the reader has closed the stream. */
-export async function flushOutput(): Promise<void> {
-  for (const stream of [process.stdout, process.stderr]) {
-    await new Promise<void>((resolve) => stream.write("", () => resolve()));
-  }
+/**
+ * Resolves once all output is written, or the reader has closed the stream.
+ *
+ * @returns false if standard output was lost for another reason, such as a full disk, which it prints
+ */
+export async function flushOutput(): Promise<boolean> {
+  await flush(process.stdout);
+  // A stream emits its error after it has called back.
+  await nextTurn();
+  const isWritten = outputError === null || closedCodes.includes(outputError.code ?? "");
+  if (!isWritten) printError(`error: cannot write to standard output: ${outputError?.message}`);
+  await flush(process.stderr);
+  return isWritten;
+}
+
+function flush(stream: NodeJS.WriteStream): Promise<void> {
+  return new Promise((resolve) => stream.write("", () => resolve()));
 }

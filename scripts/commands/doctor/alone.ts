@@ -7,5 +7,5 @@ import { main } from "./main.ts";
 
 const args = process.argv.slice(2);
 const exitCode = await runAndReport(args, () => main(args));
-await flushOutput();
-process.exit(exitCode);
+const isWritten = await flushOutput();
+process.exit(exitCode === 0 && !isWritten ? 1 : exitCode);

@@ -1,7 +1,7 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { globSync, readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { closeSync, globSync, openSync, readFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
 
 /** Exceptions: terminal.ts itself, and tools that print only their own text. */
 const free = /^(?:lib\/terminal|operations\/release\/strip|build\/.*)\.ts$/;
@@ -31,4 +31,23 @@ test("a closed output pipe does not end a script early", async () => {
   child.stdout.destroy();
   const [code] = await once(child, "exit");
   expect(code).toBe(7);
+});
+
+const printVersion = ["scripts/main.ts", "version", "--json"];
+
+test("a command fails if its output cannot be written", () => {
+  const readOnly = openSync(import.meta.filename, "r");
+  onTestFinished(() => closeSync(readOnly));
+  const { status, stderr } = spawnSync(process.execPath, printVersion, {
+    stdio: ["ignore", readOnly, "pipe"],
+    encoding: "utf8",
+  });
+  expect(stderr).toContain("error: cannot write to standard output: EBADF");
+  expect(status).toBe(1);
+});
+
+test("a command succeeds if its reader closes the pipe", async () => {
+  const child = spawn(process.execPath, printVersion, { stdio: ["ignore", "pipe", "inherit"] });
+  child.stdout.destroy();
+  expect(await once(child, "exit")).toEqual([0, null]);
 });
