@@ -29,10 +29,13 @@ export type BackupScheduleConfig = {
 
 export const backupScheduleSchema = z.object({
   BACKUP_S3_URL: url(
-    "s3://BUCKET or s3://BUCKET/PREFIX, with letters, digits, dots, hyphens and underscores between the slashes",
+    "s3://BUCKET or s3://BUCKET/PREFIX; a bucket has 3 to 63 lower-case letters, digits, dots and hyphens, and a prefix may also have capitals and underscores",
     readLocation,
   ).optional(),
-  BACKUP_S3_ENDPOINT: url("an http URL without a path", readHttpOrigin).optional(),
+  BACKUP_S3_ENDPOINT: url(
+    "an http URL without a path: the bucket belongs in BACKUP_S3_URL, and stores below a path are not supported",
+    readHttpOrigin,
+  ).optional(),
   BACKUP_S3_REGION: text("a region, such as eu-central-1", (value) =>
     /^[\w-]{1,64}$/.test(value) ? value : undefined,
   ).default("us-east-1"),

@@ -198,8 +198,13 @@ function readServicesOn(value: string): "all" | string[] | undefined {
   return names.some((name) => ["", "all", "none"].includes(name)) ? undefined : names;
 }
 
+/** `age-keygen -y` prints the recipients of several keys on several lines. */
+export function splitRecipients(value: string): string[] {
+  return value.trim().split(/\s*[,\n]\s*/);
+}
+
 function readRecipients(value: string): string[] | undefined {
-  const recipients = value.split(",").map((recipient) => recipient.trim());
+  const recipients = splitRecipients(value);
   return recipients.every((recipient) => /^age1[0-9a-z]{58,}$/.test(recipient))
     ? recipients
     : undefined;

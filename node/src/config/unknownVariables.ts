@@ -1,6 +1,6 @@
 /** Finds variables that nothing reads, but that were probably meant for this program. */
 
-/** Variables with these prefixes are always meant for this program. */
+/** Variables with these prefixes are probably meant for this program. Kubernetes sets some, such as `PCCS_PORT`. */
 const ownPrefixes =
   /^(?:ANCHOR|ATTESTATION|COLLATERAL|CHECKPOINT|HEARTBEAT|PCCS|QUOTE|REATTEST|REMOVE|SNAPSHOT|SUSPECT|TCB|VOTE)_/;
 /**
@@ -10,7 +10,7 @@ const ownPrefixes =
 const typingErrorsMax = (name: string): number => (name.length <= 4 ? 0 : 2);
 
 export type UnknownVariables = {
-  /** Variables that can only be meant for this program. */
+  /** Variables that have one of this program's prefixes, and differ from its variable only by a typing mistake. */
   readonly problems: readonly string[];
   /**
    * Variables that resemble one of this program's variables, but may belong to another program in the same environment.
@@ -40,9 +40,10 @@ export function findUnknownVariables(
     const nearest = candidates
       .map((candidate) => ({ candidate, distance: editDistance(upper, candidate) }))
       .reduce((best, other) => (other.distance < best.distance ? other : best));
-    if (nearest.distance > typingErrorsMax(nearest.candidate) && !isOwn) continue;
+    const isMistyped = nearest.distance <= typingErrorsMax(nearest.candidate);
+    if (!isMistyped && !isOwn) continue;
     const message = `${name}: unknown variable; did you mean ${nearest.candidate}?`;
-    (isOwn ? problems : warnings).push(message);
+    (isOwn && isMistyped ? problems : warnings).push(message);
   }
   return { problems, warnings };
 }

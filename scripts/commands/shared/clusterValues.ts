@@ -14,5 +14,7 @@ export function collectValues(text: string, previous: ClusterValues = {}): Clust
   if (name in previous) throw new InvalidArgumentError(`Expected ${name} once.`);
   if (findMistypedAddress(value) === value)
     throw new InvalidArgumentError(`Its ${checksumProblem}.`);
-  return { ...previous, [name]: value };
+  // Nodes of earlier releases take only commas.
+  const hasLines = name.endsWith("_RECIPIENTS") && value.includes("\n");
+  return { ...previous, [name]: hasLines ? value.trim().replace(/[\s,]+/g, ",") : value };
 }

@@ -7,8 +7,10 @@
  * The result is written as JSON, which is YAML too. So its bytes, and the compose hash, do not depend on a library's
  * formatting.
  */
+
 import { parse } from "yaml";
 import { z } from "zod";
+import { splitRecipients } from "../../../node/src/config/schema.ts";
 import { getErrorMessage } from "../../../node/src/errors.ts";
 import { createEncrypter } from "../../../node/src/runtime/backup/encrypt.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -87,12 +89,14 @@ export async function renderReleaseAppCompose(
 }
 
 /** Only the age library verifies a recipient's checksum, and no node would start with a wrong one. @throws UsageError */
-async function checkRecipients({ BACKUP_RECIPIENTS = "" }: ClusterValues): Promise<void> {
-  if (BACKUP_RECIPIENTS === "") return;
-  const recipients = BACKUP_RECIPIENTS.split(",").map((recipient) => recipient.trim());
-  await createEncrypter(recipients).catch((error: unknown) => {
-    throw new UsageError(getErrorMessage(error));
-  });
+async function checkRecipients(values: ClusterValues): Promise<void> {
+  for (const name of ["BACKUP_RECIPIENTS", "PRIVATE_BACKUP_RECIPIENTS"]) {
+    const { [name]: recipients = "" } = values;
+    if (recipients === "") continue;
+    await createEncrypter(splitRecipients(recipients), name).catch((error: unknown) => {
+      throw new UsageError(getErrorMessage(error));
+    });
+  }
 }
 
 async function renderServices(

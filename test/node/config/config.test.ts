@@ -301,6 +301,12 @@ test.each([
   ["CLIENT_ID", "CLIENT_CA"],
   ["DATABASE_URI", "DATABASE_URL"],
   ["SERVICE", "SERVICES"],
+  ["PCCS_PORT", "PEER_PORT"],
+  ["SNAPSHOT_DIR", "SNAPSHOT_EVERY"],
+  ["SUSPECT_MS", "SUSPECT_AFTER_MS"],
+  ["CHECKPOINT_INTERVAL", "CHECKPOINT_EVERY"],
+  ["ANCHOR_INTERVAL_MS", "ANCHOR_EVERY_MS"],
+  ["REMOVE_SILENT_MS", "REMOVE_AFTER_MS"],
 ])(
   "%s may belong to another program, so the node starts and suggests %s in a warning",
   (name, suggestion) => {
@@ -314,10 +320,8 @@ test.each([
 );
 
 test.each([
-  ["SUSPECT_MS", "SUSPECT_AFTER_MS"],
-  ["CHECKPOINT_INTERVAL", "CHECKPOINT_EVERY"],
-  ["ANCHOR_INTERVAL_MS", "ANCHOR_EVERY_MS"],
-  ["REMOVE_SILENT_MS", "REMOVE_AFTER_MS"],
+  ["SUSPECT_AFTER_S", "SUSPECT_AFTER_MS"],
+  ["PCCS_URI", "PCCS_URL"],
 ])("the unknown variable %s is refused, and %s is suggested", (name, suggested) => {
   expect(configProblems({ [name]: "1" })).toEqual([
     `${name}: unknown variable; did you mean ${suggested}?`,

@@ -3,6 +3,11 @@ import { ClusterError, getErrorMessage } from "../../errors.ts";
 
 export class RecipientError extends ClusterError<{ readonly code: "backup.recipient" }> {}
 
+/** A plugin's name stands between two ones, and a key has none. The library knows `pq`, `tag` and `tagpq`. */
+const pluginRecipient = /^age1(?!(?:pq|tag|tagpq)1)[a-z0-9]+1[a-z0-9]{50,}$/;
+const pluginProblem =
+  "members run no plugins of age; for a hardware token, use its recipient of the form age1tag1…";
+
 /** @throws RecipientError, for example if a typing mistake has broken a recipient's checksum */
 export async function createEncrypter(
   recipients: readonly string[],
@@ -14,7 +19,8 @@ export async function createEncrypter(
     try {
       encrypter.addRecipient(recipient);
     } catch (error) {
-      const message = `${variable}: expected public keys as \`age-keygen\` prints them, got ${recipient}: ${getErrorMessage(error)}`;
+      const reason = pluginRecipient.test(recipient) ? pluginProblem : getErrorMessage(error);
+      const message = `${variable}: expected public keys as \`age-keygen\` prints them, got ${recipient}: ${reason}`;
       throw new RecipientError({ code: "backup.recipient" }, message);
     }
   }

@@ -89,5 +89,5 @@ export function readSettings(fields: AppComposeFields, values: ClusterValues): S
 }
 
 function splitList(text: string): readonly string[] {
-  return text.split(",").flatMap((entry) => entry.trim() || []);
+  return text.split(/[,\n]/).flatMap((entry) => entry.trim() || []);
 }

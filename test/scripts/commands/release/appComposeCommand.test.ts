@@ -74,6 +74,11 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
     /BACKUP_RECIPIENTS: expected public keys .*checksum/,
   ],
   [
+    [...release, RPC_URLS, CONTRACT_ADDRESS, `PRIVATE_BACKUP_RECIPIENTS=age1${"q".repeat(58)}`],
+    2,
+    /PRIVATE_BACKUP_RECIPIENTS: expected public keys .*checksum/,
+  ],
+  [
     [...release, RPC_URLS, CONTRACT_ADDRESS, `BACKUP_RECIPIENTS=AGE-SECRET-KEY-1${"Q".repeat(58)}`],
     2,
     /^error: BACKUP_RECIPIENTS: expected public keys [^Q]*; its value is not shown/,
