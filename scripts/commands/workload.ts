@@ -1,5 +1,7 @@
 /** `workload`: grants or revokes a workload's roles in a cluster's store. The contract's owner signs. */
+
 import { type Command, InvalidArgumentError } from "commander";
+import { checksumProblem, findMistypedAddress } from "../lib/checksum.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import { planRoleChange } from "../operations/deploy/workloadRoles.ts";
@@ -42,6 +44,9 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 function parseWorkload(text: string): string {
+  // An app's id is usually the address of its contract.
+  if (findMistypedAddress(`0x${text}`) !== null)
+    throw new InvalidArgumentError(`Its app id's ${checksumProblem}.`);
   if (/^[0-9a-f]{40}\/[0-9a-f]{64}$/i.test(text)) return text.toLowerCase();
   throw new InvalidArgumentError("Expected 40 hex digits, a slash, and 64 hex digits.");
 }

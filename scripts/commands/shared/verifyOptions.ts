@@ -1,4 +1,5 @@
 /** The options of commands that verify a cluster: which cluster to verify, and which quotes to accept. */
+
 import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
@@ -9,6 +10,7 @@ import {
   withUrlArgument,
 } from "../../clusterAccess/options.ts";
 import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
+import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
 
 export type ParsedOptions = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeoutMs"> &
@@ -104,6 +106,7 @@ export function withAttestationOptions(command: Command): Command {
 
 function parseTarget(command: Command, text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
+  if (findMistypedAddress(text) === text) command.error(`error: ${text}: its ${checksumProblem}`);
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
   if (isHttpUrl(text)) return text;
   return command.error(

@@ -21,6 +21,8 @@ test.each<readonly [args: readonly string[], problem: string]>([
   [["deploy", "--member", `node1=${mistyped}`], "checksum is wrong"],
   [["app-compose", "--release", "1.0.0", `CONTRACT_ADDRESS=${mistyped}`], "checksum is wrong"],
   [["guardian", mistyped], "checksum is wrong"],
+  [["verify", mistyped, ...rpc], "checksum is wrong"],
+  [["workload", `${mistyped.slice(2)}/${hash}`, ...rpc], "checksum is wrong"],
   [["governance", "claim", mistyped], "checksum is wrong"],
   [["deploy", "--owner", `0x${"0".repeat(40)}`], "not an account"],
   [["deploy", "--member", `node1=${"0".repeat(40)}`], "not zeros"],

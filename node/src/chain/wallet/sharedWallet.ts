@@ -3,6 +3,7 @@
  * once they are recorded in the log.
  */
 
+import * as Address from "ox/Address";
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import {
@@ -133,6 +134,7 @@ function createWalletFactory(
       const nonce = Math.max(nonceMin, state.minedCount);
       // Without this, an empty wallet would fail in the simulation, with a reason that differs between endpoints.
       const value = BigInt(toCallRequest(outgoing).value);
+      requireChecksum(outgoing.to);
       requireAffordable(state, nonce, value);
       const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
       const signed = signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
@@ -244,6 +246,12 @@ function toCallRequest({ to, data = "0x", value = "0" }: Outgoing) {
     throw new Error(`value: expected wei as digits, got "${value}"`);
   const hex: `0x${string}` = `0x${BigInt(value).toString(16)}`;
   return { to: to as `0x${string}`, data: data as `0x${string}`, value: hex };
+}
+
+/** An address in one case has no checksum. See EIP-55. */
+function requireChecksum(to: string): void {
+  if (/[a-f]/.test(to) && /[A-F]/.test(to) && Address.checksum(to) !== to)
+    throw new Error(`to: the checksum of ${to} is wrong, so it has a typing mistake`);
 }
 
 function parseFees({ maxFeePerGas, maxPriorityFeePerGas }: SignedTransaction): Fees {

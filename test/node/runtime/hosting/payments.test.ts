@@ -147,6 +147,17 @@ test("a payment that the wallet cannot afford takes no nonce, and is sent once i
   expect(leader.metrics.render()).toContain(`effects_failing${labels} 0\n`);
 });
 
+test("a payment to an address with a wrong checksum is not signed", async () => {
+  const leader = await createLeader();
+  const address = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8";
+  for (const to of [address.replace("79C8", "97C8"), address])
+    await leader.send("POST", "/spend", { to, value: "7" });
+  await leader.attempt();
+  const { effects, wallets } = await leader.report();
+  expect(effects[0]?.lastError).toContain("so it has a typing mistake");
+  expect(wallets[0]?.pending.map(({ nonce }) => nonce)).toEqual([0]);
+});
+
 test("a payment of the whole balance takes no nonce, because its fee is not covered", async () => {
   const leader = await createLeader();
   await leader.pay(5n * tenthOfEther);
