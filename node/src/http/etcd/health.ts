@@ -76,11 +76,13 @@ export function watchHealth(
  */
 export function handleProbe(
   { service, services }: { readonly service: NodeApi; readonly services: readonly AnyService[] },
-  { url = "", method }: IncomingMessage,
+  { url = "", method = "", headers }: IncomingMessage,
   response: ServerResponse,
 ): boolean {
   const [, probe] = /^\/(livez|readyz)(?:[/?]|$)/.exec(url) ?? [];
-  if (probe === undefined || (method !== "GET" && method !== "HEAD")) return false;
+  // HAProxy checks with OPTIONS by default. A browser's preflight request names a method.
+  if (probe === undefined || !["GET", "HEAD", "OPTIONS"].includes(method)) return false;
+  if (headers["access-control-request-method"] !== undefined) return false;
   const isReplaced = services.some(({ calls }) =>
     calls.some(({ route }) => route === `GET /${probe}`),
   );

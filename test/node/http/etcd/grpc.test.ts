@@ -220,10 +220,20 @@ test("probes and gRPC health checks report whether the node is serving", async (
   expect([await statusAt("/livez"), await statusAt("/readyz?verbose")]).toEqual([200, 200]);
   const withoutHost = await sendRaw(port, [Buffer.from("GET /health HTTP/1.0\r\n\r\n")]);
   expect(String(withoutHost)).toMatch(/^HTTP\/1.1 200 /);
+  const checkAsHaproxy = async (path: string) =>
+    String(await sendRaw(port, [Buffer.from(`OPTIONS ${path} HTTP/1.0\r\n\r\n`)])).split(" ")[1];
+  expect([await checkAsHaproxy("/health"), await checkAsHaproxy("/readyz")]).toEqual([
+    "204",
+    "200",
+  ]);
 
   health.ok = false;
   await expect.poll(() => watched).toEqual(["SERVING", "NOT_SERVING"]);
   expect([await statusAt("/livez"), await statusAt("/readyz")]).toEqual([200, 503]);
+  expect([await checkAsHaproxy("/health"), await checkAsHaproxy("/readyz")]).toEqual([
+    "503",
+    "503",
+  ]);
 });
 
 test("a long response that is not read ends, even if no other client waits", async () => {
