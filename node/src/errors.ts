@@ -14,7 +14,13 @@ export class ClusterError<F extends { readonly code: string }> extends Error {
 
 /** Works for anything that was thrown, even if it cannot be converted to text. */
 export function getErrorMessage(error: unknown): string {
-  return toBoundedText(() => (error instanceof Error ? error.message : error));
+  return toBoundedText(() => (error instanceof Error ? readMessage(error) : error));
+}
+
+/** If all addresses of a host fail, Node.js throws an error without a message, which holds one error for each. */
+function readMessage(error: Error): string {
+  if (error.message !== "" || !(error instanceof AggregateError)) return error.message;
+  return error.errors.map(getErrorMessage).join(", ");
 }
 
 /** Like `getErrorMessage`, but with the stack trace, for logs. */

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import type { z } from "zod";
-import { readResponseBody } from "../../node/src/runtime/calls/httpResponse.ts";
+import { readResponseBody } from "../../node/src/lib/httpResponse.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";

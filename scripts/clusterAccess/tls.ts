@@ -2,6 +2,8 @@
 import { hash, type X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
+import { findProxy, getHost, getPort, getServerName } from "../../node/src/lib/proxy.ts";
+import { openTunnel } from "./proxyTunnel.ts";
 
 /** A pin that accepts every key. It is for public data, and for callers that check the key afterwards. */
 export const anyKey = "any";
@@ -23,12 +25,12 @@ export type TlsOptions = {
 
 export type ConnectTlsOptions = TlsOptions & {
   readonly signal?: AbortSignal | undefined;
-  /** The ALPN protocol. */
-  readonly protocol?: string;
+  /** The ALPN protocol; null offers none. */
+  readonly protocol?: string | null;
 };
 
 /**
- * Resolves only after the node's key has been checked, so nothing can be sent before that.
+ * Resolves only after the node's key has been checked, so nothing can be sent before that, also through a proxy.
  *
  * @throws PinMismatchError; the socket's error if the node is unreachable, or no trusted authority has signed its
  * certificate
@@ -37,13 +39,13 @@ export async function connectTls(
   url: URL,
   { pin, signal, protocol = "http/1.1", secureContext }: ConnectTlsOptions,
 ): Promise<TLSSocket> {
-  const host = url.hostname.replace(/^\[|\]$/g, "");
-  const isHostName = /[a-z]/i.test(host) && !host.includes(":");
+  const proxy = findProxy(url);
   const socket = connect({
-    host,
-    port: Number(url.port || 443),
-    ...(isHostName && { servername: host }),
-    ALPNProtocols: [protocol],
+    ...(proxy !== null && { socket: await openTunnel(proxy, url, signal) }),
+    host: getHost(url),
+    port: getPort(url),
+    servername: getServerName(url),
+    ...(protocol !== null && { ALPNProtocols: [protocol] }),
     rejectUnauthorized: pin === null,
     secureContext,
   });

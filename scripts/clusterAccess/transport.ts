@@ -2,10 +2,11 @@
  * The HTTP transport of all commands. It sends each request once to one node, and does not follow redirects.
  * `failover.ts` chooses the node, and retries the requests that are safe to retry.
  */
-import { type IncomingMessage, request as requestPlain } from "node:http";
-import { Agent, type RequestOptions, request as requestSecure } from "node:https";
+import type { IncomingMessage } from "node:http";
+import { Agent } from "node:https";
 import type { Duplex } from "node:stream";
-import { waitForResponse } from "../../node/src/runtime/calls/httpResponse.ts";
+import { openRequest, type RequestOptions } from "../../node/src/lib/httpRequest.ts";
+import { waitForResponse } from "../../node/src/lib/httpResponse.ts";
 import { connectTls, type TlsOptions } from "./tls.ts";
 
 export type TransportOptions = TlsOptions & {
@@ -54,7 +55,8 @@ export function createTransport({
 }: TransportOptions): Transport {
   // Each transport has its own pool, so a connection is never reused for another pin.
   const agent = new Agent({ keepAlive, timeout: idleMs });
-  agent.createConnection = ({ openSocket }: SecureRequestOptions, done) => {
+  agent.createConnection = (options, done) => {
+    const { openSocket } = options as SecureRequestOptions;
     // The agent ignores the socket argument if it gets an error.
     const fail = done as (error: Error) => void;
     void openSocket?.().then((socket) => done?.(null, socket), fail);
@@ -72,8 +74,7 @@ export function createTransport({
       agent,
       openSocket: async () => (await connectTls(url, { ...tls, signal })).setNoDelay(),
     };
-    const outgoing =
-      url.protocol === "https:" ? requestSecure(url, secureOptions) : requestPlain(url, options);
+    const outgoing = openRequest(url, url.protocol === "https:" ? secureOptions : options);
     return waitForResponse(outgoing.end(body)).catch((error: unknown) => {
       throw signal?.aborted === true ? signal.reason : error;
     });
@@ -82,8 +83,10 @@ export function createTransport({
   return {
     send,
     async fetch(input, init) {
-      const request = new Request(input, init);
-      const incoming = await send(new URL(request.url), {
+      const url = new URL(input instanceof Request ? input.url : input);
+      // A Request refuses a URL with a password, so it gets only the origin.
+      const request = new Request(input instanceof Request ? input : url.origin, init);
+      const incoming = await send(url, {
         method: request.method,
         headers: Object.fromEntries(request.headers),
         body: request.body === null ? undefined : new Uint8Array(await request.arrayBuffer()),

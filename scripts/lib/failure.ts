@@ -1,3 +1,5 @@
+import { getErrorMessage } from "../../node/src/errors.ts";
+
 /** The reason why a cluster cannot start, as a sentence that a user can act on. */
 export class StartError extends Error {
   override readonly name: string = "StartError";
@@ -11,6 +13,9 @@ export class ChangeError extends Error {
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path, syscall, message } = error as NodeJS.ErrnoException;
+  if (message === "") return getErrorMessage(error);
+  // This is all that `fetch` says, whatever the reason.
+  if (message === "fetch failed" && error.cause !== undefined) return describeError(error.cause);
   const { [code]: explanation } = systemErrors;
   if (explanation === undefined) return message.replace(nodeAdvicePattern, "");
   if (syscall === "mkdir" && code === "ENOENT") {

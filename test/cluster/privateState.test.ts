@@ -13,7 +13,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { calls } from "../../node/src/http/etcd/api.ts";
 import { paths } from "../../node/src/http/etcd/gateway.ts";
 import { streams } from "../../node/src/http/etcd/streams.ts";
-import { waitForResponse } from "../../node/src/runtime/calls/httpResponse.ts";
+import { waitForResponse } from "../../node/src/lib/httpResponse.ts";
 import { useCluster } from "../support/cluster.ts";
 import { program, runCli } from "../support/commandLine.ts";
 import { temporaryFolder } from "../support/folders.ts";

@@ -22,13 +22,20 @@ export type CertificateOptions = {
   readonly endsInMs?: number;
 };
 
-export async function createAuthority(name = "CN=operators") {
+type Issuer = {
+  readonly issuer: string;
+  readonly signingKey: webcrypto.CryptoKey;
+  readonly signingAlgorithm: typeof algorithm;
+};
+
+/** @param parent the `issuer` of another authority; without it, the authority is self-signed */
+export async function createAuthority(name = "CN=operators", parent?: Issuer) {
   const generateKeys = () => webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
   const own = await generateKeys();
   const from = { issuer: name, signingKey: own.privateKey, signingAlgorithm: algorithm };
   const notBefore = new Date(Date.now() - 2 * dayMs);
   const root = await X509CertificateGenerator.create({
-    ...from,
+    ...(parent ?? from),
     subject: name,
     notBefore,
     notAfter: new Date(Date.now() + dayMs),
@@ -37,6 +44,7 @@ export async function createAuthority(name = "CN=operators") {
   });
   return {
     certificate: root.toString("pem"),
+    issuer: from,
     async issue({
       subject,
       isForServers = false,

@@ -4,6 +4,7 @@
  *
  * Safety assumes: anything that can reach this machine's loopback may use the key, except for web pages.
  */
+
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
@@ -17,7 +18,9 @@ import { readBody } from "../../../node/src/http/message/body.ts";
 import { JsonError } from "../../../node/src/http/message/parse.ts";
 import { problemResponse, RequestError } from "../../../node/src/http/message/problem.ts";
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseResponses.ts";
+import { clientHeaders } from "../../../node/src/lib/httpRequest.ts";
 import { createFailover, type Failover, MemberError } from "../../clusterAccess/failover.ts";
+import { memberUrl } from "../../clusterAccess/request.ts";
 import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -215,7 +218,7 @@ async function forward(
     );
     const signal = AbortSignal.any([timeout.signal, unhealthy]);
     try {
-      const url = new URL(member).origin + path + search;
+      const url = memberUrl(member, path + search);
       const response = await defaultTransport.fetch(url, { ...init, headers, signal });
       if (response.status >= 300 && response.status < 400) {
         await response.body?.cancel();
@@ -276,13 +279,15 @@ function relay(
   socket.on("error", () => socket.destroy());
   const refusal = checkOrigin(options, (name) => request.headers[name]?.toString());
   if (refusal !== null || !/^\/[^#]*$/.test(url)) return void rejectUpgrade("403 Forbidden");
-  const headers = token === undefined ? {} : { authorization: token };
+  const headers = { ...clientHeaders, ...(token !== undefined && { authorization: token }) };
   const clientClosed = new AbortController();
   socket.once("close", () => clientClosed.abort());
 
   async function connectToMember(member: string, signal: AbortSignal): Promise<void> {
-    const memberUrl = new URL(member).origin + url;
-    const source = new WebSocket(memberUrl, { headers, handshakeTimeout: responseMsMax });
+    const source = new WebSocket(memberUrl(member, url), {
+      headers,
+      handshakeTimeout: responseMsMax,
+    });
     source.on("error", () => source.terminate());
     // The member's first message may arrive together with the handshake, so the listeners must be added here, not after
     // the promise resolves.

@@ -2,13 +2,11 @@
  * Checks the members: their wallets' balances, whether they are reachable at their registered endpoints, and whether
  * the contract still allows what they run.
  */
-import { once } from "node:events";
-import { isIP } from "node:net";
-import { connect } from "node:tls";
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
+import { anyKey, connectTls } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
@@ -224,24 +222,17 @@ async function checkPeerEndpoint(
   const status = await createNodeClient(endpoint, timeoutMs).fetchJson(bootSchema, "/status");
   const { bootKey } = status.kind === "none" ? member : status.value.node;
   const check = `${name}: peers`;
-  const { hostname: host, port } = new URL(`https://${peerEndpoint}`);
-  const sniOptions = isIP(host) === 0 ? { servername: host } : {};
-  const socket = connect({
-    host,
-    port: Number(port || 443),
-    ...sniOptions,
-    rejectUnauthorized: false,
-  });
+  const options = { pin: anyKey, protocol: null, signal: AbortSignal.timeout(timeoutMs) };
   try {
-    await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
-    const hasBootKey = readCertificateKey(socket.getPeerX509Certificate()) === bootKey;
+    const socket = await connectTls(new URL(`https://${peerEndpoint}`), options);
+    const certificate = socket.getPeerX509Certificate();
+    socket.on("error", () => undefined).destroy();
+    const hasBootKey = readCertificateKey(certificate) === bootKey;
     if (hasBootKey) return healthy(check, `${peerEndpoint} has its boot key`);
     const remedy =
       "another machine has this address, or the member has just restarted: run `doctor` again";
     return failure(check, `${peerEndpoint} does not have the member's boot key`, remedy);
   } catch (error) {
     return failure(check, `${peerEndpoint}: ${describeError(error)}`, unreachableRemedy);
-  } finally {
-    socket.on("error", () => undefined).destroy();
   }
 }

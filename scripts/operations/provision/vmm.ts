@@ -3,9 +3,11 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, vmm/src/vmm-cli.py and vmm/rpc/proto/vmm_rpc.proto
  */
+
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { z } from "zod";
+import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -141,18 +143,19 @@ async function listCvms(
 /** The host's KMS and gateway. `vmm-cli.py` has no command for them. */
 async function fetchSettings({ environment }: VmmOptions, url: string) {
   const authorization = buildAuthorization(environment);
-  const response = await fetch(`${url}/prpc/GetMeta?json`, {
-    method: "POST",
-    headers: {
-      "content-type": "application/json",
-      ...(authorization === null ? {} : { authorization }),
-    },
-    body: "{}",
-    redirect: "error",
-    signal: AbortSignal.timeout(requestTimeoutMs),
-  }).catch((cause: unknown) => {
-    throw new Error(`the VMM at ${url} does not respond: ${describeError(cause)}`, { cause });
-  });
+  const response = await defaultTransport
+    .fetch(`${url}/prpc/GetMeta?json`, {
+      method: "POST",
+      headers: {
+        "content-type": "application/json",
+        ...(authorization === null ? {} : { authorization }),
+      },
+      body: "{}",
+      signal: AbortSignal.timeout(requestTimeoutMs),
+    })
+    .catch((cause: unknown) => {
+      throw new Error(`the VMM at ${url} does not respond: ${describeError(cause)}`, { cause });
+    });
   if (!response.ok) {
     const remedy =
       response.status === 401 ? "set DSTACK_VMM_TOKEN" : "expected the URL of dstack's VMM";

@@ -1,8 +1,8 @@
 /** Sends requests to the members of a cluster, or of any etcd, over its JSON API. */
 
 import { createSecureContext } from "node:tls";
+import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
 import { readPem } from "../../../node/src/lib/textFile.ts";
-import { readResponseBody } from "../../../node/src/runtime/calls/httpResponse.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
 import { memberUrl, unavailableStatuses } from "../../clusterAccess/request.ts";
 import { pinAdvice } from "../../clusterAccess/tls.ts";
@@ -87,6 +87,8 @@ type HttpResponse = {
   readonly status: number;
   /** null if it is not a JSON object. */
   readonly body: JsonObject | null;
+  /** The size of the request's body. */
+  readonly sentBytes: number;
 };
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -206,6 +208,8 @@ async function post(
     callTimeoutMs,
   );
   const isBytes = body instanceof Uint8Array;
+  const payload = isBytes ? body : JSON.stringify(body);
+  const sentBytes = Buffer.byteLength(payload);
 
   async function* withIdleTimeout(chunks: AsyncIterable<Uint8Array>) {
     for await (const chunk of chunks) {
@@ -217,7 +221,7 @@ async function post(
   try {
     const response = await transport.send(memberUrl(url, call.path), {
       method,
-      ...(method !== "GET" && { body: isBytes ? body : JSON.stringify(body) }),
+      ...(method !== "GET" && { body: payload }),
       headers: {
         "content-type": isBytes ? "application/octet-stream" : "application/json",
         ...(token && { authorization: token }),
@@ -228,12 +232,12 @@ async function post(
     const status = response.statusCode ?? 0;
     if (read === undefined || status !== 200) {
       const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
-      return { url, status, body: parseJsonObject(text) };
+      return { url, status, body: parseJsonObject(text), sentBytes };
     }
     const result = await read(withIdleTimeout(response), url)
       .catch((cause: unknown) => Promise.reject(new ReadError("", { cause })))
       .finally(() => response.destroy());
-    return { url, status, body: { result } };
+    return { url, status, body: { result }, sentBytes };
   } catch (error) {
     throw timeout.signal.aborted && !(error instanceof ReadError) ? timeout.signal.reason : error;
   } finally {
@@ -279,7 +283,7 @@ function describeRefusal(response: HttpResponse): string {
   const { url, status } = response;
   const fields = response.body;
   if (fields === null)
-    return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
+    return `${url} responded with status ${status} and no JSON: ${explainStatus(response)}`;
   const { error, message, detail, code } = fields;
   if (code === "request.unknownPath" && String(detail).includes("/last-signed"))
     return `${url} runs a release that does not keep its last signed state: restore the last backup`;
@@ -292,6 +296,18 @@ function describeRefusal(response: HttpResponse): string {
     return `${url}: permissions are on: expected --user or --token`;
   const isUnauthenticated = reason.includes("user name is empty");
   return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
+}
+
+/** Members respond with JSON, so another server or a proxy has sent this status. */
+function explainStatus({ status, sentBytes }: HttpResponse): string {
+  if (status === 413) {
+    const size = `${Math.ceil(sentBytes / 1_048_576)} MiB`;
+    return `a proxy refuses a request of ${sentBytes} bytes; expected it to allow at least ${size}, which in nginx is client_max_body_size`;
+  }
+  if ([401, 403, 407].includes(status))
+    return "a proxy refuses access; if it needs a password, put user:password@ into its URL";
+  if (unavailableStatuses.includes(status)) return "a proxy cannot reach the member";
+  return "is it an etcd client URL?";
 }
 
 function parseJsonObject(text: string): JsonObject | null {
@@ -308,6 +324,10 @@ function openTransport({ url, pin }: Member, { cacert, cert, key }: Access): Tra
   const files = Object.entries({ ca: cacert, cert, key }).flatMap(([name, file]) =>
     file === undefined ? [] : [[name, readPem(file)]],
   );
-  const secureContext = createSecureContext(Object.fromEntries(files));
+  const secureContext = createSecureContext({
+    ...Object.fromEntries(files),
+    // As in curl and etcdctl, each listed authority is trusted by itself, even if it is not a root.
+    allowPartialTrustChain: cacert !== undefined,
+  });
   return createTransport({ pin, secureContext, keepAlive: true });
 }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { request } from "node:https";
 import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readResponseBody, waitForResponse } from "../../../node/src/runtime/calls/httpResponse.ts";
+import { readResponseBody, waitForResponse } from "../../../node/src/lib/httpResponse.ts";
 import { get } from "../../../scripts/clusterAccess/request.ts";
 import { useCluster } from "../../support/cluster.ts";
 import { program, tryCli } from "../../support/commandLine.ts";

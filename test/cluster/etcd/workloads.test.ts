@@ -7,7 +7,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
-import { readResponseBody, waitForResponse } from "../../../node/src/runtime/calls/httpResponse.ts";
+import { readResponseBody, waitForResponse } from "../../../node/src/lib/httpResponse.ts";
 import { guestSocket } from "../../../scripts/clusterAccess/layout.ts";
 import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { main as admission } from "../../../scripts/commands/admission.ts";

@@ -5,7 +5,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readResponseBody, waitForResponse } from "../../../node/src/runtime/calls/httpResponse.ts";
+import { readResponseBody, waitForResponse } from "../../../node/src/lib/httpResponse.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { host, start } from "./wire.ts";

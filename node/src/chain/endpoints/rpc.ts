@@ -1,14 +1,10 @@
-/**
- * JSON-RPC over HTTP, to one endpoint.
- *
- * It uses node:http instead of fetch. As measured here, the first fetch costs 24 MB of resident memory, and each call
- * three times the processor time.
- */
-import http from "node:http";
-import https from "node:https";
+/** JSON-RPC over HTTP, to one endpoint. */
+import type { IncomingMessage } from "node:http";
 import querystring from "node:querystring";
 import { z } from "zod";
-import { waitForResponse } from "../../runtime/calls/httpResponse.ts";
+import { getErrorMessage } from "../../errors.ts";
+import { openRequest } from "../../lib/httpRequest.ts";
+import { waitForResponse } from "../../lib/httpResponse.ts";
 import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import { ChainError, truncateMessage, unreachable } from "../errors.ts";
@@ -85,8 +81,6 @@ type RpcResponse = z.output<typeof responseSchema>;
 
 export function createRpcEndpoint(url: string, position: number, callTimeoutMs: number): Endpoint {
   const address = new URL(url);
-  // Use the global agents, which keep connections and know the proxy of NODE_USE_ENV_PROXY.
-  const { request } = address.protocol === "https:" ? https : http;
   const name = `rpc ${position + 1} (${address.host})`;
 
   const call: Endpoint["call"] = async (method, params, takeItem) => {
@@ -96,7 +90,7 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
     const signal = AbortSignal.timeout(timeoutMs);
     const response = await exchange(body, signal, isRepeatable(method, params), takeItem).catch(
       (error: Error) => {
-        const reason = signal.aborted ? `no response in ${timeoutMs} ms` : error.message;
+        const reason = signal.aborted ? `no response in ${timeoutMs} ms` : getErrorMessage(error);
         const cause = signal.aborted ? new LimitExceeded(reason) : error;
         throw unreachable(`${name}, ${method}: ${reason}`, { cause });
       },
@@ -125,7 +119,7 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
       "content-type": "application/json",
       "content-length": Buffer.byteLength(body),
     };
-    const outgoing = request(address, { method: "POST", headers, signal });
+    const outgoing = openRequest(address, { method: "POST", headers, signal });
     outgoing.end(body);
     const response = await waitForResponse(outgoing).catch((error: NodeJS.ErrnoException) => {
       // The endpoint closed an idle connection just as it was used again. This is not a failure, so try once more.
@@ -197,7 +191,7 @@ export const hexCount = z.string().regex(/^0x0*[0-9a-f]{1,13}$/i, "expected a nu
 export const hexPrice = z.string().regex(/^0x0*[0-9a-f]{1,24}$/i, "expected a price below 2^96");
 export const hexWei = z.string().regex(/^0x0*[0-9a-f]{1,64}$/i, "expected a balance below 2^256");
 
-async function readText(response: http.IncomingMessage): Promise<string> {
+async function readText(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {

@@ -6,8 +6,11 @@
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
+import { randomUUID } from "node:crypto";
 import { unescape as percentDecoded } from "node:querystring";
 import { getErrorMessage } from "../../errors.ts";
+import { openRequest } from "../../lib/httpRequest.ts";
+import { readResponseBody, waitForResponse } from "../../lib/httpResponse.ts";
 import { chunkSize, cid as cidSchema, maxChildrenPerNode } from "./cid.ts";
 import type { FileStore } from "./files.ts";
 import { partBytes } from "./parts.ts";
@@ -30,7 +33,7 @@ export function createKuboFileStore(url: string): FileStore {
   const { origin, username, password } = new URL(url);
   const login = Buffer.from(percentDecoded(`${username}:${password}`)).toString("base64");
   const headers = username + password === "" ? {} : { authorization: `Basic ${login}` };
-  const call = (command: string, query: Readonly<Record<string, string>>, body?: FormData) =>
+  const call = (command: string, query: Readonly<Record<string, string>>, body?: Form) =>
     callKubo(`${origin}/api/v0/${command}?${new URLSearchParams(query)}`, headers, body);
   const has = async (cid: string) =>
     (await call("pin/ls", { arg: cidSchema.parse(cid), type: "recursive" })).succeeded;
@@ -47,12 +50,10 @@ export function createKuboFileStore(url: string): FileStore {
       return offset === 0 ? null : new Uint8Array(0);
     },
     async write(cid, parts) {
-      const body = new FormData();
-      body.set("file", new Blob(parts.map((part) => new Uint8Array(part))));
       const { succeeded, bytes } = await call(
         "add",
         { ...cidOptions, pin: "true", quieter: "true" },
-        body,
+        createForm(parts),
       );
       if (succeeded && (await has(cid))) return;
       throw new Error(
@@ -65,40 +66,61 @@ export function createKuboFileStore(url: string): FileStore {
   };
 }
 
+type Form = { readonly type: string; readonly chunks: readonly Uint8Array[] };
+
+/** A form with one file. See RFC 7578. */
+function createForm(parts: readonly Uint8Array[]): Form {
+  const boundary = randomUUID();
+  const head = [
+    `--${boundary}`,
+    'Content-Disposition: form-data; name="file"; filename="blob"',
+    "Content-Type: application/octet-stream",
+  ];
+  return {
+    type: `multipart/form-data; boundary=${boundary}`,
+    chunks: [
+      Buffer.from(`${head.join("\r\n")}\r\n\r\n`),
+      ...parts,
+      Buffer.from(`\r\n--${boundary}--\r\n`),
+    ],
+  };
+}
+
 type KuboResponse = { readonly succeeded: boolean; readonly bytes: Uint8Array };
 
 /** @throws Error if the Kubo node is unreachable */
 async function callKubo(
   url: string,
   headers: Readonly<Record<string, string>>,
-  body: FormData | null = null,
+  body?: Form,
 ): Promise<KuboResponse> {
-  // A redirect would lead to a server that nobody configured.
-  const options = { method: "POST", headers, body, redirect: "error" } as const;
+  const chunks = body?.chunks ?? [];
   const signal = AbortSignal.timeout(requestTimeoutMs);
-  const response = await fetch(url, { ...options, signal }).catch((error: Error) => {
-    throw unreachableError(getErrorMessage(error.cause ?? error), error);
+  const request = openRequest(new URL(url), {
+    method: "POST",
+    headers: {
+      ...headers,
+      ...(body && { "content-type": body.type }),
+      "content-length": chunks.reduce((sum, { length }) => sum + length, 0),
+      // A new connection for each call, because the Kubo node may be closing an idle one.
+      connection: "close",
+    },
+    signal,
   });
-  // Kubo responds with 500 if it cannot execute a command.
-  if (!response.ok && response.status !== 500)
-    throw unreachableError(`it responded with status ${response.status}`);
+  for (const chunk of chunks) request.write(chunk);
+  const response = await waitForResponse(request.end()).catch((error: Error) => {
+    throw unreachableError(getErrorMessage(signal.aborted ? signal.reason : error), error);
+  });
   // The body is cut off if the Kubo node finds that a block is missing.
-  const bytes = await readBody(response).catch(() => null);
-  return { succeeded: response.ok && bytes !== null, bytes: bytes ?? new Uint8Array(0) };
+  const bytes = await readResponseBody(response, partBytes).catch(() => null);
+  const { statusCode = 0 } = response;
+  const isOk = statusCode >= 200 && statusCode < 300;
+  // Kubo responds with 500 if it cannot execute a command.
+  if (!isOk && statusCode !== 500) throw unreachableError(`it responded with status ${statusCode}`);
+  return { succeeded: isOk && bytes !== null, bytes: bytes ?? new Uint8Array(0) };
 }
 
 export class KuboUnreachableError extends Error {}
 
 const unreachableError = (reason: string, cause?: Error) =>
   new KuboUnreachableError(`the Kubo node of IPFS_API_URL is unreachable: ${reason}`, { cause });
-
-async function readBody({ body }: Response): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > partBytes) throw new Error(`it responded with more than ${partBytes} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
-}

@@ -1,16 +1,13 @@
 /**
  * Signed requests to an S3-compatible store, with timeouts and retries. The endpoint and the credentials always come
  * from the configuration, and redirects are not followed.
- *
- * It uses node:http instead of fetch, which costs 24 MB of resident memory.
  */
 import { createHash } from "node:crypto";
-import http from "node:http";
-import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import aws4 from "aws4";
 import { getErrorMessage } from "../../errors.ts";
-import { readResponseBody, waitForResponse } from "../../runtime/calls/httpResponse.ts";
+import { openRequest } from "../../lib/httpRequest.ts";
+import { readResponseBody, waitForResponse } from "../../lib/httpResponse.ts";
 
 export type S3Options = {
   /** An origin, such as https://s3.example. */
@@ -93,8 +90,7 @@ async function attempt(options: S3Options, request: S3Request): Promise<S3Respon
   const { method, payload = createPayload(""), signal } = request;
   const idleMsMax = (options.idleMsMax ?? 30_000) * (request.isSlow === true ? 10 : 1);
   const { url, headers } = sign(options, request, payload);
-  const client = url.protocol === "https:" ? https : http;
-  const outgoing = client.request(url, { method, headers, signal, timeout: idleMsMax });
+  const outgoing = openRequest(url, { method, headers, signal, timeout: idleMsMax });
   let timeoutReason: string | null = null;
 
   function giveUp(reason: string): void {
@@ -112,9 +108,7 @@ async function attempt(options: S3Options, request: S3Request): Promise<S3Respon
       findFailure(request, incoming.statusCode ?? 0, xml) ?? { etag: incoming.headers.etag, xml }
     );
   } catch (error) {
-    // Failed connections to several addresses have a code, but no message.
-    const reason = getErrorMessage(error) || String((error as NodeJS.ErrnoException).code);
-    return { reason: timeoutReason ?? reason, isTemporary: true };
+    return { reason: timeoutReason ?? getErrorMessage(error), isTemporary: true };
   } finally {
     clearTimeout(timer);
     // A store may respond before it has read the payload, whose buffer the caller uses again.

@@ -3,16 +3,15 @@
  *
  * The library that verifies quotes could do this too. But it fetches only the Processor CA's CRL, whichever CA certified the platform, and it has no timeout.
  *
- * It uses node:http instead of fetch, which costs 24 MB of resident memory.
- *
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4
  */
 import { X509Certificate } from "node:crypto";
-import http from "node:http";
-import https from "node:https";
+import type { IncomingHttpHeaders } from "node:http";
 import { checkServerIdentity, rootCertificates } from "node:tls";
 import { z } from "zod";
-import { readResponseBody, waitForResponse } from "../../runtime/calls/httpResponse.ts";
+import { getErrorMessage } from "../../errors.ts";
+import { openRequest, type RequestOptions } from "../../lib/httpRequest.ts";
+import { readResponseBody, waitForResponse } from "../../lib/httpResponse.ts";
 import type { Certificate } from "../quote/certificates.ts";
 import { type Der, readChildren, readDer } from "../quote/der.ts";
 import type { Model } from "../quote/pck.ts";
@@ -20,7 +19,7 @@ import { type Collateral, collateralSchema } from "./collateral.ts";
 
 type PccsResponse = {
   readonly status: number;
-  readonly headers: http.IncomingHttpHeaders;
+  readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
 };
 
@@ -154,16 +153,15 @@ async function request(
   certificate: string | null = null,
 ): Promise<PccsResponse> {
   const trust = certificate === null ? {} : createTrustOptions(certificate);
-  const request = () =>
-    url.startsWith("https:") ? https.get(url, { signal, ...trust }) : http.get(url, { signal });
   try {
-    const incoming = await waitForResponse(request());
+    const incoming = await waitForResponse(openRequest(new URL(url), { signal, ...trust }).end());
     const { statusCode: status = 0, headers } = incoming;
     return { status, headers, body: await readResponseBody(incoming, responseBytesMax) };
   } catch (error) {
     if (signal.aborted) throw new Error("the request timed out");
     // Node's own message is replaced, because it advises changing the trusted authorities of the whole machine.
-    if (getErrorCode(error) !== "DEPTH_ZERO_SELF_SIGNED_CERT") throw error;
+    if (getErrorCode(error) !== "DEPTH_ZERO_SELF_SIGNED_CERT")
+      throw error instanceof AggregateError ? new Error(getErrorMessage(error)) : error;
     throw new Error("self-signed certificate, expected that of PCCS_CERTIFICATE or a public one");
   }
 }
@@ -172,10 +170,12 @@ function getErrorCode(error: unknown): unknown {
   return error instanceof Error && "code" in error ? error.code : null;
 }
 
-function createTrustOptions(certificate: string): https.RequestOptions {
+function createTrustOptions(certificate: string): RequestOptions {
   const { raw } = new X509Certificate(certificate);
   return {
     ca: [...rootCertificates, certificate],
+    // The certificate may be that of an intermediate authority.
+    allowPartialTrustChain: true,
     // The certificate that Intel's installer makes names no host.
     checkServerIdentity: (host, peer) =>
       raw.equals(peer.raw) ? undefined : checkServerIdentity(host, peer),

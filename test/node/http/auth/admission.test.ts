@@ -4,10 +4,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { httpLimits } from "../../../../node/src/http/server.ts";
-import {
-  readResponseBody,
-  waitForResponse,
-} from "../../../../node/src/runtime/calls/httpResponse.ts";
+import { readResponseBody, waitForResponse } from "../../../../node/src/lib/httpResponse.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import {
   certifyClient,

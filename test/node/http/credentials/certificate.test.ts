@@ -4,10 +4,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { connect as connectTls } from "node:tls";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import {
-  readResponseBody,
-  waitForResponse,
-} from "../../../../node/src/runtime/calls/httpResponse.ts";
+import { readResponseBody, waitForResponse } from "../../../../node/src/lib/httpResponse.ts";
 import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import {

@@ -1,6 +1,7 @@
 /** Checks whether a replica is healthy. */
 import { request } from "node:http";
 import { connect } from "node:net";
+import { clientHeaders } from "../../../lib/httpRequest.ts";
 import type { Health } from "../spec.ts";
 import { decodeOutput, type Engine } from "./engine.ts";
 
@@ -70,13 +71,17 @@ function checkPort(
       return;
     }
     const { path, host } = health;
-    const headers = host === undefined ? {} : { host };
-    const outgoing = request({ ...address, path, headers, signal }, ({ statusCode = 0 }) => {
-      const isHealthy = statusCode >= 200 && statusCode < 400;
-      if (isHealthy) resolve();
-      else fail(`${health.path} returned ${statusCode}`);
-      outgoing.destroy();
-    });
+    const headers = { ...clientHeaders, ...(host !== undefined && { host }) };
+    // The global agent may have a proxy, which cannot reach a container.
+    const outgoing = request(
+      { ...address, path, headers, signal, agent: false },
+      ({ statusCode = 0 }) => {
+        const isHealthy = statusCode >= 200 && statusCode < 400;
+        if (isHealthy) resolve();
+        else fail(`${health.path} returned ${statusCode}`);
+        outgoing.destroy();
+      },
+    );
     outgoing.on("error", failWithError).end();
   });
 }

@@ -1,10 +1,10 @@
-import { createServer } from "node:http";
+import { createServer, setGlobalProxyFromEnv } from "node:http";
 import { createServer as createTcpServer, type Socket } from "node:net";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { createHealthCheck } from "../../../../../node/src/services/deployments/member/health.ts";
 import { patienceMs } from "../../../../support/patience.ts";
-import { listenLocally, portOf } from "../../../../support/servers.ts";
+import { listenLocally, portOf, serveHttp } from "../../../../support/servers.ts";
 
 const { signal } = new AbortController();
 type CheckParameters = Parameters<typeof createHealthCheck>;
@@ -17,6 +17,7 @@ const http = (path: string) => ({ kind: "http" as const, port, path, ...timing }
 const server = createServer(({ url, headers }, response) => {
   const statusByHost = headers.host === "shop.example" ? 200 : 400;
   const status = url === "/up" ? statusByHost : Number(url?.slice(1));
+  if (headers["user-agent"] === undefined) return void response.writeHead(403).end();
   if (status > 0) response.writeHead(status).end();
 });
 let published: number;
@@ -43,6 +44,12 @@ function createTarget(exitCode = 0) {
 
 test.each([200, 204, 302])("a response with status %i is healthy", async (status) => {
   await runCheck(http(`/${status}`), createTarget());
+});
+
+test("an HTTP check bypasses the node's proxy", async () => {
+  const proxy = await serveHttp((_request, response) => response.writeHead(502).end());
+  onTestFinished(setGlobalProxyFromEnv({ http_proxy: proxy }));
+  await expect(runCheck(http("/404"), createTarget())).rejects.toThrow("/404 returned 404");
 });
 
 test("an HTTP check sends the configured Host header", async () => {
