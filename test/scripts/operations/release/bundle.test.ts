@@ -68,7 +68,7 @@ test("the node's bundle loads only the modules that it shares with services, and
     "./framework/refusal.js",
     "./framework/tables.js",
   ]);
-  expect(listMatches(/\bimport\("(.+?)"\)/g).toSorted()).toEqual([
+  expect([...new Set(listMatches(/\bimport\("(.+?)"\)/g))].toSorted()).toEqual([
     "age-encryption",
     "hpke",
     "ipfs-unixfs-importer",
