@@ -4,7 +4,7 @@
  * Safety assumes: there is no early data, which could be recorded and sent again; Node.js accepts none.
  * Liveness assumes: a client whose handshake stalls is disconnected, so it cannot block the node.
  */
-import type { KeyObject } from "node:crypto";
+import { type KeyObject, X509Certificate } from "node:crypto";
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { createServer, type TLSSocket } from "node:tls";
@@ -30,7 +30,7 @@ export type CertificateStatus = {
 export type ServerTls = ServerCertificate & {
   readonly minVersion: "TLSv1.2" | "TLSv1.3";
   /**
-   * PEM: the certificate authorities whose client certificates may identify a user. If there are none, no client
+   * PEM, one certificate each: the authorities whose client certificates may identify a user. If there are none, no client
    * certificate identifies a user.
    */
   readonly clientAuthorities?: readonly string[];
@@ -65,7 +65,7 @@ export function serveTls(
     cert: certificate,
     key: privateKey.export({ type: "pkcs8", format: "pem" }),
     minVersion,
-    ...(hasAuthorities ? { ca: [...clientAuthorities] } : {}),
+    ...(hasAuthorities ? { ca: clientAuthorities.map(toTrustAnchor) } : {}),
   });
   const tlsServer = createServer({
     ...toContextOptions(first),
@@ -100,6 +100,21 @@ export function serveTls(
   return () => {
     for (const socket of sockets) socket.destroy();
   };
+}
+
+/** OpenSSL's trust settings, in DER: a list of trusted uses that has only client authentication (1.3.6.1.5.5.7.3.2). */
+const trustedForClients = Buffer.from("300c300a06082b06010505070302", "hex");
+
+/**
+ * OpenSSL follows a chain up to a self-signed certificate, unless another one is marked as trusted. Without the mark, an
+ * intermediate authority would work only together with its root, which vouches for all its siblings too.
+ */
+function toTrustAnchor(pem: string): string {
+  const certificate = new X509Certificate(pem);
+  if (certificate.checkIssued(certificate) && certificate.verify(certificate.publicKey)) return pem;
+  const base64 = Buffer.concat([certificate.raw, trustedForClients]).toString("base64");
+  const lines = base64.replace(/.{64}(?=.)/g, "$&\n");
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}\n-----END TRUSTED CERTIFICATE-----\n`;
 }
 
 const handshakeFailure = ["http_connections_dropped_total", { reason: "handshake" }] as const;

@@ -25,12 +25,18 @@ import {
 
 const key = Buffer.from("dstack-cluster/counter").toString("base64");
 const wallet = `0x${"17".repeat(20)}`;
-let operators: Awaited<ReturnType<typeof createAuthority>>;
+type Authority = Awaited<ReturnType<typeof createAuthority>>;
+let operators: Authority;
+/** Only the team is trusted. The company has signed its certificate. */
+let company: Authority;
+let team: Authority;
 
 beforeAll(async () => {
   operators = await createAuthority();
+  company = await createAuthority("CN=company");
+  team = await createAuthority("CN=team", company.issuer);
   const { certificate, privateKey } = await createTlsIdentity(host);
-  const clientAuthorities = [certifyClientAuthority(), operators.certificate];
+  const clientAuthorities = [certifyClientAuthority(), operators.certificate, team.certificate];
   setServerTls({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
 });
 afterAll(() => setServerTls(null));
@@ -141,6 +147,25 @@ test("a client with a certificate from another CA of the same name is treated as
   const others = await createAuthority();
   const identity = await others.issue({ subject: "CN=root" });
   expect(await post("/v3/auth/user/list", {}, identity)).toContain(anonymousError);
+});
+
+test("an intermediate authority is trusted by itself, and neither its root nor its siblings are", async () => {
+  const { post } = await startStore();
+  async function listUsers(authority: Authority, ...chain: readonly Authority[]) {
+    const { cert, key } = await authority.issue({ subject: "CN=root" });
+    const sent = [cert, ...chain.map(({ certificate }) => certificate)].join("\n");
+    return await post("/v3/auth/user/list", {}, { cert: sent, key });
+  }
+  const [sibling, namesake, subteam] = await Promise.all([
+    createAuthority("CN=other team", company.issuer),
+    createAuthority("CN=team", company.issuer),
+    createAuthority("CN=subteam", team.issuer),
+  ]);
+  expect(await listUsers(team)).toContain("ada");
+  expect(await listUsers(team, team, company)).toContain("ada");
+  expect(await listUsers(subteam, subteam)).toContain("ada");
+  for (const untrusted of [sibling, namesake, company])
+    expect(await listUsers(untrusted, untrusted, company)).toContain(anonymousError);
 });
 
 test("a client with an untrusted certificate still gets the response to its request", async () => {
