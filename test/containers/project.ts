@@ -17,6 +17,8 @@ export type Project = {
   readonly databasePorts: readonly number[];
   /** Runs `docker compose` from the project's root, like a person. Resolves with its standard output. */
   compose(...args: readonly string[]): Promise<string>;
+  /** Like `compose`, with these variables added to its environment. */
+  composeWith(variables: NodeJS.ProcessEnv, ...args: readonly string[]): Promise<string>;
   containerOf(service: string): Promise<string>;
   remove(): Promise<void>;
 };
@@ -48,6 +50,7 @@ export async function openProject(...files: readonly string[]): Promise<Project>
     urls: ports.map((port) => `http://127.0.0.1:${port}`),
     databasePorts,
     compose,
+    composeWith: (variables, ...args) => docker(["compose", ...args], { ...env, ...variables }),
     containerOf: async (service) => (await compose("ps", "--all", "--quiet", service)).trim(),
     async remove() {
       await compose("down", "--volumes", "--timeout", "5");
