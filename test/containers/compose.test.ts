@@ -1,5 +1,13 @@
 import { execFile } from "node:child_process";
-import { tmpdir } from "node:os";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
@@ -16,8 +24,22 @@ let value = 0;
 beforeAll(async () => {
   project = await openProject();
   await project.compose("build");
-  await project.compose("up", "--wait");
+  await project.composeWith({ DOCKER_CONFIG: writeProxyConfig() }, "up", "--wait");
 });
+
+/** The user's own configuration of Docker, with a company's proxy that nobody can reach. @returns its folder */
+function writeProxyConfig(): string {
+  const { DOCKER_CONFIG: own = join(homedir(), ".docker") } = process.env;
+  const copy = join(folder, "docker");
+  const [ownFile, names] = [join(own, "config.json"), existsSync(own) ? readdirSync(own) : []];
+  mkdirSync(copy);
+  for (const name of names)
+    if (name !== "config.json") symlinkSync(join(own, name), join(copy, name));
+  const config = existsSync(ownFile) ? JSON.parse(readFileSync(ownFile, "utf8")) : {};
+  const proxies = { default: { httpProxy: "http://127.0.0.1:9", noProxy: "localhost" } };
+  writeFileSync(join(copy, "config.json"), JSON.stringify({ ...config, proxies }));
+  return copy;
+}
 
 afterAll(async () => {
   await project.remove();
@@ -34,6 +56,27 @@ test("the chain of a project with other ports is published on a free port of 127
   expect(address).toMatch(/^127\.0\.0\.1:85[2-4]\d$/);
   const chainId = await createRpcEndpoint(`http://${address}`, 0, 60_000).call("eth_chainId", []);
   expect(Number(chainId)).toBe(31_337);
+});
+
+test("the cluster has started although Docker gave its containers a proxy", async () => {
+  expect(await project.compose("exec", "chain", "printenv", "HTTP_PROXY")).toContain("127.0.0.1:9");
+});
+
+test("a container of the project can reach every address in etcd's member list", async () => {
+  const script = `const post = (url) => fetch(url, { method: "POST" }).then((response) => response.json());
+    const { members } = await post("http://node2:8080/v3/cluster/member/list");
+    for (const { clientURLs: [url] } of members) console.log(url, (await fetch(url + "/version")).status);`;
+  const output = await project.compose(
+    "exec",
+    "ready",
+    "node",
+    "--input-type=module",
+    "-e",
+    script,
+  );
+  expect(output.trim().split("\n").sort()).toEqual(
+    services.map((name) => `http://${name}:8080 200`),
+  );
 });
 
 test("the nodes follow the job book, the deployment book and the governance", async () => {

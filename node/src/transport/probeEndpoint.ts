@@ -1,7 +1,9 @@
 /** Calls a member's client endpoint as a new client would, to learn whether it can be reached there. */
+
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type { ProbeEndpoint } from "../runtime/endpointMonitor.ts";
+import { isLoopbackHost } from "../runtime/network/addresses.ts";
 import type { MemberRecord } from "../runtime/ports.ts";
 import { parseTarget } from "./dialler.ts";
 
@@ -49,11 +51,8 @@ export function findProbeUrl(
   const url = URL.parse("/health", endpoint);
   if (url === null || (url.protocol !== "http:" && url.protocol !== "https:")) return null;
   const peerHost = parseTarget(peerEndpoint)?.host;
-  if (peerHost === undefined || isLoopback(peerHost) || !isLoopback(url.hostname)) return url;
+  if (peerHost === undefined || isLoopbackHost(peerHost) || !isLoopbackHost(url.hostname))
+    return url;
   const host = peerHost.includes(":") ? `[${peerHost}]` : peerHost;
   return URL.parse(`${url.protocol}//${host}:${ownPort}/health`);
-}
-
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || /^127(\.\d+){3}$/.test(host);
 }

@@ -6,18 +6,23 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { request } from "node:https";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { call } from "../../../scripts/lab/bench/gateway.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
 import { runCli } from "../../support/commandLine.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { startReplacement } from "./replacement.ts";
 
 const programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
-const isInstalled = programs.every((name) => spawnSync(name, ["--version"]).status === 0);
+const isInstalled =
+  programs.every((name) => spawnSync(name, ["--version"]).status === 0) &&
+  spawnSync("kubeadm", ["version"]).status === 0;
 const patience = { timeout: 240_000, interval: 250 };
 const token = "of-the-administrator";
 /** Above the ports of nodes, their links and clones, and below the chain's. */
@@ -91,6 +96,31 @@ async function startApiServer(urls: readonly string[]): Promise<void> {
   console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
 }
 
+/** Other checks fail, because there is no container runtime. kubeadm then ends before it pulls or changes anything. */
+async function runPreflight(endpoints: readonly string[]): Promise<string> {
+  const apiVersion = "kubeadm.k8s.io/v1beta4";
+  const file = join(temporaryFolder(), "kubeadm.yaml");
+  const criSocket = `unix://${file}.sock`;
+  const documents = [
+    {
+      apiVersion,
+      kind: "InitConfiguration",
+      localAPIEndpoint: { advertiseAddress: "192.0.2.1" },
+      nodeRegistration: { name: "localhost", criSocket, imagePullPolicy: "Never" },
+    },
+    {
+      apiVersion,
+      kind: "ClusterConfiguration",
+      // Without a version, kubeadm would look up the newest one on the internet.
+      kubernetesVersion: spawnSync("kubeadm", ["version", "-o", "short"]).stdout.toString().trim(),
+      etcd: { external: { endpoints } },
+    },
+  ];
+  writeFileSync(file, documents.map((document) => JSON.stringify(document)).join("\n---\n"));
+  const kubeadm = spawn("kubeadm", ["init", "phase", "preflight", "--config", file]);
+  return (await Promise.all([text(kubeadm.stdout), text(kubeadm.stderr)])).join("");
+}
+
 describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, () => {
   const cluster = useCluster();
   const urls = () => cluster.nodes.map(({ url }) => url);
@@ -98,6 +128,17 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
   afterAll(async () => {
     for (const name of running.keys()) await kill(name);
     rmSync(folder, { recursive: true, force: true });
+  });
+
+  test("kubeadm accepts the cluster as an external etcd, although it refuses an earlier version", async () => {
+    const outdated = createServer((_request, response) => response.end('{"etcdserver": "3.5.13"}'));
+    onTestFinished(() => void outdated.close());
+    await once(outdated.listen(0, "127.0.0.1"), "listening");
+    const { port } = outdated.address() as AddressInfo;
+    expect(await runPreflight([`http://127.0.0.1:${port}`])).toContain("ExternalEtcdVersion");
+    const output = await runPreflight(urls());
+    expect(output).toContain("Running pre-flight checks");
+    expect(output).not.toContain("ExternalEtcdVersion");
   });
 
   test("Kubernetes schedules pods while the store's leader is killed", async () => {

@@ -94,7 +94,7 @@ test("no request bypasses a missing permission", async () => {
     ["auth/user/list", {}],
     ["auth/user/grant", { user: "ada", role: "root" }],
     ["auth/role/get", { role: "other" }],
-    ["maintenance/alarm", {}],
+    ["maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE" }],
   ];
   for (const [path, body] of attempts) {
     // Not at the member that issued the token.
@@ -104,6 +104,12 @@ test("no request bypasses a missing permission", async () => {
   }
   expect((await call("kv/put", { key: own, value: own, prev_kv: true }, ada, 2)).status).toBe(200);
   expect((await call("kv/range", { key: own }, `${ada}x`)).status).toBe(401);
+});
+
+test("a user that is not root may list the alarms, which `etcdctl endpoint health` needs", async () => {
+  const ada = await authenticate("ada", "lovelace", 1);
+  expect((await call("maintenance/alarm", { action: "GET" }, ada, 2)).status).toBe(200);
+  expect((await call("maintenance/alarm", { action: "GET" }, "", 2)).status).toBe(400);
 });
 
 test("lease renewal and the member list work without a valid token", async () => {

@@ -15,7 +15,10 @@ export async function handleAlarm(
   request: ValueOf<typeof alarmRequest>,
 ): Promise<AlarmResponse> {
   const { action, memberID } = request;
-  await readWithRights(call, "local", (rights) => rights.requireRoot());
+  // `etcdctl endpoint health` lists the alarms, whoever runs it.
+  await readWithRights(call, "local", (rights) =>
+    action === "GET" ? rights.requireUser() : rights.requireRoot(),
+  );
   if (action === "GET") {
     // A partitioned member responds from its own store.
     const members = await listAlarmedMembers(call, "linearizable").catch(() =>

@@ -41,6 +41,7 @@ export type UnaryOptions = {
   readonly method: Method;
   /** Timeout for the response; null for no limit. */
   readonly timeoutMs: number | null;
+  readonly host?: string | undefined;
 };
 
 export class UnaryCall implements Listener, Reader, ResponseConsumer {
@@ -48,6 +49,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   private readonly options: GrpcOptions;
   private readonly channel: ReplyChannel;
   private readonly method: Method;
+  private readonly host: string | undefined;
   private readonly countEnd: (code: number) => void;
   private readonly timer: NodeJS.Timeout | undefined;
   private admitted: AdmittedCaller | null = null;
@@ -60,10 +62,15 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   /** Set for a response that is encoded while it is sent. */
   private longMessage: LongMessage | null = null;
 
-  constructor(options: GrpcOptions, stream: Stream, { path, method, timeoutMs }: UnaryOptions) {
+  constructor(
+    options: GrpcOptions,
+    stream: Stream,
+    { path, method, timeoutMs, host }: UnaryOptions,
+  ) {
     this.options = options;
     this.channel = { stream, count: options.count };
     this.method = method;
+    this.host = host;
     this.countEnd = countCall(options, path);
     // Node.js reuses its internal list for timers of this duration only if they are unreferenced.
     this.timer = timeoutMs === null ? undefined : setTimeout(onDeadline, timeoutMs, this).unref();
@@ -94,11 +101,11 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     countReceived(this.channel, message);
     if (this.hasRequest || this.admitted === null) return;
     this.hasRequest = true;
-    const { method, signal } = this;
+    const { method, signal, host } = this;
     const { caller, token } = this.admitted;
     const { address } = this.channel.stream.wire;
     const { service } = this.options;
-    const call: Call = { service, signal, caller, token, address, consumer: this };
+    const call: Call = { service, signal, caller, token, host, address, consumer: this };
     try {
       if (message.length >= countedRequestBytesMin) {
         const entry = { address, bytes: message.length, disconnect: () => this.disconnect() };

@@ -27,3 +27,8 @@ export function createNetworkMatcher(networks: readonly string[]): (address: str
 export function ipFamily(address: string): "ipv4" | "ipv6" {
   return address.includes(":") ? "ipv6" : "ipv4";
 }
+
+/** @param host a name or an address; IPv6 with or without brackets */
+export function isLoopbackHost(host: string): boolean {
+  return /^(localhost|\[?::1\]?|127(\.\d+){3})$/.test(host);
+}
