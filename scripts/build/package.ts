@@ -16,6 +16,7 @@ const output = join(root, "dist");
 const programs = [
   "scripts/main.ts",
   "scripts/lib/ownNode.ts",
+  "scripts/testbed/network/clockPreload.ts",
   "scripts/commands/receipt/library.ts",
   "node/client/index.ts",
   "node/src/framework/service.ts",

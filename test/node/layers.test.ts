@@ -35,7 +35,7 @@ const scriptLayers: Layers = [
   ["main"],
   ["program", "examples"],
   ["commands", "build"],
-  ["lab"],
+  ["lab", "testbed"],
   ["local"],
   ["operations"],
   ["clusterAccess"],
