@@ -43,9 +43,9 @@ import {
   createRefuse,
   formatProblem,
   isRefusal,
+  isTemporaryRefusal,
   type Refusal,
   refuse,
-  TemporaryRefusal,
 } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
 import { fillRouteParams } from "./route.ts";
@@ -283,7 +283,7 @@ function toCheckedRequest(
 
 function toRefusalOutcome(refusal: Refusal, [kind]: Command): Outcome {
   const result = toUtf8(`${refusal.status}${formatProblem(refusal)}`);
-  if (!(refusal instanceof TemporaryRefusal)) return { kind: "applied", result };
+  if (!isTemporaryRefusal(refusal)) return { kind: "applied", result };
   // The leader retries a timer or an effect only if its command fails.
   if (kind === "timer" || kind === "effect")
     return { kind: "refused", reason: String(refusal.message) };

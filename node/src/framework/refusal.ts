@@ -1,5 +1,11 @@
 import { quoted } from "../errors.ts";
 
+/**
+ * Marks refusals. A user's service may import another copy of this file than the node runs, so `instanceof` would miss
+ * its refusals.
+ */
+const refusalKind = Symbol.for("dstack-cluster.refusalKind");
+
 /** Thrown by `refuse`: it becomes the response to the call. */
 export class Refusal extends Error {
   readonly status: number;
@@ -23,13 +29,20 @@ export class TemporaryRefusal extends Refusal {
   }
 }
 
+Object.defineProperty(Refusal.prototype, refusalKind, { value: "definite" });
+Object.defineProperty(TemporaryRefusal.prototype, refusalKind, { value: "temporary" });
+
 /** Safe to call with any thrown value, including objects that throw when they are inspected. */
 export function isRefusal(error: unknown): error is Refusal {
   try {
-    return error instanceof Refusal;
+    return error instanceof Error && refusalKind in error;
   } catch {
     return false;
   }
+}
+
+export function isTemporaryRefusal(error: unknown): error is TemporaryRefusal {
+  return isRefusal(error) && Reflect.get(error, refusalKind) === "temporary";
 }
 
 export function refuse(
