@@ -17,6 +17,8 @@ export type Layout = {
   readonly savedDir: string;
   /** Files that manually injected faults need while they last. */
   readonly faultsDir: string;
+  /** The copies of the program from which the nodes run. */
+  readonly programCopiesDir: string;
   nodeDir(name: string): string;
   log(name: string): string;
 };
@@ -36,6 +38,7 @@ export function createLayout(dataDir: string): Layout {
     chainState: join(root, "chain", "state.json"),
     savedDir: join(root, "saved"),
     faultsDir: join(root, "faults"),
+    programCopiesDir: join(root, "program-copies"),
     nodeDir: (name) => join(root, name),
     log: (name) => join(root, "logs", `${name}.log`),
   };
@@ -105,8 +108,10 @@ export function controlSocket(socketDir: string): string {
  */
 export function removeData(layout: Layout): void {
   const clusterEntryPattern = /^(cluster\.json|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
-  // The lock file is kept. If it were deleted, another start could take a new lock while this one is held.
-  const names = listEntries(layout.dataDir).filter((name) => !/^lock(\.holder)?$/.test(name));
+  // The lock file is kept. If it were deleted, another start could take a new lock while this one is held. The
+  // copies of the program are not data, and save the next start some time.
+  const keptPattern = /^(lock|lock\.holder|program-copies)$/;
+  const names = listEntries(layout.dataDir).filter((name) => !keptPattern.test(name));
   const unknownEntries = names.filter((name) => !clusterEntryPattern.test(name));
   if (unknownEntries.length > 0) {
     throw new StartError(

@@ -25,7 +25,8 @@ import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
 import { type ClusterSettings, planCluster, requireStopped } from "./plan.ts";
-import { findPrograms, type Programs } from "./programs.ts";
+import { startNodesFromCopies } from "./programCopies/nodeCommands.ts";
+import { findPrograms, nodeMain, type Programs } from "./programs.ts";
 
 export type ClusterOptions = ClusterSettings & {
   readonly dataDir: string;
@@ -37,6 +38,8 @@ export type ClusterOptions = ClusterSettings & {
   readonly adaptNode?: AdaptNode;
   /** Enables fault injection. `adaptNode` must then route the nodes through its proxies. */
   readonly faultInjection?: FaultInjection | undefined;
+  /** Runs the nodes from a copy of the program, so that the installation can be replaced while they run. */
+  readonly copiesProgram?: boolean;
   /** Path of an anvil to use instead of the one from npm. */
   readonly anvil?: string | undefined;
   /** Receives progress messages, and messages about processes that exited on their own. */
@@ -75,7 +78,13 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
   const [createdFolder] = await makeFolder(layout.dataDir);
   const release = lockDataDir(layout);
   try {
-    return { ...(await createContext(options, layout)), programs, release };
+    const context = await createContext(options, layout);
+    // The bundles that tests run are not copied.
+    const supervisor =
+      options.copiesProgram && programs.nodeMain === nodeMain
+        ? startNodesFromCopies(context.supervisor, layout.programCopiesDir)
+        : context.supervisor;
+    return { ...context, supervisor, programs, release };
   } catch (error) {
     if (createdFolder !== undefined) await rm(createdFolder, { recursive: true });
     release();

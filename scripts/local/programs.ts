@@ -15,7 +15,7 @@ export type Programs = {
 };
 
 const simulatorMain = fileURLToPath(new URL("../../simulator/src/main.ts", import.meta.url));
-const nodeMain = fileURLToPath(new URL("../../node/src/main.ts", import.meta.url));
+export const nodeMain = fileURLToPath(new URL("../../node/src/main.ts", import.meta.url));
 
 /**
  * @param anvilOverride a path to use instead of the one from npm

@@ -33,22 +33,22 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 async function runInForeground(options: StartOptions): Promise<Result> {
   const { promise: served, resolve: onServing } = Promise.withResolvers<ServingOutput>();
+  // Loaded as soon as it no longer delays the start. By the end, the files may be those of another release.
+  const loadWorkloads = () => import("../../local/workloads.ts");
+  const workloads = served.then(loadWorkloads);
   const ended = run(options, {
     ...listenForStop(["the parent process exited", hasParentExited]),
     log: printLine,
     stopHint: "Ctrl-C stops everything.",
     onServing,
-  }).then(() => endContainers(options));
+  }).then(async (hasServed) => {
+    const { removeWorkloads } = await (hasServed ? workloads : loadWorkloads());
+    // In the background, `stop` does this and reports it.
+    const containers = await removeWorkloads(createLayout(options.dataDir));
+    if (containers.length > 0) printLine(`${elapsed()} stopped ${containers.join(", ")}`);
+  });
   const outcome = await Promise.race([served, ended.then(() => stoppedBeforeServing)]);
   return { exitCode: exitCodes.success, ...outcome, ongoingWork: ended };
-}
-
-/** Not used for a cluster in the background, whose containers are stopped and reported by `stop`. */
-async function endContainers({ dataDir }: StartOptions): Promise<void> {
-  // Loaded only now, because it would delay the start.
-  const { removeWorkloads } = await import("../../local/workloads.ts");
-  const containers = await removeWorkloads(createLayout(dataDir));
-  if (containers.length > 0) printLine(`${elapsed()} stopped ${containers.join(", ")}`);
 }
 
 /** The result if the cluster was stopped before it served. */
@@ -98,7 +98,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
-    const cluster = await startCluster(clusterOptions, stopSignal);
+    const cluster = await startCluster({ ...clusterOptions, copiesProgram: true }, stopSignal);
     runningCluster = cluster;
     report(`serving    all ${cluster.positions().length} nodes are ready`);
     if (options.governance) await setUpGovernance(cluster, report);

@@ -1,0 +1,58 @@
+/**
+ * Starts each node from a copy of the program. A node loads some files long after its start: the quote verifier, helper
+ * programs, the console, and packages that few nodes need. With a copy, these are still the files of its own release
+ * after `git pull` or `npm install`. A restarted node gets a copy of whatever is installed then.
+ */
+import { join, relative } from "node:path";
+import type { Command } from "../../lib/child.ts";
+import { describeError, StartError } from "../../lib/failure.ts";
+import { projectRoot } from "../../lib/projectRoot.ts";
+import type { Supervisor } from "../../lib/supervisor.ts";
+import { clockPreload } from "../network/clocks.ts";
+import { nodeMain } from "../programs.ts";
+import { copyProgram, removeOtherCopies } from "./copyProgram.ts";
+
+/**
+ * @param folder holds the copies. No node may be running from it yet.
+ * @returns a supervisor that passes all other programs on unchanged
+ */
+export function startNodesFromCopies(supervisor: Supervisor, folder: string): Supervisor {
+  // The first copy is made while the chain starts. A failure is reported when the first node needs it.
+  let pending: Promise<string> | null = makeCopy(folder).then(async (copy) => {
+    await removeOtherCopies(copy);
+    return copy;
+  });
+  pending.catch(() => undefined);
+
+  return {
+    ...supervisor,
+    async start(service) {
+      if (service.command.args.at(-1) !== nodeMain) return supervisor.start(service);
+      // Nodes that start together share one copy.
+      pending ??= makeCopy(folder);
+      const copy = await pending.finally(() => {
+        pending = null;
+      });
+      return supervisor.start({ ...service, command: moveToCopy(service.command, copy) });
+    },
+  };
+}
+
+async function makeCopy(folder: string): Promise<string> {
+  const paths = ["package.json", "node", relative(projectRoot, clockPreload)];
+  try {
+    return await copyProgram({ root: projectRoot, paths }, folder);
+  } catch (cause) {
+    const reason = describeError(cause);
+    throw new StartError(`cannot copy the node's program to ${folder}: ${reason}`, { cause });
+  }
+}
+
+function moveToCopy(command: Command, copy: string): Command {
+  const args = command.args.map((arg) =>
+    arg === nodeMain || arg === clockPreload ? join(copy, relative(projectRoot, arg)) : arg,
+  );
+  // The cache has an entry for each path, so it is removed together with the copy.
+  const env = { ...command.env, NODE_COMPILE_CACHE: join(copy, "compile-cache") };
+  return { ...command, args, env };
+}

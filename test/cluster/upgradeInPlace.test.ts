@@ -1,0 +1,150 @@
+/**
+ * Follows "A local cluster" in docs/upgrade.md: the checkout is replaced while its cluster serves, and `fault restart`
+ * upgrades one node after the other.
+ */
+import { execFile } from "node:child_process";
+import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { get } from "../../scripts/clusterAccess/request.ts";
+import { anyKey } from "../../scripts/clusterAccess/tls.ts";
+import { createTransport } from "../../scripts/clusterAccess/transport.ts";
+import { createCounterClient } from "../../scripts/lab/soak/load.ts";
+import { recordedProcesses } from "../scripts/commands/start/command.ts";
+import { temporaryFolder } from "../support/folders.ts";
+import { patienceMs } from "../support/patience.ts";
+import { unpackRelease } from "../support/releasedSources.ts";
+
+const execute = promisify(execFile);
+const parts = ["package.json", "node", "scripts", "simulator"];
+const testMs = 600_000;
+
+test.each([
+  ["4838b3b4", "--faults --tls"],
+  ["90b2704d", "--faults"],
+])(
+  "a cluster of %s with %s is upgraded in place, and no write fails",
+  async (commit, options) => {
+    const root = await unpackRelease(commit, temporaryFolder());
+    const cluster = await start(root, options.split(" "));
+    await upgradeUnderLoad(cluster, manifest.version, () => checkOutCurrent(root));
+  },
+  testMs,
+);
+
+test(
+  "running nodes load nothing from a checkout that has been removed or replaced",
+  async () => {
+    const root = join(temporaryFolder(), "checkout");
+    await mkdir(root);
+    await checkOutCurrent(root);
+    await symlink(resolve("node_modules"), join(root, "node_modules"));
+    const cluster = await start(root, ["--faults", "--tls"]);
+    await upgradeUnderLoad(cluster, "99.0.0", async () => {
+      for (const part of [...parts, "node_modules"])
+        await rm(join(root, part), { recursive: true });
+      for (const path of ["/console/app.js", "/docs/swagger-ui.css"])
+        expect((await get(`${cluster.urls[0]}${path}`, patienceMs)).status, path).toBe(200);
+      await symlink(resolve("node_modules"), join(root, "node_modules"));
+      await checkOutCurrent(root);
+      // The next release's verifier does not respond to this release's nodes.
+      await replaceText(
+        join(root, "node/src/tee/quote/quoteSignaturesMain.ts"),
+        "verify-signatures",
+        "verify",
+      );
+      await replaceText(
+        join(root, "package.json"),
+        `"version": "${manifest.version}"`,
+        `"version": "99.0.0"`,
+      );
+    });
+  },
+  testMs,
+);
+
+type LocalCluster = Awaited<ReturnType<typeof start>>;
+
+async function start(root: string, options: readonly string[]) {
+  const dataDir = join(temporaryFolder(), "data");
+  const env = {
+    ...process.env,
+    DSTACK_CLUSTER_DATA_DIR: dataDir,
+    DSTACK_CLUSTER_BUNDLES: undefined,
+  };
+  const run = (...args: readonly string[]) =>
+    execute(process.execPath, [join(root, "scripts/main.ts"), ...args], { env });
+  const basePort = await findBasePort(3);
+  // The checkout may be incomplete when the test ends.
+  onTestFinished(
+    async () => void (await execute(process.execPath, ["scripts/main.ts", "stop"], { env })),
+  );
+  await run("start", "--detach", "--base-port", `${basePort}`, ...options);
+  const scheme = options.includes("--tls") ? "https" : "http";
+  return {
+    run,
+    dataDir,
+    urls: [0, 1, 2].map((offset) => `${scheme}://127.0.0.1:${basePort + offset}`),
+  };
+}
+
+async function upgradeUnderLoad(
+  { run, urls, dataDir }: LocalCluster,
+  version: string,
+  replaceCheckout: () => Promise<void>,
+): Promise<void> {
+  const client = createCounterClient(urls, createTransport({ pin: anyKey }).fetch);
+  const values: number[] = [];
+  const failures: unknown[] = [];
+  const stopping = new AbortController();
+  async function write(): Promise<void> {
+    while (!stopping.signal.aborted) {
+      await client.call("POST /increment", { timeoutMs: patienceMs }).then(
+        ({ value }) => values.push(value),
+        (error: unknown) => failures.push(error),
+      );
+    }
+  }
+  const writing = write();
+  try {
+    // A verifier that still runs would hide from where the next one is loaded.
+    await expect
+      .poll(() => countChildren(dataDir), { timeout: patienceMs, interval: 1_000 })
+      .toBe(0);
+    await replaceCheckout();
+    for (const [position, url] of urls.entries()) {
+      await run("fault", "restart", `${position + 1}`);
+      const status = JSON.parse((await get(`${url}/status`, patienceMs)).text);
+      expect(status).toMatchObject({ node: { version } });
+      await expect.poll(() => values.length).toBeGreaterThan(values.length + 10);
+    }
+  } finally {
+    stopping.abort();
+    await writing;
+  }
+  expect(failures).toEqual([]);
+  expect(values).toEqual(values.map((_, position) => position + 1));
+}
+
+/** Counts the processes that the cluster's nodes have started. */
+async function countChildren(dataDir: string): Promise<number> {
+  const pids = recordedProcesses({ dataDir, basePort: 0 }).map(({ pid }) => pid);
+  const { stdout } = await execute("ps", ["-A", "-o", "ppid="]);
+  return stdout.split("\n").filter((parent) => pids.includes(Number(parent))).length;
+}
+
+async function checkOutCurrent(root: string): Promise<void> {
+  for (const part of parts) {
+    await rm(join(root, part), { recursive: true, force: true });
+    await cp(part, join(root, part), { recursive: true });
+  }
+}
+
+async function replaceText(file: string, text: string, replacement: string): Promise<void> {
+  const content = await readFile(file, "utf8");
+  expect(content).toContain(text);
+  await writeFile(file, content.replace(text, replacement));
+}
