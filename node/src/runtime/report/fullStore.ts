@@ -4,19 +4,25 @@ import type { Log } from "../ports.ts";
 
 export type FullStoreLogOptions = {
   readonly measure: () => { readonly memory: Usage; readonly disk: Usage };
+  /** Whether the store keeps an earlier release's format, because it is too large. */
+  readonly isConversionHeld: () => boolean;
   readonly nowMs: () => number;
   readonly log: Pick<Log, "info" | "error">;
 };
 
 const quotas = [
-  { kind: "memory", variable: "STORE_MEMORY_QUOTA" },
-  { kind: "disk", variable: "STORE_DISK_QUOTA" },
+  // The default is also the maximum, so a node would refuse a higher value.
+  { kind: "memory", remedy: "give every member more memory and leave STORE_MEMORY_QUOTA unset" },
+  { kind: "disk", remedy: "raise STORE_DISK_QUOTA on every member" },
 ] as const;
+
+const wayBack =
+  ". Until it fits, the data is not converted, so members can go back to their previous release";
 
 /** Minimum time between log lines. A store at its quota may switch between full and not full many times a second. */
 const pauseMs = 10_000;
 
-export function createFullStoreLog({ measure, nowMs, log }: FullStoreLogOptions) {
+export function createFullStoreLog({ measure, isConversionHeld, nowMs, log }: FullStoreLogOptions) {
   const wasFull = { memory: false, disk: false };
   let pausedUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -24,15 +30,15 @@ export function createFullStoreLog({ measure, nowMs, log }: FullStoreLogOptions)
     sweep(): void {
       if (nowMs() < pausedUntilMs) return;
       const usages = measure();
-      for (const { kind, variable } of quotas) {
+      for (const { kind, remedy } of quotas) {
         const { liveBytes: usedBytes, quotaBytes } = usages[kind];
         const isFull = usedBytes > quotaBytes;
         if (isFull === wasFull[kind]) continue;
         wasFull[kind] = isFull;
         pausedUntilMs = nowMs() + pauseMs;
         const fields = { usedBytes, quotaBytes };
-        const remedy = `delete keys, or raise ${variable} on every member`;
-        if (isFull) log.error(fields, `the store is over its ${kind} quota: ${remedy}`);
+        const advice = `delete keys, or ${remedy}${isConversionHeld() ? wayBack : ""}`;
+        if (isFull) log.error(fields, `the store is over its ${kind} quota: ${advice}`);
         else log.info(fields, `the store is within its ${kind} quota again`);
       }
     },

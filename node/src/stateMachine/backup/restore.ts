@@ -59,7 +59,7 @@ const servicesDuringRestore = [
 const unswitchedReason =
   "this restore is staged: expected its batches, and then the switch to them";
 const fullNote =
-  "The store is full, so the alarm NOSPACE is raised and puts are refused. Delete keys, or raise STORE_MEMORY_QUOTA or STORE_DISK_QUOTA.";
+  "The store is full, so the alarm NOSPACE is raised and puts are refused. Delete keys, or give the members more memory or disk space.";
 
 export function runsDuringRestore(service: string): boolean {
   return servicesDuringRestore.includes(service);
