@@ -2,6 +2,7 @@
  * A program that was written for a release finds the same names in every later one. `test/node/http/released` compares
  * the requests that routes accept, and the shapes of their responses.
  */
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import { variableNames } from "../../node/src/config/config.ts";
@@ -12,6 +13,7 @@ import { createMetrics } from "../../node/src/telemetry/metrics.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../scripts/commands/table.ts";
 import { fixture } from "../node/http/fixture.ts";
+import { listExportedNames } from "../support/exportedNames.ts";
 import * as offered from "../support/releasedInterface.ts";
 
 const findMissing = (present: readonly string[], released: string): readonly string[] =>
@@ -52,6 +54,17 @@ test.each(Object.entries(offered.exports))(
     expect(findMissing(Object.keys(module), released)).toEqual([]);
   },
 );
+
+test.each(Object.entries(offered.types))("released types of %s still exist", (name, released) => {
+  const entryPoints: Readonly<Record<string, { readonly types: string }>> = manifest.exports;
+  const [, service = ""] = name.split("./services/");
+  const { types = "" } = entryPoints[service === "" ? name : "./services/*"] ?? {};
+  const source = types
+    .replace("*", service)
+    .replace("./dist/", "./")
+    .replace(/\.d\.ts$/, ".ts");
+  expect(findMissing(listExportedNames(readFileSync(source, "utf8")), released)).toEqual([]);
+});
 
 test("released commands and their options still exist", async () => {
   const present = new Map<string, readonly string[]>();
