@@ -4,7 +4,7 @@
  */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { get, put, type TextResponse } from "../../clusterAccess/request.ts";
+import { get, put, type TextResponse, unavailableStatuses } from "../../clusterAccess/request.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { pollUntil } from "../../lib/wait.ts";
@@ -18,7 +18,7 @@ export type DevelopmentChain = {
 /** Long, because a request may have to wait until a leader is elected. */
 const responseTimeoutMs = 30_000;
 const leaderWaitMsMax = 30_000;
-const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
+const [ok, unauthorized, notFound] = [200, 401, 404];
 
 /** Whether the member runs without the service `events`, and so cannot follow any contract. */
 export async function lacksEvents(member: string): Promise<boolean> {
@@ -84,16 +84,18 @@ export async function followDeploymentBook(
 }
 
 /**
- * Retries while the member has no leader, as may happen just after a start.
+ * Retries while the member has no leader, as may happen just after a start. The outcome of a 504 is unknown, so the
+ * request must be safe to repeat.
  * @throws Error if there is still no leader at the timeout
  */
 export async function retryWhileUnavailable(
   request: () => Promise<TextResponse>,
 ): Promise<TextResponse> {
   let response = await request();
+  const isUnavailable = () => unavailableStatuses.includes(response.status);
   const isAvailable = async () => {
-    if (response.status === unavailable) response = await request();
-    return response.status !== unavailable;
+    if (isUnavailable()) response = await request();
+    return !isUnavailable();
   };
   if (await pollUntil(isAvailable, leaderWaitMsMax)) return response;
   throw new Error(`${response.status} ${response.text}`);
