@@ -19,7 +19,7 @@ const graceMs = 500;
 /** The interval between health checks of a member while a request to it is pending. */
 const checkIntervalMs = 2_000;
 
-const problemSchema = z.object({ detail: z.string() });
+const problemSchema = z.object({ detail: z.string(), ready: z.boolean().optional() });
 /** Members send both fields, and etcd sends `health`. */
 const healthySchema = z.union([
   z.object({ health: z.literal("true") }),
@@ -53,7 +53,9 @@ export async function checkHealth(
 export function readHealth({ status, text }: Pick<TextResponse, "status" | "text">): string | null {
   if (status === 200) return null;
   const problem = readJson(text, problemSchema);
-  return problem.ok ? printable(problem.value.detail.slice(0, 200)) : `status ${status}`;
+  if (!problem.ok) return `status ${status}`;
+  // A member whose daemon keeps failing still serves requests.
+  return problem.value.ready === true ? null : printable(problem.value.detail.slice(0, 200));
 }
 
 /**

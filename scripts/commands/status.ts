@@ -30,7 +30,15 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { dataDir, compose = null } = status.opts<ParsedOptions>();
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
-  const observation = await cluster.observe();
+  const observed = await cluster.observe();
+  // Unlike the commands that wait for a node, this one also fails for a daemon that keeps failing.
+  const observation = {
+    ...observed,
+    nodes: observed.nodes.map(({ warning, ...node }) => ({
+      ...node,
+      trouble: warning ?? node.trouble,
+    })),
+  };
   const allServe = observation.nodes.every(({ trouble }) => trouble === null);
   const exitCode = allServe ? exitCodes.success : exitCodes.failure;
   // A cluster that is starting has no contracts yet.

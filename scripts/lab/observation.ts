@@ -12,6 +12,8 @@ export type ObservedNode = {
   readonly status: NodeStatus | null;
   /** Why the node does not serve; `null`: it serves. */
   readonly trouble: string | null;
+  /** Why the node is unhealthy although it serves. */
+  readonly warning?: string;
   /** Faults on the node. */
   readonly marks: readonly FaultLabel[];
 };
@@ -31,17 +33,18 @@ const secondTimeoutMs = 5_000;
  * A running node counts as unreachable only after it has missed two requests. A paused node accepts connections but never responds, so it is not queried.
  */
 export async function observeNode(
-  node: Omit<ObservedNode, "status" | "trouble">,
+  node: Omit<ObservedNode, "status" | "trouble" | "warning">,
 ): Promise<ObservedNode> {
-  if (node.process !== "runs") return { ...node, status: null, trouble: node.process };
-  const { url } = node;
-  const [status, { problem: trouble }] = await Promise.all([
+  // A caller may pass an earlier observation, whose warning must not be kept.
+  const { number, url, process, marks } = node;
+  if (process !== "runs") return { number, url, process, marks, status: null, trouble: process };
+  const [status, { problem: trouble, warning }] = await Promise.all([
     fetchStatus(url).then((firstResult) => firstResult ?? fetchStatus(url, secondTimeoutMs)),
     checkHealth(url).then((firstResult) =>
       firstResult.responded ? firstResult : checkHealth(url, secondTimeoutMs),
     ),
   ]);
-  return { ...node, status, trouble };
+  return { number, url, process, marks, status, trouble, ...(warning && { warning }) };
 }
 
 /** Whether a fault on the node may keep it from serving. */

@@ -5,7 +5,7 @@ import { type DockerOutput, docker } from "../../clusterAccess/docker/docker.ts"
 import { StartError } from "../../lib/failure.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import { isHealthy, whyNotServing } from "../../local/node.ts";
+import { isReady, whyNotServing } from "../../local/node.ts";
 import { readLogs } from "./containers.ts";
 import type { ContainerLayout } from "./layout.ts";
 import { baseSchema, buildComposeModel } from "./model.ts";
@@ -63,7 +63,7 @@ export async function composeUp(project: Project, { nodes }: ContainerLayout, si
     signal,
   );
   for (const { name, url } of nodes) {
-    const serving = () => signal.aborted || isHealthy(url);
+    const serving = () => signal.aborted || isReady(url);
     if (await pollUntil(serving, upWithinSeconds * 1_000)) continue;
     throw new StartError(`${name} does not serve: ${await whyNotServing(url)}`);
   }

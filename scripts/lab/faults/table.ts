@@ -68,7 +68,7 @@ export function formatLongProblems({ nodes }: Observation): readonly string[] {
 function toCells(node: ObservedNode, nodes: readonly ObservedNode[]): readonly string[] {
   const { process, status, trouble, marks } = node;
   const faultLabels = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
-  const health = process === "runs" ? (trouble ?? "healthy") : "-";
+  const health = process === "runs" ? (trouble ?? node.warning ?? "healthy") : "-";
   const leader = nodes.find(({ url }) => url === status?.leader?.endpoint);
   const leaderNote = status?.leader?.recorded === false ? " (not on the chain yet)" : "";
   return [

@@ -7,7 +7,7 @@ import { guestSocket } from "../../clusterAccess/layout.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
 import { setUp } from "../chain/setup.ts";
 import type { Context } from "../context.ts";
-import { isHealthy } from "../node.ts";
+import { isReady } from "../node.ts";
 import { blockDelayMs, startAgents, startNode, startTimeoutMs } from "../nodes.ts";
 import { agentServiceName, type MemberChange, pollIntervalMs, type WaitLimits } from "./change.ts";
 import { createOperator } from "./operator.ts";
@@ -72,7 +72,7 @@ async function waitUntilMember(
   for (;;) {
     context.supervisor.requireRunning(name);
     const status = await fetchStatus(url);
-    if (isLive(status) && (await isHealthy(url))) return;
+    if (isLive(status) && (await isReady(url))) return;
     const progress = await describeProgress(status, wallet);
     log(progress);
     if (abandoned.aborted || performance.now() > deadlineMs) {

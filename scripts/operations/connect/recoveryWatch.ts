@@ -2,7 +2,7 @@
  * Notices when a member that failed verification reports itself healthy again, which is a reason to verify it at once. In
  * a rolling upgrade the next member restarts at that moment.
  */
-import { healthTimeoutMs } from "../../clusterAccess/health.ts";
+import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get } from "../../clusterAccess/request.ts";
 
 /** @returns a function that checks these members, and calls `onRecovered` if one is healthy that was not at its last check */
@@ -22,7 +22,7 @@ export function createRecoveryWatch() {
 
 async function isHealthy(endpoint: string): Promise<boolean> {
   try {
-    return (await get(new URL("/health", endpoint), healthTimeoutMs)).status === 200;
+    return readHealth(await get(new URL("/health", endpoint), healthTimeoutMs)) === null;
   } catch {
     return false;
   }

@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
+import { checkHealth } from "../../../scripts/clusterAccess/health.ts";
 import { observeNode } from "../../../scripts/lab/observation.ts";
+import { hasStarted, isHealthy as isNodeHealthy } from "../../../scripts/local/node.ts";
 import { serveHttp } from "../../support/servers.ts";
 import { leaderStatus } from "../commands/fault/observations.ts";
 
@@ -25,4 +27,15 @@ test("the reason why a node does not serve comes from the same response that rep
     response.writeHead(503).end(JSON.stringify({ detail: "no active leader is known" }));
   });
   expect((await observeNode({ ...running, url })).trouble).toBe("no active leader is known");
+});
+
+test("commands do not wait for a node whose only problem is a failing daemon", async () => {
+  const detail = "a daemon keeps failing";
+  const url = await serveHttp((_request, response) => {
+    response.writeHead(503).end(JSON.stringify({ detail, ready: true }));
+  });
+  expect(await observeNode({ ...running, url })).toMatchObject({ trouble: null, warning: detail });
+  expect(await hasStarted(url)).toBe(true);
+  expect(await checkHealth(url)).toBeNull();
+  expect(await isNodeHealthy(url)).toBe(false);
 });

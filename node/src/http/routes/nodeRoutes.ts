@@ -356,8 +356,10 @@ async function health(
   const storedView = chain.stored && { storedView: { ageMs: chain.ageMs } };
   const details = { ...(away && { away }), ...storedView, ...verboseFields };
   const currentHealth = service.health();
-  if (!currentHealth.ok)
-    throw new RequestError({ code: "node.unhealthy", details }, currentHealth.reason);
+  if (!currentHealth.ok) {
+    const fields = { ...details, ...(currentHealth.isReady && { ready: true }) };
+    throw new RequestError({ code: "node.unhealthy", details: fields }, currentHealth.reason);
+  }
   const request = { service, route: "GET /health", credentials: getCredentials(context) };
   // The field `health` is for tools that monitor etcd.
   return jsonResponse(
