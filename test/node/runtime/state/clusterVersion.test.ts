@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type Mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import {
   createVersionRaiser,
-  isTooLargeToConvert,
+  shouldHoldConversion,
 } from "../../../../node/src/runtime/state/clusterVersion.ts";
 import type { Replicated } from "../../../../node/src/runtime/state/replicated.ts";
 import {
@@ -95,10 +95,12 @@ test.each([
     createVersionRaiser({
       replica: () => ({ ...alone, setup: { ...alone.setup, clusterVersionMax: 4 } }),
       replicated: () => replicated,
-      isConversionHeld: () => isTooLargeToConvert(replicated),
+      isConversionHeld: () => shouldHoldConversion(replicated, true),
       nowMs: () => 0,
       propose: (request) => void proposals.push(request),
     }).sweep(leading);
     expect(proposals).toHaveLength(proposalCount);
+    // The rest of a new leader's log may make the store too large.
+    expect(shouldHoldConversion(replicated, false)).toBe(version === 1);
   },
 );
