@@ -202,7 +202,10 @@ tests:
               description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
   - interval: 1m
     input_series:
-      - { series: 'dstack_cluster_effects_failing_age_seconds{instance="node1",service="payer",effect="pay",reason="funds"}', values: "0+60x10" }
+      - {
+          series: 'dstack_cluster_effects_failing_age_seconds{instance="node1",service="payer",effect="pay",reason="funds"}',
+          values: "0+60x10",
+        }
     alert_rule_test:
       - { eval_time: 5m, alertname: EffectFailing, exp_alerts: [] }
       - eval_time: 9m
