@@ -1,6 +1,5 @@
 /** Copies a program with the packages that it uses. A copy is named by a hash, and is reused until the program changes. */
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
 import {
   copyFile,
   link,
@@ -36,8 +35,9 @@ export async function copyProgram(program: Program, folder: string): Promise<str
   const sources = await readSources(program);
   const packages = await findPackages(program.root, sources);
   const copy = join(folder, hashProgram(sources, packages));
-  if (existsSync(copy)) return copy;
+  if (await hasSources(copy, sources)) return copy;
 
+  await rm(copy, { recursive: true, force: true });
   await makeFolder(folder);
   const staging = await mkdtemp(`${copy}.`);
   await Promise.all([writeSources(sources, staging), copyPackages(packages, staging)]);
@@ -61,6 +61,14 @@ async function readSources({ root, paths }: Program): Promise<Sources> {
   const files = (await Promise.all(lists)).flat();
   const read = async (file: string) => [file, await readFile(join(root, file))] as const;
   return new Map(await mapInBatches(files, read));
+}
+
+/** A copy is not synced to the disk, so a power cut can leave its files empty. */
+async function hasSources(copy: string, sources: Sources): Promise<boolean> {
+  const isIntact = async ([file, content]: readonly [string, Buffer]) =>
+    (await readFile(join(copy, file))).equals(content);
+  const results = await mapInBatches([...sources], isIntact).catch(() => [false]);
+  return results.every(Boolean);
 }
 
 /** The names of a package's files count too, because an installation may have been interrupted. */

@@ -61,6 +61,13 @@ test.each(["node/main.js", "node_modules/shared/added.js"])(
   },
 );
 
+test("a copy that a power cut has left with an empty file is made again", async () => {
+  const { copy } = await install();
+  await writeFile(join(await copy(), "node/main.js"), "");
+  const main = join(await copy(), "node/main.js");
+  expect(createRequire(import.meta.url)(main)).toEqual(["hoisted", "nested"]);
+});
+
 test("a missing package is named", async () => {
   const { root, copy } = await install();
   await rm(join(root, "node_modules/shared"), { recursive: true });
