@@ -17,6 +17,7 @@ import { recordedProcesses } from "../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
 import { unpackRelease } from "../support/releasedSources.ts";
+import { expectSteadyWrites } from "../support/steadyWrites.ts";
 
 const execute = promisify(execFile);
 const parts = ["package.json", "node", "scripts", "simulator"];
@@ -97,19 +98,7 @@ async function upgradeUnderLoad(
   replaceCheckout: () => Promise<void>,
 ): Promise<void> {
   const client = createCounterClient(urls, createTransport({ pin: anyKey }).fetch);
-  const values: number[] = [];
-  const failures: unknown[] = [];
-  const stopping = new AbortController();
-  async function write(): Promise<void> {
-    while (!stopping.signal.aborted) {
-      await client.call("POST /increment", { timeoutMs: patienceMs }).then(
-        ({ value }) => values.push(value),
-        (error: unknown) => failures.push(error),
-      );
-    }
-  }
-  const writing = write();
-  try {
+  await expectSteadyWrites(client, async (waitForWrites) => {
     // A verifier that still runs would hide from where the next one is loaded.
     await expect
       .poll(() => countChildren(dataDir), { timeout: patienceMs, interval: 1_000 })
@@ -119,14 +108,9 @@ async function upgradeUnderLoad(
       await run("fault", "restart", `${position + 1}`);
       const status = JSON.parse((await get(`${url}/status`, patienceMs)).text);
       expect(status).toMatchObject({ node: { version } });
-      await expect.poll(() => values.length).toBeGreaterThan(values.length + 10);
+      await waitForWrites();
     }
-  } finally {
-    stopping.abort();
-    await writing;
-  }
-  expect(failures).toEqual([]);
-  expect(values).toEqual(values.map((_, position) => position + 1));
+  });
 }
 
 /** Counts the processes that the cluster's nodes have started. */
