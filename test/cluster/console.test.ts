@@ -347,11 +347,14 @@ test("the overview warns of a failing effect, and links to its error and its ser
 });
 
 test("the Store tab shows the size and limit of private state", async () => {
-  const body = JSON.stringify({ owner: "tables/auction", limit: 2_048 });
+  const owner = `apps/${"4f".repeat(20)}`;
+  const body = JSON.stringify({ owner, limit: 2_048 });
   const setLimit = () => fetch(`${url(0)}/@cluster/private/limit`, { method: "PUT", body });
   await expect.poll(async () => (await setLimit()).status, patience).toBe(200);
+  // The counter is a key of the cluster that is not private.
+  expect((await fetch(`${url(0)}/increment`, { method: "POST" })).status).toBe(200);
   const page = await open(0, "#store");
-  await page.getByRole("row", { name: "tables/auction 0 0 B 2.0 KiB, 0 % used" }).waitFor();
+  await page.getByRole("row", { name: `${owner} 0 0 B 2.0 KiB, 0 % used` }).waitFor();
   await page.getByLabel("Prefix").fill("dstack-cluster/");
   await page.getByRole("button", { name: "Browse" }).click();
   await page
