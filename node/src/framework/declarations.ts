@@ -60,7 +60,7 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
 
 export type EffectOptions = {
   /**
-   * Who may give up the effect's transactions: only the service's own code, with `giveUp(id)`, or root as well. Root can
+   * Lets the service's own code give up the effect's transactions with `giveUp(id)`. "root" also allows root, which can
    * then stop any of them, so the service must handle that as an ordinary outcome.
    */
   readonly mayGiveUp: "service" | "root";
