@@ -43,5 +43,5 @@ export async function createMember({ setup, rows }: Recording) {
   const getServiceContext: NodeApi["getServiceContext"] = (definition) =>
     other.at(definition as never, other.cluster.members[0] ?? "", async () => "0x00");
   const options = fixture({ ...nodeSamples, store, getServiceContext, timeMs: () => timeMs });
-  return createApp({ ...options, summaries });
+  return createApp({ ...options, summaries, listCertificates: () => [] });
 }

@@ -35,7 +35,7 @@ const peer: PeerStatus = {
   lastHeardMs: 1,
   sent: traffic,
   received: traffic,
-  refusals: {},
+  refusals: { reason: 1 },
 };
 const collateral = {
   tcbInfo: "",
@@ -50,11 +50,19 @@ const collateral = {
 } satisfies Collateral;
 const signatures = [{ slot: 0, wallet: "0x11", signature: "0x55" }] as const;
 const calls = { underWay: 0, allowed: 256 };
+const latency = { count: 1, medianMs: 1, p99Ms: 1 };
 
 export const nodeSamples: Partial<NodeApi> = {
   status: () => ({ ...status, anchor: { index: 1 } }),
   members: () => [member],
   peers: () => [peer],
+  leaderHeardAgoMs: () => 1,
+  clock: () => ({
+    ok: true,
+    time: "",
+    confirmed: true,
+    aheadMs: { cluster: 0, chain: 0, members: 0 },
+  }),
   transactions: () => [{ call: "register", outcome: "mined", hash, endedMs: 1 }],
   live: () => ({
     ...live,
@@ -76,6 +84,14 @@ export const nodeSamples: Partial<NodeApi> = {
     ],
     unanchored: { entries: 1, ageMs: 1 },
     calls: { writes: calls, reads: calls },
+    electionEvents: [{ timeMs: 1, event: "voted", message: "" }],
+    timings: live.timings && {
+      ...live.timings,
+      disk: latency,
+      writes: latency,
+      roundTrips: { [wallet]: latency },
+    },
+    storage: live.storage && { ...live.storage, fileSystem: { freeBytes: 1, capacityBytes: 2 } },
   }),
   log: () => ({
     entries: [

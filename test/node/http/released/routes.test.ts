@@ -20,6 +20,7 @@ const exceptions: Readonly<Record<string, Record<"requests" | "responses", reado
     responses: ["GET /api/reputation/{address}/jobs: response was array, is object"],
   },
   "0.2.0": { requests: [], responses: [] },
+  "0.3.0": { requests: [], responses: [] },
 };
 
 /**
@@ -29,7 +30,7 @@ const exceptions: Readonly<Record<string, Record<"requests" | "responses", reado
 const runtimeFieldPattern = /response(\.instance |\.entries\[\]\.content\.|\.reasons\.)/;
 
 /**
- * Results that were wrong in the scenario: a score that rated no plan, and circuits that no request had used. Both
+ * Results that were wrong in the scenario: a score that rated no plan, and circuits that no request had used. The
  * releases also return null and an empty list here.
  */
 const corrections = [
@@ -67,12 +68,14 @@ describe.each(Object.entries(exceptions))("release %s", (version, { requests, re
       runtimeFieldPattern.test(change) || corrections.includes(change);
     expect(changes.filter((change) => !isExpected(change))).toEqual(responses);
   });
+});
 
-  test("each route has a successful response in the recording, or is listed as not compared", () => {
-    const isRecorded = (route: string) =>
-      recording.observed[route]?.statuses.some((status) => status < 300);
-    expect(routes.filter((route) => !isRecorded(route) && !(route in uncompared))).toEqual([]);
-  });
+test("each route has a successful response in some recording, or is listed as not compared", () => {
+  const recordings = Object.keys(exceptions).map(readRecording);
+  const routes = new Set(recordings.flatMap(({ schemas }) => Object.keys(schemas)));
+  const isRecorded = (route: string) =>
+    recordings.some(({ observed }) => observed[route]?.statuses.some((status) => status < 300));
+  expect([...routes].filter((route) => !isRecorded(route) && !(route in uncompared))).toEqual([]);
 });
 
 test("each exception is in the manual", () => {
