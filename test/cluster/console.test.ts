@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
@@ -284,6 +284,26 @@ test("the console cannot save a value whose line endings the text field would ch
   await page.getByText("editing would change its line ends").waitFor();
   expect(await page.getByLabel("Value").isEditable()).toBe(false);
   expect(await page.getByRole("button", { name: "Save" }).isDisabled()).toBe(true);
+});
+
+test("a slow response does not replace the key that was opened after it", async () => {
+  await postV3("kv/put", { key: btoa("shop/slow"), value: btoa("late") });
+  await postV3("kv/put", { key: btoa("shop/quick"), value: btoa("early") });
+  const page = await open(0, "#store");
+  const held = Promise.withResolvers<Route>();
+  const isSlow = (route: Route) => route.request().postDataJSON().key === btoa("shop/slow");
+  await page.route("**/kv/range", (route) =>
+    isSlow(route) ? held.resolve(route) : route.continue(),
+  );
+  await page.evaluate("location.hash = '#store/shop%2Fslow'");
+  const slow = await held.promise;
+  await page.evaluate("location.hash = '#store/shop%2Fquick'");
+  await expect.poll(() => page.getByLabel("Value").inputValue()).toBe("early");
+  await slow.continue();
+  await (await slow.request().response())?.finished();
+  // The page has handled that response by the time a later one arrives.
+  await page.evaluate("fetch('status').then((response) => response.json())");
+  expect(await page.getByLabel("Value").inputValue()).toBe("early");
 });
 
 test("the console shows leases with their keys, and a lock's holder and queue", async () => {

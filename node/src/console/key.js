@@ -50,9 +50,14 @@ export function keyView({ onChange }) {
    */
   let stored = null;
   let isUnreadable = false;
+  let readCount = 0;
 
   /** @param {Uint8Array | null} next */
   async function show(next) {
+    readCount += 1;
+    const thisRead = readCount;
+    // A slow response must not replace the key that was opened after it.
+    const isOutdated = () => thisRead !== readCount;
     key = next;
     element.hidden = key === null;
     if (key === null) return;
@@ -61,10 +66,13 @@ export function keyView({ onChange }) {
     try {
       if (isPrivate(key)) throw new Error(privateNotice);
       const { header, kvs = [] } = await callEtcd("kv/range", { key: toBase64(key) });
+      if (isOutdated()) return;
       stored = kvs[0] ?? null;
       form.present(key, stored);
-      history.show(stored === null ? [] : await fetchHistory(key, stored, Number(header.revision)));
+      const versions = stored && (await fetchHistory(key, stored, Number(header.revision)));
+      if (!isOutdated()) history.show(versions ?? []);
     } catch (error) {
+      if (isOutdated()) return;
       // Otherwise the form would still show the previous key, while its buttons act on this one.
       isUnreadable = true;
       form.presentUnreadable(key);

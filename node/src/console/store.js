@@ -18,6 +18,7 @@ import {
 import { count, errorMessage, pluralize, truncate } from "./format.js";
 import { keyView } from "./key.js";
 import { privateState } from "./privateState.js";
+import { serialize } from "./serialize.js";
 import { onSession } from "./session.js";
 
 /** @import { KeyValue } from "../../browser/responses.ts" */
@@ -67,30 +68,34 @@ function keyList() {
   let pageStarts = [];
   let pageIndex = 0;
 
-  async function load() {
+  const load = serialize(showPage);
+
+  async function showPage() {
+    // The user may turn the page, or search again, before the response arrives.
+    const [starts, index] = [pageStarts, pageIndex];
     const prefix = encodeText(search.input.value);
-    pageStarts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
-    const ranges = keyRanges(prefix, pageStarts[pageIndex]);
+    starts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
+    const ranges = keyRanges(prefix, starts[index]);
     const { kvs, totalKeys, problem } = isPrivate(prefix)
       ? { kvs: [], totalKeys: 0, problem: privateNotice }
       : await page(ranges);
     body.replaceChildren(...kvs.map(row));
     if (kvs.length > 0)
-      pageStarts[pageIndex + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
+      starts[index + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
     const exclusionNote =
       ranges.length > 1 ? ", not counting the cluster's own keys under dstack-cluster/" : "";
     const countText =
-      pageIndex === 0
+      index === 0
         ? pluralize(totalKeys, "key") + exclusionNote
         : `${count(totalKeys)} keys from this page on`;
     setText(total, problem ?? countText);
     next.disabled = totalKeys <= kvs.length;
-    back.disabled = pageIndex === 0;
+    back.disabled = index === 0;
   }
 
   /** @param {number} by */
   function turnPage(by) {
-    pageIndex += by;
+    if (pageStarts[pageIndex + by] !== undefined) pageIndex += by;
     return load();
   }
 
