@@ -76,8 +76,10 @@ async function start(root: string, options: readonly string[]) {
     DSTACK_CLUSTER_DATA_DIR: dataDir,
     DSTACK_CLUSTER_BUNDLES: undefined,
   };
+  const node = join(temporaryFolder(), "node");
+  await installNode(node);
   const run = (...args: readonly string[]) =>
-    execute(process.execPath, [join(root, "scripts/main.ts"), ...args], { env });
+    execute(node, [join(root, "scripts/main.ts"), ...args], { env });
   const basePort = await findBasePort(3);
   // The checkout may be incomplete when the test ends.
   onTestFinished(
@@ -87,13 +89,14 @@ async function start(root: string, options: readonly string[]) {
   const scheme = options.includes("--tls") ? "https" : "http";
   return {
     run,
+    node,
     dataDir,
     urls: [0, 1, 2].map((offset) => `${scheme}://127.0.0.1:${basePort + offset}`),
   };
 }
 
 async function upgradeUnderLoad(
-  { run, urls, dataDir }: LocalCluster,
+  { run, node, urls, dataDir }: LocalCluster,
   version: string,
   replaceCheckout: () => Promise<void>,
 ): Promise<void> {
@@ -104,6 +107,7 @@ async function upgradeUnderLoad(
       .poll(() => countChildren(dataDir), { timeout: patienceMs, interval: 1_000 })
       .toBe(0);
     await replaceCheckout();
+    await installNode(node);
     for (const [position, url] of urls.entries()) {
       await run("fault", "restart", `${position + 1}`);
       const status = JSON.parse((await get(`${url}/status`, patienceMs)).text);
@@ -111,6 +115,12 @@ async function upgradeUnderLoad(
       await waitForWrites();
     }
   });
+}
+
+/** Replaces the binary with a new file, as `npm ci` does. */
+async function installNode(path: string): Promise<void> {
+  await rm(path, { force: true });
+  await execute("cp", [process.execPath, path]);
 }
 
 /** Counts the processes that the cluster's nodes have started. */
