@@ -28,8 +28,11 @@ type Issuer = {
   readonly signingAlgorithm: typeof algorithm;
 };
 
-/** @param parent the `issuer` of another authority; without it, the authority is self-signed */
-export async function createAuthority(name = "CN=operators", parent?: Issuer) {
+/**
+ * @param parent the `issuer` of another authority; without it, the authority is self-signed
+ * @param lifetimeMs when the authority's own certificate expires, in ms from now
+ */
+export async function createAuthority(name = "CN=operators", parent?: Issuer, lifetimeMs = dayMs) {
   const generateKeys = () => webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
   const own = await generateKeys();
   const from = { issuer: name, signingKey: own.privateKey, signingAlgorithm: algorithm };
@@ -38,7 +41,7 @@ export async function createAuthority(name = "CN=operators", parent?: Issuer) {
     ...(parent ?? from),
     subject: name,
     notBefore,
-    notAfter: new Date(Date.now() + dayMs),
+    notAfter: new Date(Date.now() + lifetimeMs),
     publicKey: own.publicKey,
     extensions: [new BasicConstraintsExtension(true, undefined, true)],
   });

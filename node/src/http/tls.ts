@@ -4,12 +4,14 @@
  * Safety assumes: there is no early data, which could be recorded and sent again; Node.js accepts none.
  * Liveness assumes: a client whose handshake stalls is disconnected, so it cannot block the node.
  */
-import { type KeyObject, X509Certificate } from "node:crypto";
+import type { KeyObject } from "node:crypto";
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { createServer, type TLSSocket } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 import type { Count } from "../runtime/ports.ts";
 import type { Http2 } from "./protocols.ts";
+import { createTrustAnchors } from "./trustAnchors.ts";
 
 export type ServerCertificate = {
   /** PEM; intermediate certificates may follow. */
@@ -61,14 +63,17 @@ export function serveTls(
   const sockets = new Set<Socket>();
   const listeners = server.listeners("connection");
   const hasAuthorities = clientAuthorities.length > 0;
-  const toContextOptions = ({ certificate, privateKey }: ServerCertificate) => ({
-    cert: certificate,
-    key: privateKey.export({ type: "pkcs8", format: "pem" }),
+  const listAnchors = createTrustAnchors(clientAuthorities);
+  let anchors = listAnchors();
+  let own: ServerCertificate = first;
+  const toContextOptions = () => ({
+    cert: own.certificate,
+    key: own.privateKey.export({ type: "pkcs8", format: "pem" }),
     minVersion,
-    ...(hasAuthorities ? { ca: clientAuthorities.map(toTrustAnchor) } : {}),
+    ...(hasAuthorities ? { ca: [...anchors] } : {}),
   });
   const tlsServer = createServer({
-    ...toContextOptions(first),
+    ...toContextOptions(),
     // A client without an accepted certificate may still have a token.
     ...(hasAuthorities ? { requestCert: true, rejectUnauthorized: false } : {}),
     // Prefer HTTP/2. A client that supports both protocols may be a proxy, which needs HTTP/2 for gRPC.
@@ -76,7 +81,10 @@ export function serveTls(
       ["h2", "http/1.1"].find((protocol) => protocols.includes(protocol)),
     handshakeTimeout: options.handshakeMs,
   });
-  onRenewal?.((renewed) => tlsServer.setSecureContext(toContextOptions(renewed)));
+  onRenewal?.((renewed) => {
+    own = renewed;
+    tlsServer.setSecureContext(toContextOptions());
+  });
   tlsServer.on("secureConnection", (socket) => {
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
@@ -91,30 +99,22 @@ export function serveTls(
     socket.destroy();
   });
 
+  function startHandshake(socket: Socket): void {
+    const previous = anchors;
+    anchors = listAnchors();
+    if (!isDeepStrictEqual(anchors, previous)) tlsServer.setSecureContext(toContextOptions());
+    tlsServer.emit("connection", socket);
+  }
+
   server.removeAllListeners("connection");
   server.on("connection", (socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
-    detectTls(socket, () => tlsServer.emit("connection", socket), options);
+    detectTls(socket, () => startHandshake(socket), options);
   });
   return () => {
     for (const socket of sockets) socket.destroy();
   };
-}
-
-/** OpenSSL's trust settings, in DER: a list of trusted uses that has only client authentication (1.3.6.1.5.5.7.3.2). */
-const trustedForClients = Buffer.from("300c300a06082b06010505070302", "hex");
-
-/**
- * OpenSSL follows a chain up to a self-signed certificate, unless another one is marked as trusted. Without the mark, an
- * intermediate authority would work only together with its root, which vouches for all its siblings too.
- */
-function toTrustAnchor(pem: string): string {
-  const certificate = new X509Certificate(pem);
-  if (certificate.checkIssued(certificate) && certificate.verify(certificate.publicKey)) return pem;
-  const base64 = Buffer.concat([certificate.raw, trustedForClients]).toString("base64");
-  const lines = base64.replace(/.{64}(?=.)/g, "$&\n");
-  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}\n-----END TRUSTED CERTIFICATE-----\n`;
 }
 
 const handshakeFailure = ["http_connections_dropped_total", { reason: "handshake" }] as const;

@@ -30,13 +30,18 @@ let operators: Authority;
 /** Only the team is trusted. The company has signed its certificate. */
 let company: Authority;
 let team: Authority;
+/** It is trusted too, but expires in an hour. */
+let formerTeam: Authority;
+const hourMs = 3_600_000;
 
 beforeAll(async () => {
   operators = await createAuthority();
   company = await createAuthority("CN=company");
   team = await createAuthority("CN=team", company.issuer);
+  formerTeam = await createAuthority("CN=former team", company.issuer, hourMs);
   const { certificate, privateKey } = await createTlsIdentity(host);
-  const clientAuthorities = [certifyClientAuthority(), operators.certificate, team.certificate];
+  const listed = [operators, team, formerTeam].map((authority) => authority.certificate);
+  const clientAuthorities = [certifyClientAuthority(), ...listed];
   setServerTls({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
 });
 afterAll(() => setServerTls(null));
@@ -166,6 +171,17 @@ test("an intermediate authority is trusted by itself, and neither its root nor i
   expect(await listUsers(subteam, subteam)).toContain("ada");
   for (const untrusted of [sibling, namesake, company])
     expect(await listUsers(untrusted, untrusted, company)).toContain(anonymousError);
+});
+
+test("an intermediate authority is no longer trusted once it has expired", async () => {
+  const { post } = await startStore();
+  const listUsers = async (authority: Authority) =>
+    post("/v3/auth/user/list", {}, await authority.issue({ subject: "CN=root" }));
+  expect(await listUsers(formerTeam)).toContain("ada");
+  const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 2 * hourMs);
+  onTestFinished(() => clock.mockRestore());
+  expect(await listUsers(formerTeam)).toContain(anonymousError);
+  expect(await listUsers(team)).toContain("ada");
 });
 
 test("a client with an untrusted certificate still gets the response to its request", async () => {
