@@ -47,7 +47,7 @@ function findSecrets(name: string, text: string): readonly Secret[] {
   const isSecret = secretName.test(name) && !publicValue.test(text);
   return [
     // These patterns do not parse URLs, because an invalid URL is the one that an error repeats.
-    ...find(/((?:^|\/\/)[^\s/:@]*:)(?!\/\/|\d+\/)((?:(?!:\/\/).)+)(@)(?!sha256:)/g),
+    ...find(/((?:^|\/\/)[^\s/:@]*:)(?!\/\/|\d+(?:\/[^@]*)?\/@)((?:(?!:\/\/).)+)(@)(?!sha256:)/g),
     ...find(/(\/\/)([\w-]{12,})(@)/g),
     ...find(/([?&]password=)([^&]+)/g),
     ...find(/(AGE-SECRET-KEY-)([\w-]+)/g),

@@ -7,6 +7,7 @@ test.each<readonly [args: readonly string[], shown: string]>([
   [["--user", "root:a"], "--user root:…"],
   [["--url=http://ops:a@b@host"], "--url=http://ops:…@host"],
   [["--url", "ops:a/b@host"], "--url ops:…@host"],
+  [["--url", "http://ops:123/b@host"], "--url http://ops:…@host"],
   [["--cluster", "http://a:b@one,http://c:d@two"], "--cluster http://a:…@one,http://c:…@two"],
   [["--rpc", `wss://a-long-host.example/v2/${key}`], "--rpc wss://a-long-host.example/v2/…"],
   [[`RPC_URLS=https://a/{key},https://b/?key=${key}`], "RPC_URLS=https://a/{key},https://b/?key=…"],
