@@ -2,7 +2,7 @@
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
-import type { Input } from "../store/input.ts";
+import { CopyError, type Input } from "../store/input.ts";
 import { decryptAge } from "./ageStream.ts";
 import { DamageError } from "./frames.ts";
 
@@ -18,7 +18,8 @@ export async function decryptInput(input: Input, identityFile: string): Promise<
       try {
         yield* decryptAge(input.read(), decrypter);
       } catch (error) {
-        if (error instanceof DamageError || (error as NodeJS.ErrnoException).syscall) throw error;
+        const isReadError = error instanceof CopyError || (error as NodeJS.ErrnoException).syscall;
+        if (error instanceof DamageError || isReadError) throw error;
         if (!describeError(error).includes("no identity matched"))
           throw new DamageError(`it cannot be decrypted (${describeError(error)})`);
         throw new UsageError(

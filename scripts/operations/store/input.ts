@@ -2,24 +2,32 @@
  * Opens an input so that it can be read several times, because a restore checks the whole input before it writes any
  * key.
  *
- * A pipe can be read only once, so it is copied. Piped data has often just been decrypted, and must not reach a disk in
- * plaintext. So the temporary file is unlinked, and is encrypted with a key that only this process has.
+ * A pipe can be read only once, so it is copied as it is read. Piped data has often just been decrypted, and must not
+ * reach a disk in plaintext. So the temporary file is unlinked, and is encrypted with a key that only this process has.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { readSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 
 export type Input = {
   /** Reads from the start. */
   read(): AsyncIterable<Uint8Array>;
-  /** Returns fewer bytes only at the end. It blocks, because there may be millions of small reads. */
+  /**
+   * Call it only after a whole `read`. It returns fewer bytes only at the end. It blocks, because there may be millions
+   * of small reads.
+   */
   readonly readAt?: ((position: number, length: number) => Buffer) | undefined;
   close(): Promise<void>;
 };
 export type SeekableInput = Input & { readonly readAt: NonNullable<Input["readAt"]> };
+
+/** The temporary file cannot be written. This says nothing about the input. */
+export class CopyError extends UsageError {}
 
 const chunkBytes = 1_048_576;
 const cipherName = "aes-256-ctr";
@@ -27,9 +35,9 @@ const cipherBlockBytes = 16;
 
 /** @param file `-` is the standard input */
 export async function openInput(file: string): Promise<SeekableInput> {
-  if (file === "-") return await copyStream(process.stdin);
+  if (file === "-") return copyOnDemand(process.stdin);
   const handle = await open(file);
-  if (!(await handle.stat()).isFile()) return await copyStream(handle.createReadStream());
+  if (!(await handle.stat()).isFile()) return copyOnDemand(handle.createReadStream());
   return {
     read: () => readChunks(handle),
     readAt: (position, length) => readRange(handle, position, length),
@@ -37,46 +45,93 @@ export async function openInput(file: string): Promise<SeekableInput> {
   };
 }
 
-/** @param memoryBytesMax only what exceeds this goes to a temporary file */
+/** Copies the whole stream at once. */
 export async function copyStream(
   stream: AsyncIterable<Uint8Array>,
-  memoryBytesMax = 64 * 1_048_576,
+  memoryBytesMax?: number,
 ): Promise<SeekableInput> {
-  const key = randomBytes(32);
-  const cipher = createCipheriv(cipherName, key, encodeCounter(0));
-  const memoryChunks: Uint8Array[] = [];
-  let bytes = 0;
-  let overflowFile: FileHandle | null = null;
+  const copy = createCopy(memoryBytesMax);
   try {
-    for await (const chunk of stream) {
-      bytes += chunk.length;
-      if (bytes <= memoryBytesMax) memoryChunks.push(chunk);
-      else {
-        overflowFile ??= await openUnnamed().catch(failToCopy);
-        await overflowFile.appendFile(cipher.update(chunk)).catch(failToCopy);
-      }
-    }
+    for await (const chunk of stream) await copy.append(chunk);
   } catch (error) {
-    await overflowFile?.close();
+    await copy.close();
     throw error;
   }
-  const memory = Buffer.concat(memoryChunks.splice(0));
+  return toInput(copy, async () => undefined);
+}
+
+/** Copies only as much as has been read, so that a wrong input is refused before the rest of it fills a disk. */
+export function copyOnDemand(stream: Readable, memoryBytesMax?: number): SeekableInput {
+  const copy = createCopy(memoryBytesMax);
+  const chunks: AsyncIterator<Uint8Array> = stream[Symbol.asyncIterator]();
+  let filling = Promise.resolve();
+  async function fill(bytes: number): Promise<void> {
+    while (copy.size() < bytes) {
+      const { done, value } = await chunks.next();
+      if (done === true) return;
+      await copy.append(value);
+    }
+  }
   return {
-    readAt(position, length) {
-      const head = memory.subarray(position, position + length);
+    ...toInput(copy, (bytes) => {
+      filling = filling.then(() => fill(bytes));
+      return filling;
+    }),
+    async close() {
+      stream.destroy();
+      await filling.catch(() => undefined);
+      await copy.close();
+    },
+  };
+}
+
+/** @param fill resolves once the copy has that many bytes, or is complete */
+function toInput(
+  { readAt, close }: ReturnType<typeof createCopy>,
+  fill: (bytes: number) => Promise<void>,
+): SeekableInput {
+  return {
+    readAt,
+    close,
+    async *read() {
+      for (let position = 0; ; position += chunkBytes) {
+        await fill(position + chunkBytes);
+        const chunk = readAt(position, chunkBytes);
+        if (chunk.length === 0) return;
+        yield chunk;
+      }
+    },
+  };
+}
+
+/** @param memoryBytesMax only what exceeds this goes to a temporary file */
+function createCopy(memoryBytesMax = 64 * 1_048_576) {
+  const key = randomBytes(32);
+  const cipher = createCipheriv(cipherName, key, encodeCounter(0));
+  // The system provides only the pages that are written.
+  const memory = Buffer.allocUnsafeSlow(memoryBytesMax);
+  let bytes = 0;
+  let overflowFile: FileHandle | null = null;
+  return {
+    size: () => bytes,
+    async append(chunk: Uint8Array): Promise<void> {
+      const head = chunk.subarray(0, Math.max(0, memory.length - bytes));
+      if (head.length > 0) memory.set(head, bytes);
+      if (head.length < chunk.length) {
+        overflowFile ??= await openUnnamed().catch(failToCopy);
+        await overflowFile.appendFile(cipher.update(chunk.subarray(head.length))).catch(failToCopy);
+      }
+      bytes += chunk.length;
+    },
+    readAt(position: number, length: number): Buffer {
+      const head = memory.subarray(position, Math.min(position + length, bytes));
       if (overflowFile === null || head.length === length) return head;
       const start = Math.max(0, position - memory.length);
       const skipped = start % cipherBlockBytes;
       const encrypted = readRange(overflowFile, start - skipped, skipped + length - head.length);
       const decipher = createDecipheriv(cipherName, key, encodeCounter(start - skipped));
-      return Buffer.concat([head, decipher.update(encrypted).subarray(skipped)]);
-    },
-    async *read() {
-      for (let offset = 0; offset < memory.length; offset += chunkBytes)
-        yield memory.subarray(offset, offset + chunkBytes);
-      if (overflowFile === null) return;
-      const decipher = createDecipheriv(cipherName, key, encodeCounter(0));
-      for await (const chunk of readChunks(overflowFile)) yield decipher.update(chunk);
+      const tail = decipher.update(encrypted).subarray(skipped);
+      return head.length === 0 ? tail : Buffer.concat([head, tail]);
     },
     close: async () => await overflowFile?.close(),
   };
@@ -107,7 +162,7 @@ async function openUnnamed(): Promise<FileHandle> {
 }
 
 function failToCopy(error: unknown): never {
-  throw new Error(
+  throw new CopyError(
     `cannot keep a copy of the input in ${tmpdir()}: ${describeError(error)}; set TMPDIR to a folder with room for it, or restore from a file`,
   );
 }

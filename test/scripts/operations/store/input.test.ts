@@ -5,7 +5,8 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
-import { copyStream } from "../../../../scripts/operations/store/input.ts";
+import { copyOnDemand, copyStream } from "../../../../scripts/operations/store/input.ts";
+import { readStart } from "../../../../scripts/operations/store/otherFormats.ts";
 import { restoreKeys } from "../../../../scripts/operations/store/restore.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
@@ -16,12 +17,17 @@ function useTemporaryFolder(folder: string): void {
   onTestFinished(() => void vi.unstubAllEnvs());
 }
 
-test.each([0, 2_500, 10_000])(
-  "a pipe can be read twice and at any position with %i bytes of memory, and leaves no file",
-  async (memoryBytesMax) => {
+test.each(
+  [0, 2_500, 10_000].flatMap((bytes) => [
+    [bytes, copyStream] as const,
+    [bytes, copyOnDemand] as const,
+  ]),
+)(
+  "a pipe can be read twice and at any position with %i bytes of memory, and leaves no file (%o)",
+  async (memoryBytesMax, copy) => {
     const folder = temporaryFolder();
     useTemporaryFolder(folder);
-    const input = await copyStream(Readable.from(chunks), memoryBytesMax);
+    const input = await copy(Readable.from(chunks), memoryBytesMax);
     expect(await buffer(input.read())).toEqual(Buffer.concat(chunks));
     expect(await buffer(input.read())).toEqual(Buffer.concat(chunks));
     for (const position of [0, 1_999, 2_002, 2_019, 4_990]) {
@@ -36,6 +42,19 @@ test.each([0, 2_500, 10_000])(
 test("a pipe that does not fit into memory is refused if no temporary file can be written", async () => {
   useTemporaryFolder(join(temporaryFolder(), "missing"));
   await expect(copyStream(Readable.from(chunks), 2_500)).rejects.toThrow("set TMPDIR");
+});
+
+test("only the start of an endless pipe is copied, if only its start is read", async () => {
+  useTemporaryFolder(join(temporaryFolder(), "missing"));
+  const pipe = new Readable({
+    read() {
+      this.push(Buffer.alloc(65_536, "a"));
+    },
+  });
+  const input = copyOnDemand(pipe);
+  expect(await readStart(input)).toMatch(/^a+$/);
+  await input.close();
+  expect(pipe.destroyed).toBe(true);
 });
 
 test("a restore reads no more than one transaction's keys ahead", async () => {
