@@ -5,6 +5,7 @@ import { isRetryable, readProblem } from "../../node/client/problem.ts";
 import { describeError } from "../lib/failure.ts";
 import { type Failover, MemberError, NoMemberError } from "./failover.ts";
 import { isIdentified, requireMember } from "./identify.ts";
+import { explainProxyStatus, refusalStatuses } from "./proxyStatus.ts";
 import { memberUrl, NotMemberError } from "./request.ts";
 import { isSelfSigned } from "./tls.ts";
 import { defaultTransport, isConnectionRefused } from "./transport.ts";
@@ -20,13 +21,29 @@ export function openClient(members: readonly string[], token: string | undefined
     // The client discovers further members from the contract's list, so only the given URLs can be wrong.
     const member = members.find((url) => String(input).startsWith(withTrailingSlash(url)));
     try {
-      return await fetchChecked(member, input, init);
+      const response = await fetchChecked(member, input, init);
+      await throwIfProxyRefuses(new URL(String(input)), init, response);
+      return response;
     } catch (error) {
       throw toPermanentError(error, members) ?? error;
     }
   }
 
   return createClient({ members, fetch: fetchFromMember, ...(token !== undefined && { token }) });
+}
+
+async function throwIfProxyRefuses(
+  url: URL,
+  init: RequestInit | undefined,
+  response: Response,
+): Promise<void> {
+  const { status, headers, body } = response;
+  if (!refusalStatuses.includes(status) || headers.get("content-type")?.includes("json")) return;
+  await body?.cancel();
+  const { size } = await new Response(init?.body).blob();
+  throw new DoNotRetryError(
+    `status ${status} and no JSON: ${explainProxyStatus(url, status, size)}`,
+  );
 }
 
 function withTrailingSlash(url: string): string {

@@ -31,11 +31,14 @@ export async function openTunnel(proxy: URL, target: URL, signal?: AbortSignal):
   });
   if (statusCode >= 200 && statusCode < 300) return socket;
   socket.destroy();
-  const remedy =
-    statusCode === 407
-      ? "expected its user and password in HTTPS_PROXY"
-      : "if that host needs no proxy, add it to NO_PROXY";
   throw new Error(
-    `the proxy ${origin} responded with status ${statusCode} for ${authority}; ${remedy}`,
+    `the proxy ${origin} responded with status ${statusCode} for ${authority}; ${adviseOnProxy(statusCode, "HTTPS_PROXY")}`,
   );
+}
+
+/** Some proxies respond to a wrong password with 401. */
+export function adviseOnProxy(status: number, variable: string): string {
+  return status === 401 || status === 407
+    ? `expected its user and password in ${variable}`
+    : "check that the host is running, and add it to NO_PROXY if it needs no proxy";
 }

@@ -25,10 +25,29 @@ export type RequestOptions = Omit<https.RequestOptions, "headers"> & {
  */
 export function openRequest(url: URL, options: RequestOptions = {}): http.ClientRequest {
   const isSecure = url.protocol === "https:";
-  const skipsProxy = getProxyVariables(url) !== undefined && findProxy(url) === null;
-  return (isSecure ? https : http).request(url, {
+  const proxy = findProxy(url);
+  const skipsProxy = getProxyVariables(url) !== undefined && proxy === null;
+  const request = (isSecure ? https : http).request(url, {
     ...(skipsProxy && { agent: isSecure ? directAgents.secure : directAgents.plain }),
     ...options,
     headers: { ...clientHeaders, ...options.headers },
   });
+  if (proxy !== null && options.agent === undefined)
+    request.on("error", (error) => nameProxy(error, proxy));
+  return request;
+}
+
+/** The only connection that a request opens is the one to its proxy, so a failure to open it is the proxy's. */
+function nameProxy(error: NodeJS.ErrnoException, proxy: URL): void {
+  // If all addresses of a host fail, there is one error for each.
+  const causes: readonly NodeJS.ErrnoException[] =
+    error instanceof AggregateError ? error.errors : [error];
+  const isProxyFault = causes.every(
+    ({ code, syscall = "" }) =>
+      code === "ERR_PROXY_TUNNEL" || ["connect", "getaddrinfo"].includes(syscall),
+  );
+  if (!isProxyFault) return;
+  // Node.js may repeat the proxy's URL with its password.
+  const reasons = causes.map(({ message }) => message.replace(/ via \S+(?=: |$)/, ""));
+  error.message = `the proxy ${proxy.origin}: ${reasons.join(", ")}`;
 }

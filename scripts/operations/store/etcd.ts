@@ -4,6 +4,7 @@ import { createSecureContext } from "node:tls";
 import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
 import { readPem } from "../../../node/src/lib/textFile.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
+import { explainProxyStatus } from "../../clusterAccess/proxyStatus.ts";
 import { memberUrl, unavailableStatuses } from "../../clusterAccess/request.ts";
 import { pinAdvice } from "../../clusterAccess/tls.ts";
 import {
@@ -282,8 +283,10 @@ function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown
 function describeRefusal(response: HttpResponse): string {
   const { url, status } = response;
   const fields = response.body;
-  if (fields === null)
-    return `${url} responded with status ${status} and no JSON: ${explainStatus(response)}`;
+  if (fields === null) {
+    const explanation = explainProxyStatus(new URL(url), status, response.sentBytes);
+    return `${url} responded with status ${status} and no JSON: ${explanation ?? "is it an etcd client URL?"}`;
+  }
   const { error, message, detail, code } = fields;
   if (code === "request.unknownPath" && String(detail).includes("/last-signed"))
     return `${url} runs a release that does not keep its last signed state: restore the last backup`;
@@ -296,18 +299,6 @@ function describeRefusal(response: HttpResponse): string {
     return `${url}: permissions are on: expected --user or --token`;
   const isUnauthenticated = reason.includes("user name is empty");
   return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
-}
-
-/** Members respond with JSON, so another server or a proxy has sent this status. */
-function explainStatus({ status, sentBytes }: HttpResponse): string {
-  if (status === 413) {
-    const size = `${Math.ceil(sentBytes / 1_048_576)} MiB`;
-    return `a proxy refuses a request of ${sentBytes} bytes; expected it to allow at least ${size}, which in nginx is client_max_body_size`;
-  }
-  if ([401, 403, 407].includes(status))
-    return "a proxy refuses access; if it needs a password, put user:password@ into its URL";
-  if (unavailableStatuses.includes(status)) return "a proxy cannot reach the member";
-  return "is it an etcd client URL?";
 }
 
 function parseJsonObject(text: string): JsonObject | null {

@@ -163,10 +163,29 @@ test("a proxy that refuses, or is down, is named in the error", async () => {
   expect(await getThrough(down)).toBe(`the proxy http://${down}: connect ECONNREFUSED ${down}`);
 });
 
+test.each(Object.entries(clients))(
+  "%s names a failing proxy, but not its password",
+  async (_, send) => {
+    const { address } = await startProxy();
+    const down = `127.0.0.1:${await findUnusedPort()}`;
+    const sendThrough = (proxy: string, scheme: string) => {
+      const url = `http://ops:wrong@${proxy}`;
+      const restore = setGlobalProxyFromEnv({ HTTP_PROXY: url, HTTPS_PROXY: url });
+      return send(`${scheme}://server.invalid`).catch(describeError).finally(restore);
+    };
+    for (const scheme of ["http", "https"])
+      expect(await sendThrough(down, scheme)).toContain(`the proxy http://${down}: connect E`);
+    const refusal = await sendThrough(address, "https");
+    expect(refusal).toMatch(new RegExp(`the proxy http://${address}.* 407`));
+    expect(refusal).not.toContain("wrong");
+  },
+);
+
 test.each([
   ["", "a.example", true],
   ["*", "a.example", false],
   ["b.example, A.example", "a.example", false],
+  ["b.example a.example", "a.example", false],
   ["example", "a.example", false],
   [".example", "a.example", false],
   ["*.example", "a.example", false],
@@ -198,6 +217,22 @@ test.each([
   await expect(etcd.request("kv/put", { value: "v".repeat(1_200_000) })).rejects.toThrow(
     explanation,
   );
+});
+
+test("a refusal names the password in the member's URL, or the proxy of HTTP_PROXY", async () => {
+  const url = await serveHttp((_request, response) => response.writeHead(401).end("<html></html>"));
+  const callWithEachClient = (member: string) =>
+    Promise.all([
+      openClient([member], undefined).service().call("GET /flags").catch(describeError),
+      openEtcd({ url: member, pin: null, user: null })
+        .then((etcd) => etcd.request("kv/range", {}))
+        .catch(describeError),
+    ]);
+  for (const problem of await callWithEachClient(url.replace("//", "//ops:wrong@")))
+    expect(problem).toContain("a proxy refuses access with this user and password");
+  onTestFinished(setGlobalProxyFromEnv({ HTTP_PROXY: url }));
+  for (const problem of await callWithEachClient("http://member.invalid"))
+    expect(problem).toContain(`the proxy ${url}; expected its user and password in HTTP_PROXY`);
 });
 
 test("an intermediate authority is trusted by itself, and its sibling is not", async () => {
