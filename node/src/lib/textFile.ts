@@ -17,6 +17,7 @@ const mebibyte = 1_048_576;
 const inputBytesMax = 16 * mebibyte;
 /** Enough for a line with the largest value that etcd stores, in base64. */
 const lineLengthMax = 64 * mebibyte;
+const jsonMarksMax = 1_000_000;
 const chunkBytes = 65_536;
 
 /**
@@ -167,8 +168,20 @@ function formatPosition(text: string, offset: number): string {
   return `line ${lines.length}, column ${(lines.at(-1) ?? "").length + 1}`;
 }
 
+/** Parsed JSON with many small values takes thirty times the memory of its text. @throws TextError */
+export function requireFewJsonValues(text: string): void {
+  const marks = /[,[{]/g;
+  for (let count = 0; marks.test(text); count += 1) {
+    if (count === jsonMarksMax)
+      throw new TextError(
+        `it is too large; expected at most ${jsonMarksMax} commas and opening brackets`,
+      );
+  }
+}
+
 /** @throws TextError with line and column. It quotes one character only, since the text may hold secrets. */
 export function parseJsonText(text: string): unknown {
+  requireFewJsonValues(text);
   try {
     return JSON.parse(text);
   } catch {

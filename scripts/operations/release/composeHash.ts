@@ -12,7 +12,7 @@ import {
   findForbiddenHostVariables,
   hostSettableVariables,
 } from "../../../node/src/config/hostVariables.ts";
-import { splitLines } from "../../../node/src/lib/textFile.ts";
+import { requireFewJsonValues, splitLines } from "../../../node/src/lib/textFile.ts";
 
 /** @returns 64 hex digits, without 0x, as dstack spells it */
 export function computeComposeHash(file: Uint8Array): string {
@@ -59,7 +59,9 @@ export function parseAppCompose(file: Uint8Array): Readonly<Record<string, unkno
   let content: unknown;
   try {
     // A byte order mark is not stripped, so parsing fails. The guest's parser does not accept one either.
-    content = JSON.parse(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(file));
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(file);
+    requireFewJsonValues(text);
+    content = JSON.parse(text);
   } catch (error) {
     throw refuse(error instanceof Error ? error.message : String(error));
   }

@@ -3,6 +3,7 @@
  * follows YAML 1.2. A value that the two read differently is refused, because its author may have meant either.
  */
 import { LineCounter, parseDocument, type Scalar, type ScalarTag, visit } from "yaml";
+import { findYamlExcess } from "../../lib/yamlSize.ts";
 
 /** Compose reads a file mode such as 0440 as an octal number, which YAML 1.2 no longer does. */
 const octal: ScalarTag = {
@@ -27,6 +28,8 @@ const lengthMax = 1_048_576;
 /** Resolves the anchors. @throws Error with the first problem, and its line */
 export function parseComposeYaml(text: string): unknown {
   if (text.length > lengthMax) throw new Error("it is too large; expected at most 1 MiB");
+  const excess = findYamlExcess(text);
+  if (excess !== null) throw new Error(excess);
   const lineCounter = new LineCounter();
   const document = parseDocument(text, {
     merge: true,

@@ -4,7 +4,7 @@
  */
 
 import { pipeline } from "node:stream/promises";
-import { linesIn } from "../../../node/src/lib/textFile.ts";
+import { linesIn, requireFewJsonValues } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { writeNewFile } from "../../lib/newFile.ts";
@@ -147,6 +147,7 @@ function isBase64(text: unknown): text is string {
 }
 
 function parseLine(text: string, number: number): object {
+  requireFewJsonValues(text);
   try {
     return Object(JSON.parse(text));
   } catch {

@@ -1,13 +1,16 @@
 /** Refuses YAML whose aliases multiply. Compose expands them without a limit, so a few lines can occupy it for hours. */
 import { isAlias, isCollection, isNode, isPair, parseAllDocuments } from "yaml";
 import { UsageError } from "../../../lib/command.ts";
+import { findYamlExcess } from "../../../lib/yamlSize.ts";
 
 const valuesMax = 100_000;
-/** The parser needs about a hundred times the memory of its text. Longer files have only the time limit. */
+/** The parser needs much memory for long scalars too. Longer files have only the time limit. */
 const checkedLengthMax = 1_048_576;
 
 /** Every other problem of the text is left to Compose. @throws UsageError */
 export function requireFewAliases(path: string, text: string): void {
+  const excess = findYamlExcess(text);
+  if (excess !== null) throw new UsageError(`--file ${path}: ${excess}`);
   if (!text.includes("*") || text.length > checkedLengthMax) return;
   const valuesByAnchor = new Map<string, number>();
 

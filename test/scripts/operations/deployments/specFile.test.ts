@@ -63,6 +63,15 @@ test("aliases that multiply are refused before Compose expands them, and ordinar
   expect(content).toEqual({ services: {} });
 });
 
+test.each([
+  ["compose.yaml", `x: [${"1,".repeat(150_000)}]`, "200000 tokens of YAML"],
+  ["spec.json", `[${"{},".repeat(500_000)}{}]`, "1000000 commas and opening brackets"],
+])("%s with too many small values is refused before it is parsed", async (name, text, limit) => {
+  await expect(readSpecFile(createFile(name, text, "exit 1"))).rejects.toThrow(
+    `it is too large; expected at most ${limit}`,
+  );
+});
+
 test("output of Compose that never ends is refused for its size", async () => {
   const file = createFile("compose.yaml", "services:", "/bin/cat /dev/zero");
   await expect(readSpecFile(file)).rejects.toThrow("Compose expands it to more than 64 MiB");
