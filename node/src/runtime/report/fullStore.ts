@@ -1,4 +1,4 @@
-/** Logs when the store exceeds a quota, and when it has room again. Clients only see `database space exceeded`. */
+/** Logs by how much the store exceeds a quota, and when it has room again. Clients only see `database space exceeded`. */
 import type { Usage } from "../../stateMachine/quota.ts";
 import type { Log } from "../ports.ts";
 
@@ -23,7 +23,8 @@ const wayBack =
 const pauseMs = 10_000;
 
 export function createFullStoreLog({ measure, isConversionHeld, nowMs, log }: FullStoreLogOptions) {
-  const wasFull = { memory: false, disk: false };
+  /** The size in the last line that was logged; null while the store is within that quota. */
+  const loggedBytes: Record<"memory" | "disk", number | null> = { memory: null, disk: null };
   let pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   return {
@@ -33,8 +34,12 @@ export function createFullStoreLog({ measure, isConversionHeld, nowMs, log }: Fu
       for (const { kind, remedy } of quotas) {
         const { liveBytes: usedBytes, quotaBytes } = usages[kind];
         const isFull = usedBytes > quotaBytes;
-        if (isFull === wasFull[kind]) continue;
-        wasFull[kind] = isFull;
+        const logged = loggedBytes[kind];
+        // A member that replays its log passes the quota on the way, so its first line understates the size.
+        const hasChanged =
+          logged === null ? isFull : !isFull || Math.abs(usedBytes - logged) > quotaBytes / 100;
+        if (!hasChanged) continue;
+        loggedBytes[kind] = isFull ? usedBytes : null;
         pausedUntilMs = nowMs() + pauseMs;
         const fields = { usedBytes, quotaBytes };
         const advice = `delete keys, or ${remedy}${isConversionHeld() ? wayBack : ""}`;

@@ -39,6 +39,13 @@ test.each([
   },
 );
 
+test("the size is logged again when it has changed, so that the last line says how much to delete", () => {
+  const { log, change } = open();
+  for (const [step, memory] of [102, 146, 146, 130].entries())
+    change({ ms: step * 60_000, memory });
+  expect(log.error.mock.calls.map(([{ usedBytes }]) => usedBytes)).toEqual([102, 146, 130]);
+});
+
 test("a store that hovers at its quota does not flood the log", () => {
   const { log, change } = open();
   for (let ms = 0; ms < 10_000; ms += 100) change({ ms, disk: ms % 200 === 0 ? 101 : 99 });
