@@ -198,9 +198,12 @@ function readServicesOn(value: string): "all" | string[] | undefined {
   return names.some((name) => ["", "all", "none"].includes(name)) ? undefined : names;
 }
 
-/** `age-keygen -y` prints the recipients of several keys on several lines. */
+/** `age-keygen -y` prints the recipients of several keys on several lines, and age's files of recipients have comments. */
 export function splitRecipients(value: string): string[] {
-  return value.trim().split(/\s*[,\n]\s*/);
+  return value
+    .replace(/^\s*#.*/gm, "")
+    .trim()
+    .split(/\s*[,\n]\s*/);
 }
 
 function readRecipients(value: string): string[] | undefined {

@@ -1,5 +1,7 @@
 /** Parses the NAME=VALUE arguments that apply to all nodes of a cluster. */
+
 import { InvalidArgumentError } from "commander";
+import { splitRecipients } from "../../../node/src/config/schema.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
 
@@ -16,5 +18,12 @@ export function collectValues(text: string, previous: ClusterValues = {}): Clust
     throw new InvalidArgumentError(`Its ${checksumProblem}.`);
   // Nodes of earlier releases take only commas.
   const hasLines = name.endsWith("_RECIPIENTS") && value.includes("\n");
-  return { ...previous, [name]: hasLines ? value.trim().replace(/[\s,]+/g, ",") : value };
+  return {
+    ...previous,
+    [name]: hasLines
+      ? splitRecipients(value)
+          .join(",")
+          .replace(/[\s,]+/g, ",")
+      : value,
+  };
 }

@@ -6,14 +6,17 @@ import { collectValues } from "../../../scripts/commands/shared/clusterValues.ts
 
 const createRecipient = async () => identityToRecipient(await generateIdentity());
 
-test.each(["\n", "\r\n", ",\n"])("recipients may be separated by %j", async (separator) => {
-  const recipients = [await createRecipient(), await createRecipient()];
-  const text = `${recipients.join(separator)}\n`;
-  expect(schema.shape.BACKUP_RECIPIENTS.parse(text)).toEqual(recipients);
-  expect(collectValues(`BACKUP_RECIPIENTS=${text}`)).toEqual({
-    BACKUP_RECIPIENTS: recipients.join(","),
-  });
-});
+test.each(["\n", "\r\n", ",\n", "\n\n# Anna, operations\n"])(
+  "recipients may be separated by %j",
+  async (separator) => {
+    const recipients = [await createRecipient(), await createRecipient()];
+    const text = `${recipients.join(separator)}\n`;
+    expect(schema.shape.BACKUP_RECIPIENTS.parse(text)).toEqual(recipients);
+    expect(collectValues(`BACKUP_RECIPIENTS=${text}`)).toEqual({
+      BACKUP_RECIPIENTS: recipients.join(","),
+    });
+  },
+);
 
 test("a plugin's recipient is refused with the form that works for a hardware token", async () => {
   await expect(createEncrypter([`age1yubikey1${"q".repeat(59)}`])).rejects.toThrow(
