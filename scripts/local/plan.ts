@@ -33,6 +33,9 @@ export function planCluster(
 ): Omit<ClusterRecord, "socketDir"> {
   const basePort = options.basePort ?? existing?.basePort ?? defaults.basePort;
   const tls = options.tls ?? existing?.tls ?? defaults.tls;
+  const tlsVariable = ["TLS_CERT", "CLIENT_CA"].find((name) => process.env[name]);
+  if (tlsVariable !== undefined && !tls)
+    throw new StartError(`${tlsVariable} is set, but the cluster has no TLS; expected --tls`);
   const deployed = existing?.deployment ?? null;
   const resumed = deployed === null ? null : existing;
   if (resumed !== null) requireSameNodeCount(resumed, options, layout);

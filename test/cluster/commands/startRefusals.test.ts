@@ -57,6 +57,13 @@ test("a missing anvil is reported before anything starts", async () => {
   expect(existsSync(place.dataDir)).toBe(false);
 });
 
+test("a certificate without --tls is refused before anything starts", async () => {
+  const place = await reserveLocation();
+  const { code, output } = await runScript("start", startArgs(place), { TLS_CERT: "node.pem" });
+  expect(output).toContain("TLS_CERT is set, but the cluster has no TLS; expected --tls");
+  expect(code).toBe(1);
+});
+
 test("a node count that differs from the data directory's is refused", async () => {
   const place = await usedPlace();
   const { code, output } = await runScript("start", startArgs(place, "--nodes", "5"));
