@@ -2,7 +2,7 @@
 import { DoNotRetryError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
-import { describeError } from "../lib/failure.ts";
+import { describeError, isUnknownAuthority } from "../lib/failure.ts";
 import { type Failover, MemberError, NoMemberError } from "./failover.ts";
 import { isIdentified, requireMember } from "./identify.ts";
 import { explainProxyStatus, refusalStatuses } from "./proxyStatus.ts";
@@ -73,7 +73,8 @@ function toPermanentError(error: unknown, members: readonly string[]): DoNotRetr
   }
   // Once the cluster has responded, a refused connection means that a member is restarting.
   const isWrongAddress = isConnectionRefused(error) && !members.some(isIdentified);
-  const isPermanent = isWrongAddress || error instanceof NotMemberError;
+  const isPermanent =
+    isWrongAddress || isUnknownAuthority(error) || error instanceof NotMemberError;
   return isPermanent ? new DoNotRetryError(describeError(error)) : null;
 }
 

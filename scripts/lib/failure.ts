@@ -16,6 +16,8 @@ export function describeError(error: unknown): string {
   if (message === "") return getErrorMessage(error);
   // This is all that `fetch` says, whatever the reason.
   if (message === "fetch failed" && error.cause !== undefined) return describeError(error.cause);
+  if (isUnknownAuthority(error))
+    return `${message.replace(nodeAdvicePattern, "")}; to trust your own authority, name the file of its root in NODE_EXTRA_CA_CERTS`;
   const { [code]: explanation } = systemErrors;
   if (explanation === undefined) return message.replace(nodeAdvicePattern, "");
   if (syscall === "mkdir" && code === "ENOENT") {
@@ -23,6 +25,16 @@ export function describeError(error: unknown): string {
   }
   if (syscall === "kill") return `a process belongs to another user: ${explanation}`;
   return path === undefined ? message : `${path}: ${explanation}`;
+}
+
+/** Whether a server's certificate comes from an authority that is not trusted. */
+export function isUnknownAuthority(error: unknown): boolean {
+  const codes = [
+    "SELF_SIGNED_CERT_IN_CHAIN",
+    "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+    "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+  ];
+  return error instanceof Error && "code" in error && codes.includes(String(error.code));
 }
 
 /** Matches Node.js's advice about its own command-line options, which users of this program cannot set. */

@@ -235,6 +235,14 @@ test("a refusal names the password in the member's URL, or the proxy of HTTP_PRO
     expect(problem).toContain(`the proxy ${url}; expected its user and password in HTTP_PROXY`);
 });
 
+test("a server with an unknown authority is not retried, and the error says how to trust it", async () => {
+  const authority = await createAuthority("CN=company");
+  const leaf = await authority.issue({ subject: "CN=localhost", isForServers: true });
+  const url = `https://127.0.0.1:${await listenLocally(createSecureServer(leaf))}`;
+  const call = openClient([url], undefined).service().call("GET /flags", { timeoutMs: 3_600_000 });
+  await expect(call).rejects.toThrow("name the file of its root in NODE_EXTRA_CA_CERTS");
+});
+
 test("an intermediate authority is trusted by itself, and its sibling is not", async () => {
   resolveNamesTo("127.0.0.1");
   const root = await createAuthority("CN=company");
