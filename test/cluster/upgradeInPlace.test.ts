@@ -51,6 +51,7 @@ test(
         expect((await get(`${cluster.urls[0]}${path}`, patienceMs)).status, path).toBe(200);
       await symlink(resolve("node_modules"), join(root, "node_modules"));
       await checkOutCurrent(root);
+      await expectUnfinishedInstallationRefused(cluster, root);
       // The next release's verifier does not respond to this release's nodes.
       await replaceText(
         join(root, "node/src/tee/quote/quoteSignaturesMain.ts"),
@@ -115,6 +116,20 @@ async function upgradeUnderLoad(
       await waitForWrites();
     }
   });
+}
+
+async function expectUnfinishedInstallationRefused({ run, urls }: LocalCluster, root: string) {
+  const added = join(root, "node/src/added.ts");
+  const manifestFile = join(root, "package.json");
+  await writeFile(added, 'import "not-installed";');
+  await replaceText(
+    manifestFile,
+    '"dependencies": {',
+    '"dependencies": { "not-installed": "1.0.0",',
+  );
+  await expect(run("fault", "restart", "1")).rejects.toThrow("not-installed is missing");
+  expect((await get(`${urls[0]}/livez`, patienceMs)).status).toBe(200);
+  await checkOutCurrent(root);
 }
 
 /** Replaces the binary with a new file, as `npm ci` does. */

@@ -3,6 +3,7 @@
  * programs, the console, and packages that few nodes need. With a copy, these are still the files of its own release
  * after `git pull` or `npm install`. A restarted node gets a copy of whatever is installed then.
  */
+import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { Command } from "../../lib/child.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
@@ -36,6 +37,17 @@ export function startNodesFromCopies(supervisor: Supervisor, folder: string): Su
       return supervisor.start({ ...service, command: moveToCopy(service.command, copy) });
     },
   };
+}
+
+/**
+ * Makes the copy before a node is stopped for a restart. So an unfinished installation stops no node, and the node is not
+ * down during the copying.
+ *
+ * @throws StartError
+ */
+export async function prepareCopy(folder: string): Promise<void> {
+  // Without the folder, the cluster's `start` makes no copies.
+  if (existsSync(folder)) await makeCopy(folder);
 }
 
 async function makeCopy(folder: string): Promise<string> {
