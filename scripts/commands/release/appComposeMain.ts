@@ -1,5 +1,7 @@
 /** Writes the app-compose.json of a cluster, and prints its compose hash. */
-import { readFile, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { findSecrets, findValueProblems } from "../../operations/release/appCompose.ts";
@@ -17,7 +19,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const file = new TextEncoder().encode(
     await renderReleaseAppCompose(options, values, extraServices),
   );
-  const previousHash = await readComposeHash(output);
+  const previousHash = readComposeHash(output);
   await writeFile(output, file);
   for (const secret of findSecrets(values)) printError(`warning: ${secret}`);
   const composeHash = computeComposeHash(file);
@@ -32,9 +34,6 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** @returns `null` if there is no such file */
-async function readComposeHash(file: string): Promise<string | null> {
-  return readFile(file).then(computeComposeHash, (error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return null;
-    throw error;
-  });
+function readComposeHash(file: string): string | null {
+  return existsSync(file) ? computeComposeHash(readBytes(file)) : null;
 }

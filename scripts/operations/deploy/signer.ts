@@ -154,6 +154,9 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
   if (wallet === null) return null;
   const { toAccount } = await import("viem/accounts");
   const { keystore = options.account, passwordFile = "" } = options;
+  // `cast` reads these files without a limit. A pipe must be left to it.
+  for (const file of [options.keystore, passwordFile])
+    if (file && statSync(file, { throwIfNoEntry: false })?.isFile()) readBytes(file);
   const input =
     keystore === undefined || passwordFile !== "" ? null : await openPasswordFile(keystore);
   const password = input === null ? [] : ["--password-file", "/dev/stdin"];
