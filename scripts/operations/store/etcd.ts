@@ -13,6 +13,7 @@ import {
   isConnectionRefused,
   type Transport,
 } from "../../clusterAccess/transport.ts";
+import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 
 export type Member = {
@@ -298,7 +299,7 @@ function describeRefusal(response: HttpResponse): string {
   if (reason.startsWith("no token"))
     return `${url}: permissions are on: expected --user or --token`;
   const isUnauthenticated = reason.includes("user name is empty");
-  return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
+  return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token, or a --cert that the member accepts" : ""}`;
 }
 
 function parseJsonObject(text: string): JsonObject | null {
@@ -315,10 +316,15 @@ function openTransport({ url, pin }: Member, { cacert, cert, key }: Access): Tra
   const files = Object.entries({ ca: cacert, cert, key }).flatMap(([name, file]) =>
     file === undefined ? [] : [[name, readPem(file)]],
   );
-  const secureContext = createSecureContext({
-    ...Object.fromEntries(files),
-    // As in curl and etcdctl, each listed authority is trusted by itself, even if it is not a root.
-    allowPartialTrustChain: cacert !== undefined,
-  });
-  return createTransport({ pin, secureContext, keepAlive: true });
+  try {
+    const secureContext = createSecureContext({
+      ...Object.fromEntries(files),
+      // As in curl and etcdctl, each listed authority is trusted by itself, even if it is not a root.
+      allowPartialTrustChain: cacert !== undefined,
+    });
+    return createTransport({ pin, secureContext, keepAlive: true });
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== "ERR_OSSL_X509_KEY_VALUES_MISMATCH") throw cause;
+    throw new UsageError(`--key ${key}: expected the key of the certificate ${cert}`, { cause });
+  }
 }
