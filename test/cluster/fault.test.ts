@@ -47,13 +47,16 @@ test("clone, RPC, clock and link faults can be injected, shown and healed", asyn
     "is already running; `fault heal` stops it",
   );
   expect(processNames()).toContain(`node${clonedFollower}-clone`);
-  await fault("heal");
+  const lastLeader = findLeader(await fault("heal"));
   expect(processNames()).toHaveLength(5);
 
+  const fetchTerm = async (number: number) =>
+    (await getJson<Status>(`${getUrl(faultsBasePort, number)}/status`)).term;
+  const lastTerm = await fetchTerm(lastLeader);
   const lied = await fault("lies", "leader", "leader");
-  const liar = lied.after.findIndex((row) => row.includes("RPC lies about the leader")) + 1;
+  expect(lied.after.filter((row) => row.includes("RPC lies about the leader"))).toHaveLength(1);
   const second = findLeader(lied);
-  expect(second).not.toBe(liar);
+  expect(await fetchTerm(second)).toBeGreaterThan(lastTerm);
   expect(await increment(getUrl(faultsBasePort, second))).toBe(2);
   const healed = await fault("heal");
   expect(healed.output).not.toMatch(/after.*[(]RPC lies/);

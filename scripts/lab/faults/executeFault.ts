@@ -142,7 +142,11 @@ async function applyEnvironmentFault(
   await cluster.applyFault({ ...act, numbers });
   if (act.kind === "clock") return expectUnchanged(before);
   if (act.kind === "rpc") await waitForRpcFault(numbers, act.behaviour, context);
-  return expectOthersRegardless(numbers, before);
+  // A leader whose endpoint names another one gives way, however late it reads the chain.
+  const isDeposing = act.kind === "rpc" && act.behaviour === "lies-successor";
+  const leader = findLeader(before.nodes.filter(({ number }) => numbers.includes(number)));
+  const endedTerm = isDeposing ? leader?.status?.term : undefined;
+  return { ...expectOthersRegardless(numbers, before), endedTerm };
 }
 
 async function partition(

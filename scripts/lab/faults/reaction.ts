@@ -10,6 +10,8 @@ export type ExpectedState = {
   readonly unchecked: readonly number[];
   /** The node that should lead; `null`: any. */
   readonly leader: number | null;
+  /** A term in which nobody may lead any more. */
+  readonly endedTerm?: number | undefined;
   /** A human-readable reason why no service is expected, or `null` in the normal case. */
   readonly note: string | null;
 };
@@ -23,7 +25,7 @@ export function findUnmetExpectation(
   observation: Observation,
   expected: Omit<ExpectedState, "note">,
 ): string | null {
-  const { sides, unchecked, leader } = expected;
+  const { sides, unchecked, leader, endedTerm } = expected;
   // A node that was unhealthy before the fault may have recovered since, and may complete a quorum.
   const recovered = observation.nodes
     .filter((node) => node.trouble === null && !isImpaired(node))
@@ -38,8 +40,11 @@ export function findUnmetExpectation(
     );
   });
   if (unmet.length > 0) return unmet.join("; ");
-  if (leader !== null && findLeader(observation.nodes)?.number !== leader)
+  const current = findLeader(observation.nodes);
+  if (leader !== null && current?.number !== leader)
     return `${nodeName(leader)} is not the leader yet`;
+  if (current !== null && current.status?.term === endedTerm)
+    return `${nodeName(current.number)} still leads`;
   return findUnrecordedLeader(observation);
 }
 

@@ -42,6 +42,14 @@ test("a quorum that lost its leader has settled only once it has a new leader", 
   expect(findUnmetExpectation(settled, withAnyLeader([2, 3]))).toBeNull();
 });
 
+test("a cluster has not settled while a leader serves in a term that should end", () => {
+  const endedTerm = healthyObservation.nodes[0]?.status?.term ?? expect.fail();
+  const expected = { ...withAnyLeader([2, 3]), unchecked: [1], endedTerm };
+  expect(findUnmetExpectation(healthyObservation, expected)).toBe("node1 still leads");
+  const later = { ...expected, endedTerm: endedTerm - 1 };
+  expect(findUnmetExpectation(healthyObservation, later)).toBeNull();
+});
+
 test("a node that should serve but is down or unhealthy is reported by name", () => {
   const killed = withNode(healthyObservation, 3, down);
   expect(findUnmetExpectation(killed, withAnyLeader([1, 2, 3]))).toBe("node3 does not serve: down");
