@@ -145,7 +145,7 @@ async function applyEnvironmentFault(
   // A leader whose endpoint names another one gives way, however late it reads the chain.
   const isDeposing = act.kind === "rpc" && act.behaviour === "lies-successor";
   const leader = findLeader(before.nodes.filter(({ number }) => numbers.includes(number)));
-  const endedTerm = isDeposing ? leader?.status?.term : undefined;
+  const endedTerm = isDeposing ? (leader?.status?.term ?? undefined) : undefined;
   return { ...expectOthersRegardless(numbers, before), endedTerm };
 }
 
