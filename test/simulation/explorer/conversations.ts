@@ -104,6 +104,10 @@ function hearAll(draft: Draft, at: number, which: Heard): void {
   }
   for (const place of heard.values()) {
     if ((draft.machines[place] as Machine).replica.leadership === null) readContract(draft, place);
+    // A cold start names only the boots that the leader has a channel to. What it sends on that channel is lost.
+    const { boot } = draft.machines[place] as Machine;
+    const peer = (draft.machines[at] as Machine).replica.peers.get(boot.bootKey);
+    if (peer?.connected !== true) applyInput(draft, at, { kind: "connected", boot });
     for (const envelope of connect(draft, place, at)) {
       if (envelope.message.kind === "report") deliver(draft, envelope);
     }
