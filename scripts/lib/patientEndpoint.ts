@@ -10,18 +10,20 @@ import {
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
 import { withReadYourWrites } from "./readYourWrites.ts";
+import { withReportedBlockRetries } from "./reportedBlocks.ts";
 
 const retryDelayMs = { initial: 200, max: 2_000 } as const;
 /** Limits the retries of a call that is always refused while other calls succeed. */
 const triesMax = 60;
 
 /**
- * The endpoint of a command. It also copes with machines that are behind the command's own transactions.
+ * The endpoint of a command. It also copes with machines that lack a recent block, such as that of its own transaction.
  *
  * @param timeoutMs the timeout for each response, and also how long to retry while the endpoint refuses every call
  */
 export function createRetryingEndpoint(url: string, timeoutMs: number): Endpoint {
-  return withReadYourWrites(withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs));
+  const rpc = withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs);
+  return withReportedBlockRetries(withReadYourWrites(rpc));
 }
 
 /** Retries rate-limited calls. It gives up once no call at all has succeeded for `retryWindowMs`. */

@@ -22,12 +22,12 @@ import {
  * All machines of an endpoint are assumed to have a block after this time. If the block is still missing then, the chain
  * has probably reverted it, and reads use `latest` again.
  */
-const lagMsMax = 60_000;
-const retryDelayMs = { initial: 25, max: 1_000 } as const;
+export const lagMsMax = 60_000;
+export const retryDelayMs = { initial: 25, max: 1_000 } as const;
 const invalidParameters = -32_602;
 
 /** The position of the block among each method's parameters. If it is left out, the newest block is meant. */
-const blockPositions: Readonly<Record<string, number>> = {
+export const blockPositions: Readonly<Record<string, number>> = {
   eth_call: 1,
   eth_estimateGas: 1,
   eth_getBalance: 1,
