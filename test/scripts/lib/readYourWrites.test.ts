@@ -1,7 +1,8 @@
 /** Commands on a chain with 200 ms blocks, behind an endpoint that is often a block behind its own receipts. */
 import { join } from "node:path";
 import { generatePrivateKey } from "viem/accounts";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { lagRetryDelaysMs } from "../../../node/src/chain/endpoints/retries.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { main as deploy } from "../../../scripts/commands/deploy/main.ts";
 import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
@@ -49,6 +50,22 @@ test("an account's consecutive transactions get consecutive nonces, and each is 
     await payer.send("pay", { to: payee.address, data: "0x", value: 1n });
     expect(await payee.balance()).toBe(total);
   }
+});
+
+test("a read at the reported block succeeds even if all the quick retries are refused", async () => {
+  const lagging = await startRpcProxy(anvil.url);
+  onTestFinished(() => lagging.stop());
+  let refusalsLeft = lagRetryDelaysMs.length + 1;
+  lagging.tamper(async ({ method }, forward) => {
+    if (method !== "eth_getCode" || refusalsLeft === 0) return await forward();
+    refusalsLeft -= 1;
+    const error = { code: -32_000, message: "header not found" };
+    return JSON.stringify({ jsonrpc: "2.0", id: 1, error });
+  });
+  const rpc = createRetryingEndpoint(lagging.url, patienceMs);
+  const block = await rpc.call("eth_blockNumber", []);
+  expect(await rpc.call("eth_getCode", [developmentAccount, block])).toBe("0x");
+  expect(refusalsLeft).toBe(0);
 });
 
 test("gas is estimated without a block if the endpoint refuses that parameter", async () => {
