@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
+import { countKeysNeeded, readRpcKeys, rpcUrls } from "../../../node/src/config/rpcUrls.ts";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import {
   type MemberOptions,
@@ -33,7 +34,24 @@ export function readVerifyOptions(verify: Command): VerifyOptions {
     );
   }
   const targetField = target === undefined ? {} : { target };
-  return { ...rest, ...targetField };
+  return { ...rest, ...targetField, rpcKeys: readKeys(verify, rest.rpc) };
+}
+
+/** Without a placeholder, `RPC_KEYS` is ignored: a shell may have it for `deploy`. */
+function readKeys(command: Command, urls: readonly string[]): readonly string[] {
+  const keysNeeded = countKeysNeeded(urls);
+  if (keysNeeded === 0) return [];
+  // Whoever sets the keys must not be able to choose the host.
+  const problem = rpcUrls.safeParse(urls.join()).error?.issues[0]?.message;
+  if (problem !== undefined) command.error(`error: --rpc: ${problem}`);
+  const { RPC_KEYS: text = "" } = process.env;
+  const keys = text.trim() === "" ? [] : readRpcKeys(text);
+  if (keys?.length === keysNeeded) return keys;
+  return command.error(
+    keys === undefined
+      ? "error: RPC_KEYS: expected keys of letters, digits, _ and -, separated by commas"
+      : `error: RPC_KEYS: expected one for each {key} in --rpc, ${keysNeeded}, got ${keys.length}`,
+  );
 }
 
 export type AttestationOptions = Omit<AttestationPolicy, "maxAgeMs" | "timeoutMs"> & TimesInSeconds;
@@ -50,8 +68,10 @@ export function toMilliseconds<Options extends TimesInSeconds>({
 }
 
 /** The options that select a cluster and its attestation policy. */
-export function withVerifyOptions(command: Command): Command {
-  const rpc = rpcOption("an RPC endpoint of the chain; if repeated, all must agree")
+export function withVerifyOptions(command: Command, rpcQuorum = "all"): Command {
+  const rpc = rpcOption(
+    `an RPC endpoint of the chain; if repeated, ${rpcQuorum} must agree. {key} stands for the next key in RPC_KEYS`,
+  )
     .argParser(collectHttpUrls)
     .default([], "the local cluster's");
   command.argument(

@@ -5,14 +5,15 @@ import { printError } from "../../lib/terminal.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
-import { verifyAndNameFailures } from "../verify/verifyTarget.ts";
+import { nameFailures } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
 import type { ConnectOptions } from "./options.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
+import { createVerifier } from "./verifier.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
 const reverifyAfterMs = 300_000;
-/** Time between two verifications while a member fails verification, for example during a restart. */
+/** Time between two verifications while a member fails verification, or the chain cannot be read. */
 const retryMs = 30_000;
 export const healthEveryMs = 1_000;
 
@@ -44,25 +45,42 @@ export async function verifyMembers(
   options: VerifyOptions,
   { needsPinnedContract = false }: { readonly needsPinnedContract?: boolean } = {},
 ): Promise<VerifiedCluster> {
-  const report = await verifyAndNameFailures(options);
+  const verify = createVerifier(options);
+  const report = await nameFailures(await verify());
   if (needsPinnedContract && !report.target.pinned) {
     throw new UsageError(
       "a node cannot say which cluster to trust: expected the contract's address, or --contract",
     );
   }
-  let summary = formatSummary(report);
   if (!isAccepted(report)) throw new Error(formatRefusal(report));
   const trusted = selectTrusted(report, []);
   if (trusted.members.length === 0) {
     throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
   }
+  const logChange = createChangeLog(report);
   const reverify = async (previousMembers: readonly Member[]) => {
-    const newReport = await verifyAndNameFailures(options);
-    if (formatSummary(newReport) !== summary) printError(formatSummary(newReport));
-    summary = formatSummary(newReport);
+    const newReport = await verify();
+    logChange(newReport);
     return selectTrusted(newReport, previousMembers);
   };
-  return { summary, contract: report.target.contract, trusted, reverify };
+  return { summary: formatSummary(report), contract: report.target.contract, trusted, reverify };
+}
+
+/** Logs each verdict that differs from the one before. No client waits while the members' names are looked up. */
+export function createChangeLog(first: Report): (report: Report) => void {
+  const toKey = (report: Report) =>
+    formatSummary({ ...report, target: { ...report.target, nodeNames: new Map() } });
+  let lastKey = toKey(first);
+  let logging = Promise.resolve();
+  return (report) => {
+    if (toKey(report) === lastKey) return;
+    lastKey = toKey(report);
+    logging = logging.then(async () => printError(formatSummary(await nameFailures(report))));
+  };
+}
+
+export function chooseReverifyAfterMs({ members, cluster }: Report["verdict"]): number {
+  return members.every(({ passes }) => passes) && !cluster.isLastView ? reverifyAfterMs : retryMs;
 }
 
 /** @param previousMembers the members trusted until now */
@@ -79,6 +97,6 @@ function selectTrusted({ verdict }: Report, previousMembers: readonly Member[]):
   return {
     members: logs.forks.length === 0 ? trusted : [],
     untrusted: members.filter(({ pin }) => pin === null).map(({ endpoint }) => endpoint),
-    reverifyAfterMs: members.every(({ passes }) => passes) ? reverifyAfterMs : retryMs,
+    reverifyAfterMs: chooseReverifyAfterMs(verdict),
   };
 }

@@ -4,7 +4,7 @@ import { check } from "../../../node/src/tee/check.ts";
 import { ageByChain } from "../../../node/src/tee/freshness.ts";
 import { statementChecks } from "../../../node/src/tee/statement.ts";
 import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
-import { type Finding, failed, ok, toFinding } from "./finding.ts";
+import { type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
 
 /**
  * The number of hex digits in half of the report data. The statement takes the first half, and the nonce the second.
@@ -34,6 +34,7 @@ async function checkBlock(
   { blockNumber, blockHash }: Evidence["proof"],
   { head, blockAt, maxAgeMs }: AttestationPolicy,
 ): Promise<readonly Finding[]> {
+  if (head === null) return [skipped("freshness", "block", "the chain cannot be read")];
   const quotedBlockNumber = BigInt(blockNumber);
   const block = await blockAt(quotedBlockNumber);
   if (block?.hash !== blockHash) {

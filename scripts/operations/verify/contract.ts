@@ -1,7 +1,7 @@
 /**
- * Reads the membership contract through the verifier's own RPC endpoints, which all must agree.
+ * Reads the membership contract through the verifier's own RPC endpoints.
  *
- * Safety assumes: one of the endpoints is honest.
+ * Safety assumes: fewer than `quorum` endpoints give the same false response.
  */
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
@@ -32,12 +32,16 @@ export type ClusterOnChain = ContractState & {
   readonly contractVersion: number;
   /** keccak256 of the code at that address, 0x-hex. */
   readonly codeHash: string;
+  /** Set if the chain cannot be read now. The members may then know of later blocks, leaders and members. */
+  readonly isLastView?: true;
 };
 
 export type Contract = {
+  /** Lower-case 0x-hex. */
+  readonly address: string;
   /** Host and port of each endpoint. Paths are left out, because they may hold API keys. */
   readonly endpoints: readonly string[];
-  /** @throws ChainError if an endpoint is unreachable, they disagree, or it is another contract */
+  /** @throws ChainError if too few endpoints respond or agree, or it is another contract */
   readonly read: () => Promise<ClusterOnChain>;
   /** The block of that number; null if there is none. @throws ChainError */
   readonly blockAt: (number: bigint) => Promise<Block | null>;
@@ -48,12 +52,16 @@ type EndpointResult =
   | { readonly kind: "cluster"; readonly cluster: Omit<ClusterOnChain, "contract">; text: string }
   | { readonly kind: "other"; readonly text: string };
 
-export function openContract(endpoints: readonly Endpoint[], address: string): Contract {
+/** @param quorum how many endpoints must agree */
+export function openContract(
+  endpoints: readonly Endpoint[],
+  address: string,
+  quorum = endpoints.length,
+): Contract {
   const contract = address.toLowerCase();
   const readers = new Map(
     endpoints.map((endpoint) => [endpoint, createContractReader(endpoint, contract, sha256Chain)]),
   );
-  const quorum = endpoints.length;
   let newestNumber = 0n;
 
   async function readFromEndpoint(endpoint: Endpoint): Promise<EndpointResult> {
@@ -90,6 +98,7 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
   }
 
   return {
+    address: contract,
     endpoints: endpoints.map(({ name }) => name),
     async read() {
       const result = await readWithQuorum(endpoints, quorum, {

@@ -9,8 +9,8 @@ import type { Pck } from "../../../node/src/tee/quote/pck.ts";
 /** The policy that a member's evidence is checked against. */
 export type AttestationPolicy = {
   readonly cluster: { readonly chainId: number; readonly contract: string };
-  /** The newest block, as the verifier's endpoints show it. */
-  readonly head: Block;
+  /** The newest block, as the verifier's endpoints show it; null if they cannot be reached. */
+  readonly head: Block | null;
   readonly blockAt: (number: bigint) => Promise<Block | null>;
   readonly readAdmission: ReadAdmission;
   readonly root: Certificate;

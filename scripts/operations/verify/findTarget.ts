@@ -1,6 +1,7 @@
 /** Finds the cluster to verify and the root certificate to trust, from the options and from a local cluster. */
 
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { withKeys } from "../../../node/src/config/rpcUrls.ts";
 import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/osMeasurements.ts";
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
@@ -91,9 +92,11 @@ export async function resolveVerifyTarget(
   options: VerifyOptions,
   local: LocalDefaults | null,
 ): Promise<VerifyTarget> {
-  const { target, rpc, timeoutMs } = options;
+  const { target, rpc, rpcKeys = [], timeoutMs } = options;
   const nodeUrl = target === undefined || target.startsWith("0x") ? null : target;
-  const endpoints = rpc.map((url, index) => createRpcEndpoint(url, index, timeoutMs));
+  const endpoints = withKeys(rpc, rpcKeys).map((url, index) =>
+    createRpcEndpoint(url, index, timeoutMs),
+  );
   if (endpoints.length === 0) {
     if (local === null) throw new UsageError(missingChainMessage(options));
     endpoints.push(local.openChain());

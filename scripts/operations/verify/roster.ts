@@ -18,11 +18,18 @@ export function checkRoster(
   cluster: ClusterOnChain,
   certified: CertifiedLeader | null = null,
 ): readonly Finding[] {
-  return [
+  const findings = [
     checkStanding(member),
     ...checkStatus(reported.status, cluster, certified),
     checkMemberList(reported.members, cluster),
   ];
+  return cluster.isLastView ? findings.map(skipIfChangeable) : findings;
+}
+
+/** The contract may have recorded elections and changes of members since the last view was read. */
+function skipIfChangeable(finding: Finding): Finding {
+  const isChangeable = ["mandate", "leader", "members"].includes(finding.check);
+  return isChangeable ? skipped("roster", finding.check, "the chain cannot be read") : finding;
 }
 
 function checkStanding({ revoked, departing }: MemberRecord): Finding {

@@ -14,6 +14,13 @@ import { type ClusterResponses, queryMembers } from "./queryMembers.ts";
 
 const retryMs = 500;
 
+export type VerifyMethod = {
+  /** By default, all endpoints must agree. */
+  readonly openContract?: (target: VerifyTarget) => Contract;
+  /** Whether to return at once if a member fails a check that it may pass a moment later. */
+  readonly isSingleRound?: boolean;
+};
+
 /**
  * @returns the findings of the last round
  * @throws ChainError if the contract cannot be read
@@ -22,8 +29,9 @@ export async function verifyCluster(
   options: VerifyOptions,
   target: VerifyTarget,
   trust: Trust,
+  method: VerifyMethod = {},
 ): Promise<Verdict> {
-  const contract = openContract(target.endpoints, target.contract);
+  const contract = method.openContract?.(target) ?? openContract(target.endpoints, target.contract);
   const collateralFrom = createCollateralSource({ ...options, ...trust });
   const sources = { options, trust, contract, collateralFrom };
   const signedCheckpoints: MemberCheckpoint[] = [];
@@ -32,7 +40,7 @@ export async function verifyCluster(
     const isLastRound = performance.now() + retryMs > deadlineMs;
     try {
       const verdict = await verifyOnce(sources, target.nodeUrl, signedCheckpoints);
-      if (isLastRound || !isWorthRetrying(verdict)) return verdict;
+      if (isLastRound || method.isSingleRound || !isWorthRetrying(verdict)) return verdict;
     } catch (error) {
       // Endpoints that are a block apart agree a moment later.
       const isDisputed = error instanceof ChainError && error.fault.code === "chain.disputed";
@@ -123,7 +131,7 @@ function buildAttestationPolicy(
   const { tcbPolicy, tcbGraceDays, composeHash, maxAgeMs } = options;
   return {
     cluster: { chainId: cluster.chainId, contract: cluster.contract },
-    head: cluster.block,
+    head: cluster.isLastView ? null : cluster.block,
     blockAt: contract.blockAt,
     readAdmission: contract.readAdmission,
     root: trust.root,

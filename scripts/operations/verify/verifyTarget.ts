@@ -6,7 +6,7 @@ import { readMemberNames } from "../../lib/memberNames.ts";
 import { findLocalDefaults, loadTrust, resolveTarget, resolveVerifyTarget } from "./findTarget.ts";
 import type { VerifyOptions } from "./options.ts";
 import type { Report } from "./report.ts";
-import { verifyCluster } from "./verify.ts";
+import { type VerifyMethod, verifyCluster } from "./verify.ts";
 
 /**
  * Verifies the cluster, and looks up the members' names only if a member fails. This is for commands that mention
@@ -15,27 +15,34 @@ import { verifyCluster } from "./verify.ts";
  * @throws UsageError; Error if the chain cannot be read
  */
 export async function verifyAndNameFailures(options: VerifyOptions): Promise<Report> {
-  const report = await examineCluster(options);
+  return nameFailures(await examineCluster(options));
+}
+
+export async function nameFailures(report: Report): Promise<Report> {
   return report.verdict.members.every(({ passes }) => passes) ? report : withMemberNames(report);
 }
 
 /** Names come from the chain, like everything else that is trusted here. */
 export async function withMemberNames(report: Report): Promise<Report> {
   const { target, verdict } = report;
-  const [rpc] = target.endpoints;
-  if (rpc === undefined) return report;
+  const responding = target.endpoints.map((rpc) => rpc.call("eth_chainId", []).then(() => rpc));
+  const rpc = await Promise.any(responding).catch(() => null);
+  if (rpc === null) return report;
   const tokenNames = await readMemberNames(rpc, target.contract, verdict.cluster);
   const nodeNames = new Map([...tokenNames, ...target.nodeNames]);
   return { ...report, target: { ...target, nodeNames } };
 }
 
-export async function examineCluster(requested: VerifyOptions): Promise<Report> {
+export async function examineCluster(
+  requested: VerifyOptions,
+  method: VerifyMethod = {},
+): Promise<Report> {
   try {
     const options = await resolveTarget(requested);
     const localDefaults = await findLocalDefaults(options);
     const trust = loadTrust(options, localDefaults);
     const target = await resolveVerifyTarget(options, localDefaults);
-    const verdict = await verifyCluster(options, target, trust);
+    const verdict = await verifyCluster(options, target, trust, method);
     const { quorum: quorumIsEnough, verbose: isVerbose } = options;
     return { verdict, target, trust, quorumIsEnough, isVerbose };
   } catch (error) {

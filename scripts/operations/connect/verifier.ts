@@ -1,0 +1,27 @@
+/** Verifies a cluster again and again, with a majority of the RPC endpoints, or else against the last view. */
+import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { printError } from "../../lib/terminal.ts";
+import { openContract } from "../verify/contract.ts";
+import type { VerifyOptions } from "../verify/options.ts";
+import type { Report } from "../verify/report.ts";
+import type { VerifyMethod } from "../verify/verify.ts";
+import { examineCluster } from "../verify/verifyTarget.ts";
+import { createLastView } from "./lastView.ts";
+import { chooseRpcQuorum } from "./rpcQuorum.ts";
+
+/** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
+export function createVerifier(
+  options: VerifyOptions,
+  method: Pick<VerifyMethod, "isSingleRound"> = {},
+): () => Promise<Report> {
+  const { quorum } = chooseRpcQuorum(options.rpc, options.rpcPlaintext === true);
+  const lastView = createLastView(printError);
+  return () =>
+    examineCluster(options, {
+      ...method,
+      openContract({ endpoints, contract }) {
+        const patient = endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
+        return lastView.wrap(openContract(patient, contract, quorum));
+      },
+    });
+}
