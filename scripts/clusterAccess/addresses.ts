@@ -1,5 +1,5 @@
 /** The names and URLs of a local cluster's nodes and chain. */
-import { getChainPort, getNodePorts, host } from "./ports.ts";
+import { getChainPort, getNodePorts, getProviderPorts, host } from "./ports.ts";
 import type { ClusterRecord } from "./record.ts";
 
 /** The settings from which the nodes' URLs are derived. */
@@ -14,4 +14,21 @@ export function nodeUrl({ basePort, tls }: UrlSettings, number: number): string 
 
 export function localRpcUrl(basePort: number): string {
   return `http://${host}:${getChainPort(basePort)}`;
+}
+
+export function providerName(number: number): string {
+  return `provider${number}`;
+}
+
+/** A provider limits each account's calls separately. The account is the URL's path, like an API key. */
+export const providerAccounts = { clients: 0, members: 1 } as const;
+
+/** The RPC endpoints through which a cluster's members or clients read the chain. */
+export function listRpcUrls(
+  { basePort, production }: Pick<ClusterRecord, "basePort" | "production">,
+  caller: keyof typeof providerAccounts,
+): readonly string[] {
+  if (!production) return [localRpcUrl(basePort)];
+  const path = caller === "clients" ? "" : `/${providerAccounts[caller]}`;
+  return getProviderPorts(basePort).map((port) => `http://${host}:${port}${path}`);
 }

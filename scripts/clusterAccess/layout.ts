@@ -13,6 +13,8 @@ export type Layout = {
   readonly record: string;
   readonly logDir: string;
   readonly chainState: string;
+  /** Root's first password, in a cluster that has the production shape. */
+  readonly rootPassword: string;
   /** Saved copies of the nodes' disks, one per node name. */
   readonly savedDir: string;
   /** Files that manually injected faults need while they last. */
@@ -36,6 +38,7 @@ export function createLayout(dataDir: string): Layout {
     record: join(root, "cluster.json"),
     logDir: join(root, "logs"),
     chainState: join(root, "chain", "state.json"),
+    rootPassword: join(root, "root-password"),
     savedDir: join(root, "saved"),
     faultsDir: join(root, "faults"),
     programCopiesDir: join(root, "program-copies"),
@@ -107,7 +110,8 @@ export function controlSocket(socketDir: string): string {
  * @throws StartError if it contains something that no cluster put there
  */
 export function removeData(layout: Layout): void {
-  const clusterEntryPattern = /^(cluster\.json|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
+  const clusterEntryPattern =
+    /^(cluster\.json|root-password|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
   // The lock file is kept. If it were deleted, another start could take a new lock while this one is held. The
   // copies of the program are not data, and save the next start some time.
   const keptPattern = /^(lock|lock\.holder|program-copies)$/;

@@ -29,6 +29,8 @@ const defaultReservationMs = 60_000;
 const chainOffset = 464;
 /** The port after the chain's port: 8546 by default. */
 const pccsOffset = chainOffset + 1;
+/** The RPC providers of the production shape listen on the ports after that. */
+export const providerCount = 3;
 export const basePortMax = 65_535 - pccsOffset;
 
 export function getPorts(basePort: number, numbers: readonly number[]): Ports {
@@ -46,6 +48,10 @@ export function getChainPort(basePort: number): number {
 /** The port on which the simulator serves the collateral for verifying quotes. */
 export function getPccsPort(basePort: number): number {
   return basePort + pccsOffset;
+}
+
+export function getProviderPorts(basePort: number): readonly number[] {
+  return Array.from({ length: providerCount }, (_, index) => getPccsPort(basePort) + 1 + index);
 }
 
 export function getNodePorts(basePort: number, number: number): NodePorts {
@@ -130,6 +136,12 @@ export function listPorts({ chain, pccs, nodes }: Ports): readonly Port[] {
     { port: pccs, purpose: "PCCS" },
   ];
   return [...nodes.flatMap(listNodePorts), ...sharedPorts];
+}
+
+export function listProviderPorts(basePort: number): readonly Port[] {
+  return getProviderPorts(basePort).map((port, index) => {
+    return { port, purpose: `RPC provider ${index + 1}` };
+  });
 }
 
 export function listNodePorts({ number, http, peer }: NodePorts): readonly Port[] {

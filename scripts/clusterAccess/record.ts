@@ -34,6 +34,8 @@ const recordSchema = z.object({
   basePort: z.number().int().positive(),
   /** Whether nodes serve clients over TLS, each with its own key. */
   tls: z.boolean().default(false),
+  /** Whether the cluster has the production shape: TLS, a root password and three RPC providers. */
+  production: z.boolean().optional(),
   /** `null` means that a block is mined for each transaction. */
   blockTimeSeconds: z.number().positive().nullable(),
   /** The absolute path of the container engine's socket. If it is absent, the nodes run no deployments. */

@@ -21,7 +21,13 @@ export type Cluster = {
   readonly layout: Layout;
   /** By position: all nodes that this data directory has ever had, even those that have left. */
   readonly nodes: readonly ClusterNode[];
+  /** The chain itself, with its unlocked accounts and without limits. */
   readonly rpcUrl: string;
+  /** The endpoints through which clients read the chain: three providers in the production shape, or else `rpcUrl`. */
+  readonly clientRpcUrls: readonly string[];
+  readonly production: boolean;
+  /** Root's first password. `null` unless it was generated for the production shape. */
+  readonly rootPassword: string | null;
   readonly deployment: NonNullable<ClusterRecord["deployment"]>;
   /** Positions of the nodes that have not left. */
   positions(): readonly number[];

@@ -11,7 +11,12 @@ import {
   removeData,
   removeTemporarySockets,
 } from "../clusterAccess/layout.ts";
-import { getPorts, listPorts, requireFreePorts } from "../clusterAccess/ports.ts";
+import {
+  getPorts,
+  listPorts,
+  listProviderPorts,
+  requireFreePorts,
+} from "../clusterAccess/ports.ts";
 import {
   type ClusterRecord,
   nodeNumbers,
@@ -27,6 +32,7 @@ import type { FaultInjection } from "./control/injectors.ts";
 import { type ClusterSettings, planCluster, requireStopped } from "./plan.ts";
 import { startNodesFromCopies } from "./programCopies/nodeCommands.ts";
 import { findPrograms, nodeMain, type Programs } from "./programs.ts";
+import { obtainRootPassword } from "./rootPassword.ts";
 
 export type ClusterOptions = ClusterSettings & {
   readonly dataDir: string;
@@ -53,6 +59,8 @@ export type Context = {
   readonly layout: Layout;
   readonly programs: Programs;
   readonly nodeEnvironment: Readonly<Record<string, string>>;
+  /** `null` unless it was generated for the production shape. */
+  readonly rootPassword: string | null;
   readonly adaptNode: AdaptNode;
   /** `null` if fault injection is disabled. */
   readonly faultInjection: FaultInjection | null;
@@ -118,7 +126,7 @@ async function createContext(
   const plan = planCluster({ ...options, basePort }, fresh ? null : existing, layout);
   const ports = getPorts(plan.basePort, nodeNumbers(plan));
   await requireFreePorts(
-    listPorts(ports),
+    [...listPorts(ports), ...(plan.production ? listProviderPorts(plan.basePort) : [])],
     "stop the process that listens there, or choose another --base-port",
   );
   if (fresh) removeData(layout);
@@ -128,6 +136,8 @@ async function createContext(
   await createDirectories(layout);
   const repaired = repairChainState(layout.chainState);
   if (repaired !== null) report(`chain: ${repaired}`);
+  const { ROOT_PASSWORD: givenHash } = { ...process.env, ...nodeEnvironment };
+  const root = plan.production && !givenHash ? await obtainRootPassword(layout) : null;
   const socketDir = await makeSocketDir(layout);
   const self = identifyProcess(process.pid);
   // Released programs read this name from the record and from `stop --json`.
@@ -145,7 +155,17 @@ async function createContext(
     },
     report,
   });
-  return { layout, supervisor, record, update, nodeEnvironment, adaptNode, faultInjection, report };
+  return {
+    layout,
+    supervisor,
+    record,
+    update,
+    nodeEnvironment: { ...nodeEnvironment, ...(root && { ROOT_PASSWORD: root.hash }) },
+    rootPassword: root?.password ?? null,
+    adaptNode,
+    faultInjection,
+    report,
+  };
 }
 
 async function createRecordWriter(

@@ -1,6 +1,6 @@
 /** The handle through which the `start` command, a test or a benchmark controls a running cluster. */
 
-import { localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import { listRpcUrls, localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
 import { nodeNumbers } from "../clusterAccess/record.ts";
 import { chainService, isChainReachable } from "./chain.ts";
 import type { Cluster, ClusterNode } from "./clusterType.ts";
@@ -8,6 +8,7 @@ import type { Context } from "./context.ts";
 import { createFaults } from "./control/faults.ts";
 import { agentServiceName } from "./members/change.ts";
 import type { Changes } from "./members/changes.ts";
+import type { ProviderSet } from "./network/providerSet.ts";
 import {
   agentsName,
   startAgents,
@@ -18,11 +19,14 @@ import {
 
 const chainGraceMs = 1_000;
 
+type ClusterParts = Pick<Cluster, "deployment" | "stop"> & {
+  readonly changes: Changes;
+  readonly providers: ProviderSet | null;
+};
+
 export function createClusterHandle(
   context: Context,
-  deployment: Cluster["deployment"],
-  changes: Changes,
-  stop: () => Promise<void>,
+  { deployment, changes, providers, stop }: ClusterParts,
 ): Cluster {
   const { supervisor, layout, record } = context;
   const positions = () => nodeNumbers(record()).map(toPosition);
@@ -34,6 +38,9 @@ export function createClusterHandle(
       );
     },
     rpcUrl: localRpcUrl(record().basePort),
+    clientRpcUrls: listRpcUrls(record(), "clients"),
+    production: record().production ?? false,
+    rootPassword: context.rootPassword,
     deployment,
     positions,
     async kill(position, signal) {
@@ -60,7 +67,7 @@ export function createClusterHandle(
     processes: () => supervisor.processes(),
     stop,
   };
-  return Object.assign(cluster, { faults: createFaults(cluster, context) });
+  return Object.assign(cluster, { faults: createFaults(cluster, { ...context, providers }) });
 }
 
 export async function startChain(context: Context): Promise<void> {

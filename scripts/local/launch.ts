@@ -4,7 +4,7 @@
  * `npm start`, the cluster tests and the benchmark all use this launcher. Only the TDX hardware is simulated.
  */
 
-import { localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import { listRpcUrls, localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
 import { controlSocket, removeTemporarySockets } from "../clusterAccess/layout.ts";
 import { nodeNumbers } from "../clusterAccess/record.ts";
 import { describeError, StartError } from "../lib/failure.ts";
@@ -13,6 +13,7 @@ import type { Cluster } from "./clusterType.ts";
 import { type ClusterOptions, type Context, prepare } from "./context.ts";
 import { openControl } from "./control/server.ts";
 import { createClusterHandle, startChain } from "./handle.ts";
+import type { ProviderSet } from "./network/providerSet.ts";
 import { agentsName, blockDelayMs, startAgents, startNode, waitUntilServing } from "./nodes.ts";
 import { type NodeAtStart, provision } from "./provision.ts";
 
@@ -39,15 +40,16 @@ export async function startCluster(
   const context = await prepare(options);
   const stopCopying = startChainStateBackups(context.layout.chainState);
   const cleanups: Cleanup[] = [stopCopying];
+  const providers = startProviders(context);
   const stop = once(async () => {
     for (const close of cleanups.toReversed()) await close();
-    await stopAll(context);
+    await stopAll(context, providers);
   });
   const cancelled = new Promise<never>((_, reject) => {
     signal.addEventListener("abort", () => reject(new StartError("the start was cancelled")));
   });
   try {
-    return await Promise.race([startAll(context, cleanups, stop), cancelled]);
+    return await Promise.race([startAll(context, providers, cleanups, stop), cancelled]);
   } catch (error) {
     await stop();
     throw error instanceof StartError
@@ -59,22 +61,32 @@ export async function startCluster(
 /** Called before the processes are stopped. */
 type Cleanup = () => void | Promise<void>;
 
+/** @returns `null` unless the cluster has the production shape */
+async function startProviders({ record }: Context): Promise<ProviderSet | null> {
+  if (!record().production) return null;
+  const { startProviderSet } = await import("./network/providerSet.ts");
+  return startProviderSet(record().basePort);
+}
+
 async function startAll(
   context: Context,
+  startingProviders: Promise<ProviderSet | null>,
   cleanups: Cleanup[],
   stop: () => Promise<void>,
 ): Promise<Cluster> {
   const { report, record } = context;
   const allNumbers = nodeNumbers(record());
   report(`console    ${nodeUrl(record(), allNumbers[0] ?? 1)}, once its node is running`);
-  const [{ setUp }, { createChanges }] = await Promise.all([
+  const [{ setUp }, { createChanges }, providers] = await Promise.all([
     // Loading these modules takes as long as starting the chain and the agents, so do both in parallel.
     import("./chain/setup.ts"),
     import("./members/changes.ts"),
+    startingProviders,
     startChain(context),
     startAgents(context, agentsName, allNumbers),
   ]);
   report(`chain      anvil is listening at ${localRpcUrl(record().basePort)}`);
+  if (providers !== null) report(`providers  ${listRpcUrls(record(), "clients").join("  ")}`);
   report(`simulator  ${formatCount(allNumbers.length, "guest agent")} in ${record().socketDir}`);
 
   const { deployment, nodes } = await provision(context, setUp);
@@ -90,7 +102,7 @@ async function startAll(
   context.supervisor.reportExits();
 
   const changes = createChanges(context);
-  const cluster = createClusterHandle(context, deployment, changes, stop);
+  const cluster = createClusterHandle(context, { deployment, changes, providers, stop });
   const { faults } = cluster;
   const control = await openControl(controlSocket(record().socketDir), { changes, faults });
   cleanups.push(control.close, changes.close);
@@ -114,7 +126,7 @@ function warnAboutRevoked({ report }: Context, nodes: readonly NodeAtStart[]): v
   }
 }
 
-async function stopAll(context: Context): Promise<void> {
+async function stopAll(context: Context, providers: Promise<ProviderSet | null>): Promise<void> {
   const { supervisor, record, update, release } = context;
   supervisor.close();
   const names = supervisor.processes().map(({ name }) => name);
@@ -123,6 +135,8 @@ async function stopAll(context: Context): Promise<void> {
     names.filter((name) => /^node\d+$/.test(name)),
     nodeGraceMs,
   );
+  // If the providers could not start, the start has reported that.
+  await (await providers.catch(() => null))?.close();
   await supervisor.stop(names, infrastructureGraceMs);
   removeTemporarySockets(record().socketDir);
   await update({ supervisor: null, processes: [] });

@@ -19,11 +19,11 @@ const reportIntervalMs = 3_000;
 
 /** @throws StartError if the contract is not deployed or the node runs already */
 export async function startNode(context: Context, number: number): Promise<void> {
-  const { basePort, tls, socketDir, deployment } = context.record();
+  const { basePort, tls, production = false, socketDir, deployment } = context.record();
   if (deployment === null) throw new StartError("a node needs the contract: run the set-up first");
   const { contract } = deployment;
   const environment = context.nodeEnvironment;
-  const options = { number, basePort, tls, socketDir, contract, environment };
+  const options = { number, basePort, tls, production, socketDir, contract, environment };
   const service = nodeService(context.programs, context.layout, options);
   const command = context.adaptNode(number, service.command);
   await context.supervisor.start({ ...service, command });

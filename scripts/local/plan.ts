@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { nodeName } from "../clusterAccess/addresses.ts";
 import type { Layout } from "../clusterAccess/layout.ts";
-import { getInitialNodeNumbers } from "../clusterAccess/ports.ts";
+import { basePortMax, getInitialNodeNumbers, providerCount } from "../clusterAccess/ports.ts";
 import type { ClusterRecord, RecordedNode } from "../clusterAccess/record.ts";
 import { stopCommand } from "../clusterAccess/runningCluster.ts";
 import { StartError } from "../lib/failure.ts";
@@ -12,6 +12,8 @@ export type ClusterSettings = {
   readonly nodeCount?: number | undefined;
   readonly basePort?: number | undefined;
   readonly tls?: boolean | undefined;
+  /** Gives the cluster attested TLS, a root password and three RPC providers. */
+  readonly production?: boolean | undefined;
   /** `null` mines a block immediately for each transaction. */
   readonly blockTimeSeconds?: number | null | undefined;
   /** The nodes' `DOCKER_SOCKET`, which later starts do not remember. */
@@ -32,7 +34,9 @@ export function planCluster(
   layout: Layout,
 ): Omit<ClusterRecord, "socketDir"> {
   const basePort = options.basePort ?? existing?.basePort ?? defaults.basePort;
-  const tls = options.tls ?? existing?.tls ?? defaults.tls;
+  const production = options.production ?? existing?.production ?? false;
+  if (production) requireProductionSettings(options, basePort);
+  const tls = production || (options.tls ?? existing?.tls ?? defaults.tls);
   const tlsVariable = ["TLS_CERT", "CLIENT_CA"].find((name) => process.env[name]);
   if (tlsVariable !== undefined && !tls)
     throw new StartError(`${tlsVariable} is set, but the cluster has no TLS; expected --tls`);
@@ -48,12 +52,29 @@ export function planCluster(
     lastNumber: resumed?.lastNumber ?? nodeCount,
     basePort,
     tls,
+    production,
     blockTimeSeconds,
     ...(options.dockerSocket && { dockerSocket: resolve(options.dockerSocket) }),
     deployment: deployed,
     supervisor: null,
     processes: [],
   };
+}
+
+/** @throws StartError if a setting contradicts the production shape */
+function requireProductionSettings({ tls }: ClusterSettings, basePort: number): void {
+  const { TLS_CERT: certificate } = process.env;
+  if (tls === false || certificate) {
+    const setting = tls === false ? "--no-tls" : "TLS_CERT";
+    throw new StartError(
+      `the production shape has attested TLS, which ${setting} turns off; leave it out, or add --no-production`,
+    );
+  }
+  if (basePort > basePortMax - providerCount) {
+    throw new StartError(
+      `the RPC providers' ports would be above 65535; expected a --base-port of at most ${basePortMax - providerCount}`,
+    );
+  }
 }
 
 function newNodes(count: number): readonly RecordedNode[] {

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, vi } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { ClusterOptions } from "../../scripts/local/context.ts";
+import type { ProviderBehaviour } from "../../scripts/local/control/messages.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { attemptMs, getJson, type Status } from "./clients.ts";
 import { patienceMs } from "./patience.ts";
@@ -14,6 +15,9 @@ type Options = Partial<ClusterOptions>;
 
 /**
  * Starts three nodes before the first test. Removes them and their folder after the last.
+ *
+ * With `production: true`, it has attested TLS, `cluster.rootPassword`, and three RPC providers for `setProvider`. The
+ * providers run in the test's process, so the test must not block it, as `execFileSync` does.
  *
  * @param options may be a function of the folder, which can also start what the nodes need. An `afterAll` that ends
  * this belongs above the call: then it runs once the cluster has stopped.
@@ -40,6 +44,15 @@ export function useCluster(
       return Reflect.get(running, name);
     },
   });
+}
+
+/** Fails or heals one of the RPC providers 1 to 3, for the nodes and the clients alike. */
+export async function setProvider(
+  { faults }: Cluster,
+  number: number,
+  behaviour: ProviderBehaviour,
+): Promise<void> {
+  await faults.execute({ kind: "provider", number, behaviour });
 }
 
 /** Waits until a node reports that it is the leader. If a replaced leader still does so too, the later term decides. */

@@ -35,6 +35,7 @@ const examples = [
   ["fault chain delay 12", "mines a block every 12 s"],
   ["fault chain reorg 3", "replaces the last three blocks"],
   ["fault agent stop 1", "makes node1's guest agent unreachable"],
+  ["fault provider 2 503", "after `start --production`: one RPC provider fails"],
   ["start --faults", "needed for the examples below (Linux only)"],
   ["fault partition leader", "the others elect a new leader"],
   ["fault partition 1 --one-way", "node1 can receive but not send"],

@@ -1,5 +1,6 @@
 /** The subcommands of `fault`, and the action that each subcommand requests. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { providerCount } from "../../clusterAccess/ports.ts";
 import type {
   EnvironmentFault,
   FaultAction,
@@ -10,7 +11,12 @@ import type {
 import { parseTarget } from "../../lab/faults/targets.ts";
 import { blockTimeSecondsMax, wholeNumber } from "../../lib/arguments.ts";
 import { readDuration } from "../../lib/duration.ts";
-import { linkDelayMsMax, type RpcBehaviour } from "../../local/control/messages.ts";
+import {
+  linkDelayMsMax,
+  type ProviderBehaviour,
+  providerBehaviours,
+  type RpcBehaviour,
+} from "../../local/control/messages.ts";
 
 type OnAction = (action: FaultAction) => void;
 
@@ -196,6 +202,16 @@ export function addOtherCommands(command: Command, onAction: OnAction): void {
     .description("restore all guest agents")
     .action(() => onAction({ kind: "start-agents" }));
   command
+    .command("provider")
+    .description("make one RPC provider of `start --production` fail, for nodes and clients alike")
+    .argument("<number>", `the provider, 1 to ${providerCount}`, (text) =>
+      wholeNumber(text.replace(/^provider/, ""), 1, providerCount),
+    )
+    .addArgument(new Argument("<how>", "the provider's behaviour").choices(providerBehaviours))
+    .action((number: number, behaviour: ProviderBehaviour) =>
+      onAction({ kind: "provider", number, behaviour }),
+    );
+  command
     .command("handover")
     .description("transfer leadership to this node through the chain")
     .argument("<target>", "a follower", parseSingleTarget)
@@ -203,7 +219,7 @@ export function addOtherCommands(command: Command, onAction: OnAction): void {
   command
     .command("heal")
     .description(
-      "undo all faults: links, clocks, RPC, clones, pauses, stopped nodes, chain, guest agents",
+      "undo all faults: links, clocks, RPC, providers, clones, pauses, stopped nodes, chain, guest agents",
     )
     .action(() => onAction({ kind: "heal" }));
 }

@@ -22,6 +22,7 @@ type ParsedOptions = Omit<StartOptions, keyof ClusterSettings> & {
   readonly nodes?: number;
   readonly basePort?: number;
   readonly tls?: boolean;
+  readonly production?: boolean;
   readonly blockTime?: number;
 };
 
@@ -45,6 +46,7 @@ export function command(): Command {
       ["start", "runs three nodes until Ctrl-C; the next start resumes them"],
       ["start --nodes 5 --detach", "runs five nodes in the background"],
       ["start --fresh --tls", "deletes the old data, and serves clients over TLS"],
+      ["start --production", "has TLS, a root password and three RPC providers"],
       ["start --faults", "lets `fault` cut and slow links as well"],
     ],
     exitMeanings: ["stopped, or running with --detach", "failed to start"],
@@ -63,6 +65,11 @@ export function command(): Command {
       "--no-tls",
       "serve plain HTTP (default: as in the last start, otherwise plain HTTP)",
     ),
+    new Option(
+      "--production",
+      "run it like a deployed cluster: attested TLS, a root password, and three RPC providers with limits",
+    ),
+    new Option("--no-production", "do not (default: as in the last start, otherwise not)"),
     dataDirOption("where the cluster keeps its data"),
     new Option("--fresh", "delete the data and start over").default(false),
     new Option("--detach", "leave it running in the background; `stop` ends it").default(false),

@@ -1,10 +1,13 @@
 /** The text for users once the cluster runs: where everything runs, and what to try. */
 import { relative } from "node:path";
+import { providerName } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
 import { getPccsPort, host } from "../../clusterAccess/ports.ts";
 import { readRecord } from "../../clusterAccess/record.ts";
+import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
 import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
+import { shellWord } from "../../lib/shellWord.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { Identity } from "../../local/members/identities.ts";
 import { describeOutsideStores } from "./outsideStores.ts";
@@ -41,6 +44,14 @@ export function formatOverview(
   const rows = [
     ["part", "where", "token", "wallet", "pid", "log"],
     row("chain", rpcUrl),
+    ...listProviders(cluster).map((url, index) => [
+      providerName(index + 1),
+      url,
+      "-",
+      "-",
+      "-",
+      "-",
+    ]),
     row("simulator", `${nodes.length} sockets`),
     ...nodes.map(({ name, url }) => row(name, url)),
   ];
@@ -52,6 +63,7 @@ export function formatOverview(
     "",
     `  contract ${deployment.contract} on chain ${deployment.chainId}`,
     `  owner ${owner} (an unlocked development account)`,
+    ...describeRootPassword(cluster).map((line) => `  ${line}`),
     ...(services === ""
       ? []
       : [
@@ -64,11 +76,11 @@ export function formatOverview(
     ...describeOutsideStores(process.env).map((line) => `  ${line}`),
     "",
     "Try:",
-    ...exampleCommands(
-      nodes.map(({ url }) => url),
-      requiresToken,
-    ).map((line) => `  ${line}`),
-    ...pinningHint(cluster).map((line) => `  ${line}`),
+    ...[
+      ...exampleCommands(cluster, requiresToken),
+      ...pinningHint(cluster),
+      ...productionCommands(cluster),
+    ].map((line) => `  ${line}`),
     "",
     stopHint,
   ].join("\n");
@@ -82,7 +94,32 @@ export function toDocument(cluster: Cluster, contracts: Contracts): object {
     return { name: node.name, url: node.url, pid: node.pid(), log: node.logFile };
   });
   const trust = readTrustSettings(cluster);
-  return { dataDir: layout.dataDir, rpcUrl, chainId, ...contracts, ...trust, nodes };
+  const production = cluster.production && {
+    providers: listProviders(cluster),
+    rootPassword: cluster.rootPassword,
+  };
+  return { dataDir: layout.dataDir, rpcUrl, chainId, ...contracts, ...trust, ...production, nodes };
+}
+
+function listProviders({ production, clientRpcUrls }: Cluster): readonly string[] {
+  return production ? clientRpcUrls : [];
+}
+
+function describeRootPassword({ production, rootPassword, layout }: Cluster): readonly string[] {
+  if (!production) return [];
+  if (rootPassword === null) return ["root's password is the one that ROOT_PASSWORD stands for"];
+  return [`root's password ${rootPassword} (kept in ${shortenPath(layout.rootPassword)})`];
+}
+
+function productionCommands({ production, rootPassword, layout }: Cluster): readonly string[] {
+  if (!production) return [];
+  const dataDir = formatDataDirOption(layout);
+  return [
+    `npx dstack-cluster app bot --role private${dataDir} -- etcdctl endpoint status   # behind a sidecar`,
+    `npx dstack-cluster connect --root dev${dataDir}   # then, in another terminal:`,
+    `etcdctl --user ${shellWord(`root:${rootPassword ?? "…"}`)} put greeting hello`,
+    `npx dstack-cluster fault provider 2 hangs${dataDir}`,
+  ];
 }
 
 /** The trust settings with which clients check the simulator's quotes. */
@@ -99,12 +136,14 @@ function currentNodes(cluster: Cluster): readonly ClusterNode[] {
   return cluster.nodes.filter((_, position) => currentPositions.has(position));
 }
 
-function exampleCommands(urls: readonly string[], requiresToken: boolean): readonly string[] {
+function exampleCommands(cluster: Cluster, requiresToken: boolean): readonly string[] {
+  const urls = currentNodes(cluster).map(({ url }) => url);
+  const credentials = `{"name": "root", "password": ${JSON.stringify(cluster.rootPassword ?? "…")}}`;
   const urlAt = (position: number) => urls[position % urls.length];
   const curl = urls.some(isSecure) ? "curl -k" : "curl";
   const authHeader = requiresToken ? ' -H "Authorization: $token"' : "";
   const signIn = [
-    `token=$(${curl} -s ${urlAt(0)}/v3/auth/authenticate -d '{"name": "root", "password": "…"}' |`,
+    `token=$(${curl} -s ${urlAt(0)}/v3/auth/authenticate -d ${shellWord(credentials)} |`,
     "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # valid for an hour",
   ];
   return [

@@ -20,7 +20,7 @@ export type NetworkFaultsOptions = {
   readonly log: (line: string) => void;
 };
 
-type NetworkFaults = Pick<FaultInjector, "applyFault" | "clearFaults"> & {
+type NetworkFaults = Pick<FaultInjector, "applyFault" | "setProvider" | "clearFaults"> & {
   listFaultLabels(node: NodeContainer): readonly FaultLabel[];
 };
 
@@ -74,6 +74,12 @@ export function createContainerNetworkFaults({
       } else {
         throw unsupportedError(kind === "partition" ? "one way" : kind);
       }
+    },
+    async setProvider() {
+      throw new ChangeError(
+        "a cluster of containers reads the chain without RPC providers; expected one that was started with " +
+          "`npx dstack-cluster start --production`",
+      );
     },
     async clearFaults() {
       await setDisconnected(new Map(), false);

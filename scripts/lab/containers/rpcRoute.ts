@@ -31,7 +31,7 @@ export async function openRpcRoute(chainUrl: string, image: string): Promise<Rpc
   const gateway = await findGateway(bridge);
   if (gateway === null) return unavailable("docker's bridge has no address on this machine");
   try {
-    const endpoints = await openEndpoints(() => chainUrl, gateway);
+    const endpoints = await openEndpoints(() => [chainUrl], gateway);
     if (await isReachable(endpoints.nodeUrl(1), image))
       return { endpoints, unavailableReason: null };
     await endpoints.close();

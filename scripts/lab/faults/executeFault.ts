@@ -41,6 +41,9 @@ export async function executeFault(
       return applyToNodes(action, context);
     case "lever":
       return applyEnvironmentFault(action, context);
+    case "provider":
+      await cluster.setProvider(action.number, action.behaviour);
+      return expectUnchanged(before);
     case "handover":
       return { ...expectRunningNodes(before), leader: await handOver(action, context) };
     case "chain":

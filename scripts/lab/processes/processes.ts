@@ -73,6 +73,7 @@ export function openProcesses(
     },
     agents: localAgents(layout, supervisor, log),
     applyFault: supervisor.execute,
+    setProvider: (number, behaviour) => supervisor.execute({ kind: "provider", number, behaviour }),
     clearFaults: clusterCommand("let-go"),
     async handOver(leader, successor) {
       const record = requireRunningRecord(layout);

@@ -8,6 +8,7 @@ import { ChangeError } from "../../lib/failure.ts";
 import { waitUntilStopped } from "../../lib/stopped.ts";
 import type { Supervisor } from "../../lib/supervisor.ts";
 import type { Cluster, Faults } from "../clusterType.ts";
+import type { ProviderSet } from "../network/providerSet.ts";
 import type { FaultInjection } from "./injectors.ts";
 import type { FaultLabel, FaultRequest, NodeFaultLabel } from "./messages.ts";
 
@@ -24,13 +25,15 @@ type ClusterControls = Pick<
 >;
 type FaultDependencies = {
   readonly faultInjection: FaultInjection | null;
+  /** `null` unless the cluster has the production shape. */
+  readonly providers: Pick<ProviderSet, "set" | "heal"> | null;
   readonly supervisor: Pick<Supervisor, "start" | "signal" | "waitForExit" | "isRunning">;
   readonly report: (line: string) => void;
 };
 
 export function createFaults(
   cluster: ClusterControls,
-  { faultInjection, supervisor, report }: FaultDependencies,
+  { faultInjection, providers, supervisor, report }: FaultDependencies,
 ): Faults {
   const clones = createClones(faultInjection, supervisor);
   return {
@@ -42,9 +45,11 @@ export function createFaults(
     listLabels: () => cluster.positions().flatMap((position) => listNodeFaults(position + 1)),
   };
 
-  function execute(request: FaultRequest): Promise<string> {
+  async function execute(request: FaultRequest): Promise<string> {
     if (request.kind === "node-fault") return applyNodeFault(request.act, request.number);
     if (request.kind === "part-fault") return applyClusterFault(request.act);
+    if (request.kind === "provider")
+      return requireProviders(providers).set(request.number, request.behaviour);
     for (const number of request.numbers) requireNode(number);
     return requireFaultInjection(faultInjection).applyFault(request);
   }
@@ -91,7 +96,7 @@ export function createFaults(
         await cluster.startAgents();
         return "guest agents started";
       case "let-go":
-        // Without fault injection, there is nothing to undo.
+        providers?.heal();
         await faultInjection?.clearFaults();
         return "no network, RPC or clock faults remain";
     }
@@ -151,5 +156,13 @@ function requireFaultInjection(faultInjection: FaultInjection | null): FaultInje
   throw new ChangeError(
     "this cluster was started without fault injection; stop the cluster and start it with " +
       "`npx dstack-cluster start --faults`: its data is kept",
+  );
+}
+
+function requireProviders(providers: FaultDependencies["providers"]) {
+  if (providers !== null) return providers;
+  throw new ChangeError(
+    "this cluster reads the chain without RPC providers; expected one that was started with " +
+      "`npx dstack-cluster start --production`",
   );
 }

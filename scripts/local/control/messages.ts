@@ -3,7 +3,7 @@
  * line. The client sends a request, and the supervisor responds with progress messages and then the result.
  */
 import { z } from "zod";
-import { nodeNumberMax } from "../../clusterAccess/ports.ts";
+import { nodeNumberMax, providerCount } from "../../clusterAccess/ports.ts";
 import { readJson } from "../../lib/readJson.ts";
 
 const timeoutMsMax = 86_400_000;
@@ -32,6 +32,9 @@ export const rpcBehaviours = [
   "lies-successor",
   "lies-roster",
 ] as const;
+
+/** How one of the production shape's RPC providers behaves, for all its callers. */
+export const providerBehaviours = ["healthy", "503", "hangs"] as const;
 
 /** Faults of a node's network, RPC endpoint or clock. They need a cluster that was started with `--faults`. */
 const environmentFaultSchemas = [
@@ -81,8 +84,8 @@ const environmentFaultSchemas = [
 
 /**
  * Faults that only the supervisor can inject. Each is a single action, and `dstack-cluster fault` combines them.
- * `part-fault` concerns the chain or the guest agents, and its action `let-go` clears all network, RPC and clock
- * faults.
+ * `part-fault` concerns the chain or the guest agents, and its action `let-go` clears all network, RPC, provider
+ * and clock faults.
  */
 const faultSchemas = [
   z.strictObject({
@@ -93,6 +96,11 @@ const faultSchemas = [
   z.strictObject({
     kind: z.literal("part-fault"),
     act: z.enum(["stop-chain", "start-chain", "stop-agents", "start-agents", "let-go"]),
+  }),
+  z.strictObject({
+    kind: z.literal("provider"),
+    number: z.number().int().min(1).max(providerCount),
+    behaviour: z.enum(providerBehaviours),
   }),
   ...environmentFaultSchemas,
 ] as const;
@@ -128,6 +136,7 @@ export const responseSchema = z.discriminatedUnion("kind", [
 ]);
 
 export type RpcBehaviour = (typeof rpcBehaviours)[number];
+export type ProviderBehaviour = (typeof providerBehaviours)[number];
 export type EnvironmentFaultRequest = z.infer<(typeof environmentFaultSchemas)[number]>;
 export type FaultRequest = z.infer<typeof faultSchema>;
 /** A human-readable label for a fault on a node. */

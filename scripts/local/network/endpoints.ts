@@ -1,6 +1,6 @@
-/** Each node's RPC endpoint: a proxy to the chain that can change the responses. */
+/** A proxy in front of each RPC endpoint, which can change the responses that one node gets. */
 
-import { host } from "../../clusterAccess/ports.ts";
+import { host, providerCount } from "../../clusterAccess/ports.ts";
 import type { Command } from "../../lib/child.ts";
 import type { FaultLabel, RpcBehaviour } from "../control/messages.ts";
 import { createLie } from "./lies.ts";
@@ -8,7 +8,7 @@ import { lateLogs, overDailyLimit, stillIndexing } from "./providers.ts";
 import { type RpcMode, startRpcProxy } from "./rpcProxy.ts";
 
 export type Endpoints = {
-  /** The RPC URL for that node. */
+  /** The value of `RPC_URLS` for that node. */
   nodeUrl(number: number): string;
   adapt(number: number, command: Command): Command;
   /** @param nth the index of the member that a false response is about, modulo the number of members */
@@ -36,28 +36,43 @@ export const rpcDescriptions: Readonly<Record<RpcBehaviour, string>> = {
 };
 
 /**
- * @param chainUrl returns the chain's URL, which is known once the first node starts
+ * @param upstreams returns the endpoints' own URLs, which are known once the first node starts
  * @param proxyHost the host name by which nodes reach the proxy
  */
-export async function openEndpoints(chainUrl: () => string, proxyHost = host): Promise<Endpoints> {
+export async function openEndpoints(
+  upstreams: () => readonly string[],
+  proxyHost = host,
+): Promise<Endpoints> {
   const behaviours = new Map<number, RpcBehaviour>();
-  const proxy = await startRpcProxy({
-    host: proxyHost,
-    get upstream() {
-      return chainUrl();
-    },
-  });
+  // Nodes tell endpoints apart by their ports, so each needs a proxy of its own.
+  const proxies = await Promise.all(
+    Array.from({ length: providerCount }, (_, index) =>
+      startRpcProxy({
+        host: proxyHost,
+        get upstream() {
+          return upstreams()[index] ?? "";
+        },
+      }),
+    ),
+  );
+
+  function nodeUrl(number: number): string {
+    const used = proxies.slice(0, upstreams().length);
+    return used.map((proxy) => proxy.nodeUrl(number)).join(",");
+  }
 
   function set(number: number, behaviour: RpcBehaviour, nth = number): void {
     behaviours.set(number, behaviour);
-    proxy.set(number, toRpcMode(behaviour, nth));
+    // The proxies share the mode, so that all of them tell the same lie.
+    const mode = toRpcMode(behaviour, nth);
+    for (const proxy of proxies) proxy.set(number, mode);
   }
 
   return {
-    nodeUrl: proxy.nodeUrl,
+    nodeUrl,
     adapt: (number, command) => ({
       ...command,
-      env: { ...command.env, RPC_URLS: proxy.nodeUrl(number) },
+      env: { ...command.env, RPC_URLS: nodeUrl(number) },
     }),
     set,
     heal() {
@@ -69,7 +84,9 @@ export async function openEndpoints(chainUrl: () => string, proxyHost = host): P
       const hampers = behaviour !== "slow" && behaviour !== "late-logs";
       return [{ text: `RPC ${rpcDescriptions[behaviour]}`, hampers }];
     },
-    close: () => proxy.close(),
+    async close() {
+      await Promise.all(proxies.map((proxy) => proxy.close()));
+    },
   };
 }
 

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { localRpcUrl, nodeName } from "../../clusterAccess/addresses.ts";
+import { listRpcUrls, nodeName } from "../../clusterAccess/addresses.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
 import { getNodePorts, host } from "../../clusterAccess/ports.ts";
 import { type ClusterRecord, readRecord } from "../../clusterAccess/record.ts";
@@ -48,7 +48,7 @@ export async function openFaultInjection(
   const links = await openLinks(getRecord, (number, error) =>
     logError(`could not start the proxy for ${nodeName(number)}: ${describeError(error)}`),
   );
-  const endpoints = await openEndpoints(() => localRpcUrl(getRecord().basePort));
+  const endpoints = await openEndpoints(() => listRpcUrls(getRecord(), "members"));
   const clocks = createClocks(layout.faultsDir);
   const commands = new Map<number, Command>();
   const injectors = [links, endpoints, clocks];

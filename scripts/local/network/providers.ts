@@ -1,5 +1,48 @@
-/** Imitates the occasional faults of real RPC providers, for a proxy in front of a development chain. */
-import type { RpcCall, Tamper } from "./rpcProxy.ts";
+/** Imitates the limits and the occasional faults of real RPC providers, for a proxy in front of a development chain. */
+import type { Gate, RpcCall, Tamper } from "./rpcProxy.ts";
+
+/** What a provider allows one account. */
+export type Plan = {
+  readonly callsPerSecond: number;
+  /** The most blocks that one `eth_getLogs` may cover. */
+  readonly logBlocksMax: number;
+};
+
+/** An account may save up its calls for this long, and use them at once. */
+const burstSeconds = 10;
+/** A provider holds no keys, and nobody can steer its chain. */
+const developmentMethods = /^(anvil_|evm_|hardhat_|personal_|eth_(accounts|sendTransaction|sign))/;
+
+/** Imitates a healthy provider, which refuses the calls that go beyond an account's plan. */
+export function withinPlan(plan: Plan, readHead: () => Promise<number>): Gate {
+  const { callsPerSecond, logBlocksMax } = plan;
+  const callsMax = burstSeconds * callsPerSecond;
+  let [callsLeft, countedMs] = [callsMax, performance.now()];
+  return async (call, forward) => {
+    const nowMs = performance.now();
+    callsLeft = Math.min(callsMax, callsLeft + ((nowMs - countedMs) / 1_000) * callsPerSecond);
+    countedMs = nowMs;
+    if (callsLeft < 1) {
+      const message = `rate limit of ${callsPerSecond} calls per second exceeded`;
+      return { status: 429, text: errorResponse(-32_005, message) };
+    }
+    callsLeft -= 1;
+    if (developmentMethods.test(call.method))
+      return errorResponse(-32_601, `the method ${call.method} is not available`);
+    if (isLogRangeQuery(call) && (await countBlocks(call, readHead)) > logBlocksMax)
+      return errorResponse(-32_602, `eth_getLogs is limited to a range of ${logBlocksMax} blocks`);
+    return await forward();
+  };
+}
+
+async function countBlocks({ params }: RpcCall, readHead: () => Promise<number>): Promise<number> {
+  const [filter] = params as readonly [{ readonly fromBlock?: string; readonly toBlock?: string }?];
+  const toNumber = async (block = "latest") => {
+    if (block === "earliest") return 0;
+    return block.startsWith("0x") ? Number(block) : await readHead();
+  };
+  return (await toNumber(filter?.toBlock)) - (await toNumber(filter?.fromBlock)) + 1;
+}
 
 /** Imitates Infura when the daily quota is used up. */
 export const overDailyLimit: Tamper = async () =>

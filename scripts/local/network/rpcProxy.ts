@@ -9,8 +9,14 @@ import { listen } from "./peerProxy.ts";
 export type RpcCall = { readonly method: string; readonly params: readonly unknown[] };
 /** Turns the JSON text of the real response into a false response. */
 export type Lie = (call: RpcCall, truth: string) => string;
+type HttpResponse = { readonly status: number; readonly text: string };
 /** Returns the response's JSON text, changed or replaced. With `null` the call is never answered. */
 export type Tamper = (call: RpcCall, response: () => Promise<string>) => Promise<string | null>;
+/** Like `Tamper`, but it can also refuse the call with an HTTP status. */
+export type Gate = (
+  call: RpcCall,
+  response: () => Promise<string>,
+) => Promise<string | HttpResponse | null>;
 export type RpcMode =
   | { readonly kind: "true" }
   /** Connections are closed immediately. */
@@ -18,7 +24,7 @@ export type RpcMode =
   /** Calls are accepted but never answered. */
   | { readonly kind: "hangs" }
   | { readonly kind: "slow"; readonly ms: number }
-  | { readonly kind: "provider"; readonly tamper: Tamper }
+  | { readonly kind: "provider"; readonly tamper: Gate }
   | { readonly kind: "lies"; readonly lie: Lie };
 
 export type RpcProxy = {
@@ -28,11 +34,13 @@ export type RpcProxy = {
   close(): Promise<void>;
 };
 
-const callSchema = z.object({ method: z.string(), params: z.array(z.unknown()) });
+const callSchema = z.object({ method: z.string(), params: z.array(z.unknown()).default([]) });
 const passThrough: RpcMode = { kind: "true" };
 
 export async function startRpcProxy(options: {
   readonly host: string;
+  /** By default any free port. */
+  readonly port?: number;
   /** Read at each call, because the chain's URL need not be known yet. */
   readonly upstream: string;
 }): Promise<RpcProxy> {
@@ -49,22 +57,33 @@ export async function startRpcProxy(options: {
     const body = await readBody(incoming);
     if (mode.kind === "away") response.destroy();
     if (mode.kind === "away" || mode.kind === "hangs") return;
-    const responseText = await buildResponse(body, mode);
-    if (responseText === null) return;
+    // The upstream may be a provider that hangs, so its call must end when the caller gives up.
+    const abandoned = new AbortController();
+    response.once("close", () => abandoned.abort());
+    const built = await buildResponse(body, mode, abandoned.signal);
+    if (built === null) return;
     const send = () =>
-      response.writeHead(200, { "content-type": "application/json" }).end(responseText);
+      response.writeHead(built.status, { "content-type": "application/json" }).end(built.text);
     if (mode.kind === "slow") setTimeout(send, mode.ms);
     else send();
   }
 
-  async function buildResponse(body: string, mode: RpcMode): Promise<string | null> {
+  async function buildResponse(
+    body: string,
+    mode: RpcMode,
+    signal: AbortSignal,
+  ): Promise<HttpResponse | null> {
     const call = () => callSchema.parse(JSON.parse(body));
-    if (mode.kind === "provider") return await mode.tamper(call(), () => forward(body));
-    const truth = await forward(body);
-    return mode.kind === "lies" ? mode.lie(call(), truth) : truth;
+    if (mode.kind === "provider") {
+      const tampered = await mode.tamper(call(), async () => (await forward(body, signal)).text);
+      return typeof tampered === "string" ? { status: 200, text: tampered } : tampered;
+    }
+    const truth = await forward(body, signal);
+    const isFalsified = mode.kind === "lies" && truth.status === 200;
+    return isFalsified ? { status: 200, text: mode.lie(call(), truth.text) } : truth;
   }
 
-  function forward(body: string): Promise<string> {
+  function forward(body: string, signal: AbortSignal): Promise<HttpResponse> {
     const headers = {
       "content-type": "application/json",
       "content-length": Buffer.byteLength(body),
@@ -72,9 +91,10 @@ export async function startRpcProxy(options: {
     return new Promise((resolve, reject) => {
       const outgoing = request(
         options.upstream,
-        { method: "POST", agent, headers },
+        { method: "POST", agent, headers, signal },
         (upstreamResponse) => {
-          readBody(upstreamResponse).then(resolve, reject);
+          const { statusCode: status = 502 } = upstreamResponse;
+          readBody(upstreamResponse).then((text) => resolve({ status, text }), reject);
         },
       );
       outgoing.on("error", reject);
@@ -82,7 +102,7 @@ export async function startRpcProxy(options: {
     });
   }
 
-  const port = await listen(server, host);
+  const port = await listen(server, host, options.port);
   return {
     nodeUrl: (node) => `http://${host}:${port}/${node}`,
     set: (node, mode) => void modes.set(node, mode),

@@ -7,7 +7,7 @@ import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/o
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
-import { localRpcUrl, nodeName } from "../../clusterAccess/addresses.ts";
+import { listRpcUrls, nodeName } from "../../clusterAccess/addresses.ts";
 import { findMember, findRecord, locateLocalCluster } from "../../clusterAccess/find.ts";
 import { attestationRoot, createLayout } from "../../clusterAccess/layout.ts";
 import { type ClusterRecord, readRecord } from "../../clusterAccess/record.ts";
@@ -38,7 +38,7 @@ export type Trust = {
 /** What a local cluster supplies in place of options. */
 type LocalDefaults = {
   /** @throws ChangeError if the cluster is not running */
-  readonly openChain: () => Endpoint;
+  readonly openEndpoints: () => readonly Endpoint[];
   readonly contract: string;
   readonly nodeNames: VerifyTarget["nodeNames"];
   /** The root certificate of a Compose project's simulator; null for a cluster of `start`, which has it in a file. */
@@ -66,13 +66,14 @@ export async function findLocalDefaults(options: VerifyOptions): Promise<LocalDe
   });
   if (local?.kind === "compose") {
     const [contract, composeRoot] = await Promise.all([local.readContract(), local.readRoot()]);
-    const openChain = () => local.openChain(timeoutMs);
-    return { openChain, contract, nodeNames: new Map(), composeRoot };
+    const openEndpoints = () => [local.openChain(timeoutMs)];
+    return { openEndpoints, contract, nodeNames: new Map(), composeRoot };
   }
   const record = local === null || hasChainAndContract ? null : findRecord(options);
   if (record?.deployment == null) return null;
   return {
-    openChain: () => createRpcEndpoint(requireLocalRpcUrl(options), 0, timeoutMs),
+    openEndpoints: () =>
+      requireLocalRpcUrls(options).map((url, index) => createRpcEndpoint(url, index, timeoutMs)),
     contract: record.deployment.contract,
     nodeNames: readNodeNames(record),
     composeRoot: null,
@@ -99,7 +100,7 @@ export async function resolveVerifyTarget(
   );
   if (endpoints.length === 0) {
     if (local === null) throw new UsageError(missingChainMessage(options));
-    endpoints.push(local.openChain());
+    endpoints.push(...local.openEndpoints());
   }
   const pinned = getGivenContract(options) ?? local?.contract;
   const partialTarget = { endpoints, nodeUrl, nodeNames: local?.nodeNames ?? new Map() };
@@ -153,8 +154,8 @@ function readRootFile(file: string): Certificate {
 }
 
 /** @throws ChangeError that says how to start the local cluster */
-function requireLocalRpcUrl({ dataDir }: VerifyOptions): string {
-  return localRpcUrl(requireRunningRecord(createLayout(dataDir)).basePort);
+function requireLocalRpcUrls({ dataDir }: VerifyOptions): readonly string[] {
+  return listRpcUrls(requireRunningRecord(createLayout(dataDir)), "clients");
 }
 
 function missingChainMessage({ target, dataDir }: VerifyOptions): string {

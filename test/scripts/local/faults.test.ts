@@ -54,7 +54,7 @@ function createFixture(levers: FaultInjection | null = null): Fixture {
     isRunning: (name: string) => running.has(name),
   };
   return {
-    faults: createFaults(cluster, { faultInjection: levers, supervisor, report }),
+    faults: createFaults(cluster, { faultInjection: levers, providers: null, supervisor, report }),
     done,
     reported,
   };

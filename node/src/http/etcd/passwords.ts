@@ -38,8 +38,10 @@ const verifiedUsers = new Map<string, { readonly storedHash: string; readonly ma
 const macSecret = randomBytes(32);
 
 /** The stored form of a password: hashed and salted. */
-export async function hashPassword(password: string): Promise<string> {
-  const salt = randomBytes(16);
+export async function hashPassword(
+  password: string,
+  salt: Buffer = randomBytes(16),
+): Promise<string> {
   const hash = await derive(password, salt, hashBytes);
   return `scrypt:${salt.toString("hex")}:${hash.toString("hex")}`;
 }

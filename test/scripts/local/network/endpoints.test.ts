@@ -15,7 +15,7 @@ test("a node's RPC endpoint can be made to exceed its quota, to be still indexin
     response.end(JSON.stringify({ jsonrpc: "2.0", id, result }));
   });
   const port = await listenLocally(chain);
-  const endpoints = await openEndpoints(() => `http://127.0.0.1:${port}`);
+  const endpoints = await openEndpoints(() => [`http://127.0.0.1:${port}`]);
   onTestFinished(() => endpoints.close());
   const { call } = createRpcEndpoint(endpoints.nodeUrl(1), 0, 30_000);
 

@@ -1,0 +1,79 @@
+/**
+ * The three RPC providers of a cluster in the production shape. Each is a proxy in front of the one chain, which has the
+ * limits of a provider's free plan, and fails for all its callers at once.
+ */
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { localRpcUrl, providerAccounts, providerName } from "../../clusterAccess/addresses.ts";
+import { getProviderPorts, host } from "../../clusterAccess/ports.ts";
+import { ChangeError } from "../../lib/failure.ts";
+import type { ProviderBehaviour } from "../control/messages.ts";
+import { type Plan, withinPlan } from "./providers.ts";
+import { type RpcMode, type RpcProxy, startRpcProxy } from "./rpcProxy.ts";
+
+export type ProviderSet = {
+  /**
+   * @param number from 1
+   * @returns a description of the provider's state
+   */
+  set(number: number, behaviour: ProviderBehaviour): string;
+  heal(): void;
+  close(): Promise<void>;
+};
+
+const plans: readonly Plan[] = [
+  { callsPerSecond: 30, logBlocksMax: 10_000 },
+  { callsPerSecond: 20, logBlocksMax: 1_024 },
+  { callsPerSecond: 25, logBlocksMax: 10 },
+];
+const chainTimeoutMs = 10_000;
+
+const descriptions: Readonly<Record<ProviderBehaviour, string>> = {
+  healthy: "is healthy",
+  "503": "responds to every call with status 503",
+  hangs: "accepts calls but never responds",
+};
+
+const unavailable = { status: 503, text: "Service Unavailable" };
+const failedModes: Readonly<Record<Exclude<ProviderBehaviour, "healthy">, RpcMode>> = {
+  "503": { kind: "provider", tamper: async () => unavailable },
+  hangs: { kind: "hangs" },
+};
+
+export async function startProviderSet(basePort: number): Promise<ProviderSet> {
+  const upstream = localRpcUrl(basePort);
+  const chain = createRpcEndpoint(upstream, 0, chainTimeoutMs);
+  const readHead = async () => Number(await chain.call("eth_blockNumber", []));
+  const proxies: RpcProxy[] = [];
+
+  function set(number: number, behaviour: ProviderBehaviour): string {
+    const [proxy, plan] = [proxies[number - 1], plans[number - 1]];
+    if (proxy === undefined || plan === undefined)
+      throw new ChangeError(`${providerName(number)} is unknown; expected 1 to ${plans.length}`);
+    for (const account of Object.values(providerAccounts)) {
+      const limited: RpcMode = { kind: "provider", tamper: withinPlan(plan, readHead) };
+      proxy.set(account, behaviour === "healthy" ? limited : failedModes[behaviour]);
+    }
+    return `${providerName(number)} ${descriptions[behaviour]}`;
+  }
+
+  async function close(): Promise<void> {
+    await Promise.all(proxies.map((proxy) => proxy.close()));
+  }
+
+  try {
+    for (const port of getProviderPorts(basePort)) {
+      proxies.push(await startRpcProxy({ host, port, upstream }));
+      set(proxies.length, "healthy");
+    }
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return {
+    set,
+    heal() {
+      for (const index of proxies.keys()) set(index + 1, "healthy");
+    },
+    close,
+  };
+}
