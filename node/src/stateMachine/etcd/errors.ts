@@ -148,6 +148,21 @@ export const errors = {
     "etcdserver: permission denied: a private key needs a lease that its own app was granted",
     codes.permissionDenied,
   ],
+  /** Not in etcd. */
+  nearlyPrivate: [
+    "etcdserver: permission denied: the key only resembles a private one, so others could read it: expected it to begin exactly with dstack-cluster/.private/apps/APP_ID/, without a slash in front; or run the sidecar with --namespace, and give the program no prefix",
+    codes.permissionDenied,
+  ],
+  /** Not in etcd. */
+  namespaceWithoutApp: [
+    "etcdserver: permission denied: a namespace belongs to the app that the sidecar has signed in: expected no other user's token",
+    codes.permissionDenied,
+  ],
+  /** Not in etcd. */
+  outsideNamespace: [
+    "etcdserver: permission denied: this call concerns the whole cluster, not the app's namespace: send it through `connect` without --namespace",
+    codes.permissionDenied,
+  ],
   tooManyRequests: ["etcdserver: too many requests", codes.resourceExhausted],
   /** Not in etcd. */
   noAnswerRoom: [

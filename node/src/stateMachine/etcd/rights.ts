@@ -241,12 +241,22 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
   };
 }
 
-/** All compose hashes of one app share its prefix, so that it keeps its keys when it is upgraded. */
 function findPrivatePrefix(lookup: Lookup, caller: string): Bytes | null {
-  const [, appId] = /^([0-9a-f]{40})\/[0-9a-f]{64}$/.exec(caller) ?? [];
-  if (appId === undefined) return null;
+  const prefix = findAppPrefix(caller);
+  if (prefix === null) return null;
   const roles = parseJson(readContractRoles(lookup, caller)) as readonly string[];
-  return roles.includes(privateRole) ? toBytes(`${privatePrefix}apps/${appId}/`) : null;
+  return roles.includes(privateRole) ? prefix : null;
+}
+
+/**
+ * Where an app's private keys are, whether or not it may use them. All compose hashes of one app share its prefix, so that it
+ * keeps its keys when it is upgraded.
+ *
+ * @returns null if the user is not an app
+ */
+export function findAppPrefix(user: string): Bytes | null {
+  const [, appId] = /^([0-9a-f]{40})\/[0-9a-f]{64}$/.exec(user) ?? [];
+  return appId === undefined ? null : toBytes(`${privatePrefix}apps/${appId}/`);
 }
 
 function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {

@@ -9,6 +9,7 @@ import type { Steps } from "../../store/steps.ts";
 import { loadValues, visitLoaded } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { entryBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
+import { refuseNearMiss } from "../private/nearMiss.ts";
 import { readLeaseOwner, requireLeaseOwner } from "../private/privateLeases.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm } from "./alarms.ts";
@@ -48,6 +49,8 @@ const opsMax = 128;
 /** Executes the chosen operations, either in the leader's transaction or read-only. */
 export type TxnExecutor = {
   readonly rights: Rights;
+  /** Called for each key that either branch puts, before the caller's permission for it is checked. @throws EtcdError */
+  readonly checkPutKey: (key: Bytes) => void;
   /** Reads keys for the guards. */
   readonly readPage: (interval: Interval) => KeyPage;
   /** Called before any operation reads this interval. @throws EtcdError */
@@ -67,7 +70,7 @@ export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnRespo
   collectWrites(request.success);
   collectWrites(request.failure);
   executor.rights.requireUser();
-  requireRights(executor.rights, request);
+  requireRights(executor, request);
   checkGuardScanLimit(executor, request);
   const chosen = yield* chooseBranch(executor, request);
   // Check all operations before anything is written. As in etcd, puts are checked first.
@@ -96,7 +99,8 @@ function checkGuardScanLimit(executor: TxnExecutor, request: TxnRequest): void {
 /**
  * Checks the rights for both branches, including nested ones: which branch is executed reveals what a guard has read.
  */
-function requireRights(rights: Rights, { compare, success, failure }: TxnRequest): void {
+function requireRights(executor: TxnExecutor, { compare, success, failure }: TxnRequest): void {
+  const { rights } = executor;
   for (const { key, range_end } of compare) rights.requireRead(toInterval(key, range_end));
   for (const op of [...success, ...failure]) {
     const { request_range, request_put, request_delete_range, request_txn } = op;
@@ -105,6 +109,7 @@ function requireRights(rights: Rights, { compare, success, failure }: TxnRequest
     }
     if (request_put !== null) {
       const { key, prev_kv } = request_put;
+      executor.checkPutKey(key);
       rights.requireWrite(singleKey(key));
       if (prev_kv) rights.requireRead(singleKey(key));
     }
@@ -113,7 +118,7 @@ function requireRights(rights: Rights, { compare, success, failure }: TxnRequest
       rights.requireWrite(toInterval(key, range_end));
       if (prev_kv) rights.requireRead(toInterval(key, range_end));
     }
-    if (request_txn !== null) requireRights(rights, request_txn);
+    if (request_txn !== null) requireRights(executor, request_txn);
   }
 }
 
@@ -318,6 +323,7 @@ export function createWriteExecutor(transaction: Transaction): TxnExecutor {
   const checkedLeases = new Set<bigint>();
   return {
     rights: transaction.rights,
+    checkPutKey: (key) => refuseNearMiss(transaction.caller, key),
     readPage: (interval) => readKeyPage(data, interval, Number.POSITIVE_INFINITY),
     checkScanLimit(interval, weightPerKey) {
       // An interval that ends before it begins has a negative count.
@@ -374,6 +380,7 @@ export function executeSinglePut(transaction: Transaction, request: PutRequest):
   const key = singleKey(request.key);
   checkPut(request);
   rights.requireUser();
+  refuseNearMiss(transaction.caller, request.key);
   rights.requireWrite(key);
   if (request.prev_kv) rights.requireRead(key);
   requireNoAlarm(transaction);
@@ -496,6 +503,7 @@ export function createReadExecutor(view: ReadView, rights: Rights): TxnExecutor 
     readPage: (interval) => readKeyPage(view.data, interval, view.revision),
     // No limit is needed: this runs in steps, and other requests are served meanwhile.
     checkScanLimit: () => undefined,
+    checkPutKey: refuse,
     checkPut: refuse,
     checkRevision: (revision) => requireReadableRevision(view, revision),
     range: (request) => rangeWithinLimit(checkResponseSize, view, request),
