@@ -25,8 +25,8 @@ export type TlsOptions = {
 
 export type ConnectTlsOptions = TlsOptions & {
   readonly signal?: AbortSignal | undefined;
-  /** The ALPN protocol; null offers none. */
-  readonly protocol?: string | null;
+  /** The ALPN protocol, or several to choose from; null offers none. */
+  readonly protocol?: string | readonly string[] | null;
 };
 
 /**
@@ -45,7 +45,7 @@ export async function connectTls(
     host: getHost(url),
     port: getPort(url),
     servername: getServerName(url),
-    ...(protocol !== null && { ALPNProtocols: [protocol] }),
+    ...(protocol !== null && { ALPNProtocols: [protocol].flat() }),
     rejectUnauthorized: pin === null,
     secureContext,
   });

@@ -12,6 +12,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Count } from "../runtime/ports.ts";
 import type { Http2 } from "./protocols.ts";
 import { createTrustAnchors } from "./trustAnchors.ts";
+import { findTunnel, parseTunnelProtocol } from "./tunnelProtocol.ts";
 
 export type ServerCertificate = {
   /** PEM; intermediate certificates may follow. */
@@ -76,9 +77,7 @@ export function serveTls(
     ...toContextOptions(),
     // A client without an accepted certificate may still have a token.
     ...(hasAuthorities ? { requestCert: true, rejectUnauthorized: false } : {}),
-    // Prefer HTTP/2. A client that supports both protocols may be a proxy, which needs HTTP/2 for gRPC.
-    ALPNCallback: ({ protocols }) =>
-      ["h2", "http/1.1"].find((protocol) => protocols.includes(protocol)),
+    ALPNCallback: ({ protocols }) => selectProtocol(protocols),
     handshakeTimeout: options.handshakeMs,
   });
   onRenewal?.((renewed) => {
@@ -90,7 +89,8 @@ export function serveTls(
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
     socket.getPeerX509Certificate();
     options.onSecureConnection(socket);
-    if (socket.alpnProtocol === "h2") options.http2.serveConnection(socket);
+    const protocol = findTunnel(socket)?.protocol ?? socket.alpnProtocol;
+    if (protocol === "h2") options.http2.serveConnection(socket);
     else for (const listener of listeners) listener.call(server, socket);
   });
   tlsServer.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {
@@ -115,6 +115,12 @@ export function serveTls(
   return () => {
     for (const socket of sockets) socket.destroy();
   };
+}
+
+function selectProtocol(offered: readonly string[]): string | undefined {
+  const tunnel = offered.find((name) => parseTunnelProtocol(name) !== null);
+  // Prefer HTTP/2. A client that supports both protocols may be a proxy, which needs HTTP/2 for gRPC.
+  return tunnel ?? ["h2", "http/1.1"].find((protocol) => offered.includes(protocol));
 }
 
 const handshakeFailure = ["http_connections_dropped_total", { reason: "handshake" }] as const;

@@ -1,5 +1,6 @@
 /** The options of `app`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 
@@ -8,12 +9,17 @@ export type AppOptions = {
   /** The program and its arguments; empty if there is none. */
   readonly program: readonly string[];
   readonly roles: readonly string[];
+  /** Whether the program's whole key space is its private one. */
+  readonly namespace: boolean;
   /** 0 for any free port. */
   readonly port: number;
   readonly dataDir: string;
 };
 
-type ParsedOptions = Pick<AppOptions, "port" | "dataDir"> & { readonly role: readonly string[] };
+type ParsedOptions = Pick<AppOptions, "port" | "dataDir"> & {
+  readonly role: readonly string[];
+  readonly namespace?: true;
+};
 
 /** A workload needs some role to sign in. */
 const defaultRole = "app";
@@ -24,7 +30,7 @@ is always the same app, so run the command twice for two replicas. The cluster n
 
 The program gets these variables:
   ETCDCTL_ENDPOINTS, ETCD_ENDPOINT   http://127.0.0.1:PORT, where etcd's API needs no login
-  DSTACK_APP_ID                      its private keys begin with dstack-cluster/.private/apps/APP_ID/
+  DSTACK_APP_ID                      without --namespace, its private keys begin with dstack-cluster/.private/apps/APP_ID/
   DSTACK_SIMULATOR_ENDPOINT          the guest agent's socket, for dstack's SDK
 
 Signals are passed on to the program, and the command exits with the program's exit code. Without a program, it prints
@@ -38,7 +44,7 @@ export function command(): Command {
       "Runs a program beside the local cluster, as an attested app with its own identity.",
     notes,
     examples: [
-      ["app bot --role private -- python3 bot.py", "runs it with keys that only it can read"],
+      ["app bot --namespace -- etcdctl put secret 42", "stores a key that only this app can read"],
       ["app shop --role shop --port 2380", "then: etcdctl --endpoints 127.0.0.1:2380 …"],
     ],
   })
@@ -50,6 +56,7 @@ export function command(): Command {
         .default([], defaultRole)
         .argParser(collectRoles),
     )
+    .option("--namespace", "make all of the program's keys private; grants the role private")
     .addOption(
       new Option("--port <port>", "the port to listen on")
         .default(0, "a free one")
@@ -61,13 +68,15 @@ export function command(): Command {
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseAppOptions(args: readonly string[]): AppOptions {
   const app = command().parse(args, { from: "user" });
-  const { role, port, dataDir } = app.opts<ParsedOptions>();
+  const { role, namespace = false, port, dataDir } = app.opts<ParsedOptions>();
   const [name = "", ...program] = app.args;
   const afterDashes = args.includes("--") ? args.slice(args.indexOf("--") + 1) : [];
   if (program.length !== afterDashes.length) {
     app.error("error: expected the app's name, and then -- before the program: app bot -- ./bot");
   }
-  return { name, program, roles: role.length === 0 ? [defaultRole] : role, port, dataDir };
+  const named = [...new Set(namespace ? [...role, privateRole] : role)];
+  const roles = named.length === 0 ? [defaultRole] : named;
+  return { name, program, roles, namespace, port, dataDir };
 }
 
 function parseName(text: string): string {

@@ -51,7 +51,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** @returns the sidecar's URL */
-async function signIn({ dataDir, roles, port }: AppOptions, agent: AppAgent): Promise<string> {
+async function signIn(
+  { dataDir, roles, namespace, port }: AppOptions,
+  agent: AppAgent,
+): Promise<string> {
   const layout = createLayout(dataDir);
   await grantRoles(layout, agent.user, roles);
   const { server } = await openSidecar({
@@ -61,6 +64,7 @@ async function signIn({ dataDir, roles, port }: AppOptions, agent: AppAgent): Pr
     formatOwnerOptions: () => formatDataDirOption(layout),
     report: printError,
     roles,
+    namespace,
     times: { retryMs },
   });
   return `http://${host}:${(server.address() as AddressInfo).port}`;

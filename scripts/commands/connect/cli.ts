@@ -12,6 +12,7 @@ type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;
   readonly own?: number;
   readonly attest?: true;
+  readonly namespace?: true;
   readonly agent?: string;
   readonly secret: readonly string[];
   readonly secretsDir: string;
@@ -31,6 +32,9 @@ clients reconnect. If no member is healthy, connections go to any that accepts t
 With --attest it is an app's sidecar. It signs in with a quote as the workload APP_ID/COMPOSE_HASH, keeps the key in
 memory, and renews the certificate. It waits until the cluster passes verification and the contract's owner has given
 the workload a role. Write its options into the measured Compose file, and never take them from variables.
+
+With --namespace too, all keys of etcd's API are the app's private ones, so the program needs no prefix and no login.
+It takes no value: the members add the app's prefix, and remove it again.
 
 With --cert and --key it presents a client certificate. The files are read again for each connection.
 
@@ -55,6 +59,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     key,
     own: nodePort,
     attest,
+    namespace = false,
     agent,
     secret,
     secretsDir,
@@ -67,6 +72,11 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   if (attest && cert !== undefined) {
     connect.error("error: --attest gets its own certificate: expected no --cert with it");
   }
+  if (namespace && !attest) {
+    connect.error(
+      "error: --namespace is the private key space of an app: expected --attest with it",
+    );
+  }
   if (!attest && own === null && connect.getOptionValueSource("agent") === "cli") {
     connect.error("error: --agent requires --own or --attest, which are for use inside a CVM");
   }
@@ -77,7 +87,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     port,
     identity,
     ownNode: own,
-    attest: attest ? { agent } : null,
+    attest: attest ? { agent, namespace } : null,
     quorum: true,
     verbose: false,
   };
@@ -114,7 +124,10 @@ export function command(): Command {
     examples: [
       ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
       ["connect --root dev --port 2400", "for the local cluster, after `start --tls`"],
-      ["connect 0x… --rpc … --attest", "beside an app in its CVM: signs in as that app"],
+      [
+        "connect 0x… --rpc … --attest --namespace",
+        "beside an app in its CVM: makes its keys private",
+      ],
       ["connect 0x… --rpc … --cert anna.pem --key anna-key.pem", "signs in as anna"],
       ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
@@ -128,6 +141,10 @@ export function command(): Command {
       etcdPort,
     )
     .option("--attest", "sign in with this CVM's quote, and stay signed in")
+    .option(
+      "--namespace",
+      "with --attest: make all of the program's keys private, whatever their names",
+    )
     .option("--cert <file>", "a client certificate to sign in with")
     .option("--key <file>", "the certificate's private key")
     .option("--own <port>", "forward to the node at this local port, as members/app", (text) =>

@@ -19,7 +19,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   // member's CVM.
   if (options.attest !== null) {
     const { connectAsWorkload } = await import("../../operations/connect/sidecar.ts");
-    const user = await connectAsWorkload(options, options.attest.agent);
+    const user = await connectAsWorkload(options, options.attest);
     const result = buildResult(`${url} forwards to the verified members, as the workload ${user}.`);
     return { ...result, document: { url, user } };
   }

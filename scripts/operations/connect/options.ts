@@ -8,8 +8,15 @@ export type ConnectOptions = VerifyOptions & {
   readonly identity: IdentityFiles | null;
   /** The options for a tunnel to the node in the same CVM; null for a tunnel to all members that pass verification. */
   readonly ownNode: OwnOptions | null;
-  /** Set if the tunnel signs in with this machine's quote. An undefined `agent` is dstack's default. */
-  readonly attest: { readonly agent: string | undefined } | null;
+  /** Set if the tunnel signs in with this machine's quote. */
+  readonly attest: AttestOptions | null;
+};
+
+export type AttestOptions = {
+  /** The guest agent's endpoint; undefined for dstack's default. */
+  readonly agent: string | undefined;
+  /** Whether the program's whole key space is its private one. */
+  readonly namespace: boolean;
 };
 
 export type OwnOptions = {

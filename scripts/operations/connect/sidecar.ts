@@ -9,6 +9,7 @@
  */
 import type { Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";
@@ -18,7 +19,7 @@ import { describeError } from "../../lib/failure.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { VerifyOptions } from "../verify/options.ts";
-import type { ConnectOptions } from "./options.ts";
+import type { AttestOptions, ConnectOptions } from "./options.ts";
 import { type Member, openTunnel } from "./tunnel.ts";
 import { healthEveryMs, type VerifiedCluster, verifyMembers } from "./verified.ts";
 import { createWorkloadLogin, NotAllowedError, type WorkloadLogin } from "./workloadLogin.ts";
@@ -34,6 +35,8 @@ export type SidecarOptions = {
   readonly report: (message: string) => void;
   /** Roles that were just granted. The sidecar waits until the members know them, and does not ask for a grant. */
   readonly roles?: readonly string[];
+  /** Makes the program's whole key space its private one. The sidecar then waits for the role `private`. */
+  readonly namespace?: boolean;
   readonly times?: Partial<typeof defaultTimes>;
 };
 
@@ -51,11 +54,12 @@ const defaultTimes = {
 /** @returns the workload's name, once the port is open */
 export async function connectAsWorkload(
   options: ConnectOptions,
-  agent: string | undefined,
+  { agent, namespace }: AttestOptions,
 ): Promise<string> {
   const { user } = await openSidecar({
     port: options.port,
     agent,
+    namespace,
     verify: () => verifyMembers(options, { needsPinnedContract: true }),
     formatOwnerOptions: (contract) => formatOwnerOptions(options, contract),
     report: printError,
@@ -76,7 +80,8 @@ function formatOwnerOptions({ rpc: [rpc], dataDir }: VerifyOptions, contract: st
 export async function openSidecar(
   options: SidecarOptions,
 ): Promise<{ readonly server: Server; readonly user: string }> {
-  const { port, agent, report } = options;
+  const { port, agent, report, namespace: hasNamespace = false } = options;
+  const requiredRoles = [...(options.roles ?? []), ...(hasNamespace ? [privateRole] : [])];
   const times = { ...defaultTimes, ...options.times };
   let lastProblem: string | null = null;
 
@@ -126,14 +131,16 @@ export async function openSidecar(
     return [
       `Waiting for the contract's owner to allow the workload ${user}:`,
       `  dstack-cluster workload ${user} --role private${options.formatOwnerOptions(cluster.contract)}`,
-      "The role `private` gives it keys that nobody else can read. Any other role of the store lets it sign in too.",
+      hasNamespace
+        ? "With --namespace it needs the role `private`, which gives it keys that nobody else can read."
+        : "The role `private` gives it keys that nobody else can read. Any other role of the store lets it sign in too.",
     ].join("\n");
   }
 
   /** The leader checks each write against its own view of the contract, so one member's consent is not enough. */
   async function signIn(): Promise<void> {
     if (performance.now() - verifiedMs > trusted.reverifyAfterMs) await reverify(trusted.members);
-    const { isAccepted, errors } = await confirmAtAll(login, trusted.members, options.roles);
+    const { isAccepted, errors } = await confirmAtAll(login, trusted.members, requiredRoles);
     if (isAccepted) firstAcceptedMs ??= performance.now();
     const isOverdue = performance.now() - (firstAcceptedMs ?? 0) > times.agreementMs;
     const isUnanimous = !errors.some((error) => error instanceof NotAllowedError);
@@ -159,7 +166,10 @@ export async function openSidecar(
 
   await retry(signIn, describeProblem);
   const health = { everyMs: healthEveryMs, report };
-  const server = await openTunnel(port, trusted, reverify, login.identity, health, login.confirm);
+  const server = await openTunnel(port, trusted, reverify, login.identity, health, {
+    prepare: login.confirm,
+    hasNamespace,
+  });
   isOpen = true;
   lastProblem = null;
   void keepSignedIn(server);
@@ -169,7 +179,7 @@ export async function openSidecar(
 async function confirmAtAll(
   login: WorkloadLogin,
   members: readonly Member[],
-  roles: readonly string[] | undefined,
+  roles: readonly string[],
 ) {
   const errors: unknown[] = [];
   for (const member of members) {

@@ -7,12 +7,14 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import type { HttpProtocol, Tunnel } from "../../../node/src/http/tunnelProtocol.ts";
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { get, ResponseTimeoutError } from "../../clusterAccess/request.ts";
-import { connectTls, PinMismatchError } from "../../clusterAccess/tls.ts";
+import { PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
+import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
 import { createRotation } from "./rotation.ts";
@@ -39,8 +41,13 @@ export type HealthChecks = {
   readonly report: (message: string) => void;
 };
 
-/** Timeout for connecting and the TLS handshake, after which the next member is tried. */
-const connectTimeoutMs = 3_000;
+export type Forwarding = {
+  /** Called before each connection; if it rejects, the next member is tried. */
+  readonly prepare?: (member: Member) => Promise<unknown>;
+  /** Whether the members make the clients' whole key space the app's private one. */
+  readonly hasNamespace?: boolean;
+};
+
 /** The longest timer that Node.js allows. */
 const clockCheckEveryMs = 60_000;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
@@ -50,7 +57,6 @@ const http2Preface = "PRI";
  * @param identity called for each connection; null: no client certificate
  * @param verify verifies the members again; if it fails, the previous ones stay trusted
  * @param health null: connections go to the members whatever their health
- * @param prepare called before each connection; if it rejects, the next member is tried
  * @throws Error if the port is taken
  */
 export async function openTunnel(
@@ -59,12 +65,13 @@ export async function openTunnel(
   verify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>,
   identity: () => Identity | null = () => null,
   health: HealthChecks | null = null,
-  prepare?: (member: Member) => Promise<unknown>,
+  { prepare, hasNamespace = false }: Forwarding = {},
 ): Promise<Server> {
   const openConnections = new Map<Socket, Member>();
   const rotation = createRotation((message) => health?.report(message));
   /** The last unexpected TLS key of each member. Each such key triggers only one verification. */
   const unexpectedKeys = new Map<string, string>();
+  const dial = createDialer((message) => health?.report(message));
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
   const watchRecovery = createRecoveryWatch();
   let roundRobinIndex = 0;
@@ -132,14 +139,12 @@ export async function openTunnel(
   }
 
   /** @returns null if no trusted member responds */
-  async function connectToMember(protocol: string): Promise<Socket | null> {
+  async function connectToMember(tunnel: Tunnel): Promise<Socket | null> {
     for (const { endpoint, pin } of nextOrder()) {
       try {
         await prepare?.({ endpoint, pin });
         const clientIdentity = identity();
-        const signal = AbortSignal.timeout(connectTimeoutMs);
-        const tlsOptions = { pin, protocol, signal, secureContext: clientIdentity?.secureContext };
-        const socket = await connectTls(new URL(endpoint), tlsOptions);
+        const socket = await dial({ endpoint, pin }, tunnel, clientIdentity);
         if (clientIdentity !== null) closeOnExpiry(clientIdentity, socket);
         openConnections.set(socket, { endpoint, pin });
         socket.once("close", () => openConnections.delete(socket));
@@ -154,11 +159,23 @@ export async function openTunnel(
     return null;
   }
 
+  const server = createForwarder(async (protocol, localPort) => {
+    const tunnel = { protocol, port: localPort, hasNamespace };
+    return (await connectToMember(tunnel)) ?? reverify().then(() => connectToMember(tunnel));
+  });
+  if (health !== null) await checkMembers();
+  await listen(server, port);
+  if (health !== null) void keepChecking(health.everyMs);
+  return server;
+}
+
+/** @param connect resolves with null if no member can be reached, which closes the client's connection */
+function createForwarder(
+  connect: (protocol: HttpProtocol, localPort: number) => Promise<Socket | null>,
+): Server {
   async function forwardClient(client: Socket, firstBytes: Buffer): Promise<void> {
-    const protocol =
-      firstBytes.toString("latin1", 0, http2Preface.length) === http2Preface ? "h2" : "http/1.1";
-    const member =
-      (await connectToMember(protocol)) ?? (await reverify().then(() => connectToMember(protocol)));
+    const isHttp2 = firstBytes.toString("latin1", 0, http2Preface.length) === http2Preface;
+    const member = await connect(isHttp2 ? "h2" : "http/1.1", client.localPort ?? 0);
     if (member === null || client.destroyed) {
       client.destroy();
       member?.destroy();
@@ -169,17 +186,13 @@ export async function openTunnel(
     pipeSockets(member, client);
   }
 
-  const server = createServer({ noDelay: true }, (client) => {
+  return createServer({ noDelay: true }, (client) => {
     client.on("error", () => client.destroy());
     client.once("data", (firstBytes) => {
       client.pause();
       void forwardClient(client, firstBytes);
     });
   });
-  if (health !== null) await checkMembers();
-  await listen(server, port);
-  if (health !== null) void keepChecking(health.everyMs);
-  return server;
 }
 
 /**

@@ -14,12 +14,13 @@ export const put: Method = {
   request: putRequest,
   response: putResponse,
   async run(call, request) {
-    return decode(putResponse, await relay(call, encodeView(putRequest, request as PutRequest)));
+    return decode(putResponse, await relayPut(call, encodeView(putRequest, request as PutRequest)));
   },
-  relay,
+  relay: relayPut,
 };
 
-function relay(call: Call, request: Uint8Array): Promise<Uint8Array> {
+/** @param request an encoded `PutRequest`, as a view that is valid until this returns */
+export function relayPut(call: Call, request: Uint8Array): Promise<Uint8Array> {
   const encoded = decodeLatin1(request, 0, request.length);
   return sendTransaction(call, wrapPut(encoded)).then(
     ({ result }) => withMemberHeader(call, unwrapPutResponse(result)),

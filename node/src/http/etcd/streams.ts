@@ -19,7 +19,7 @@ export type StreamingMethod = {
   readonly open: (call: Call, responses: ResponseStream<unknown>) => StreamHandler<unknown>;
 };
 
-function streaming<Request, Response>(
+export function streaming<Request, Response>(
   request: Message<Request>,
   response: Message<Response>,
   open: (call: Call, responses: ResponseStream<Response>) => StreamHandler<Request>,

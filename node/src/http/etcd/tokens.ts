@@ -197,10 +197,21 @@ type Headers = {
  * web pages, which need a token.
  */
 export function getRequestCredentials(
-  { authorization: token, origin }: Headers,
+  { authorization, origin }: Headers,
   socket: unknown,
 ): RequestCredentials {
+  const token = readToken(authorization);
   return { token, socket: origin === undefined ? getConnection(socket) : null };
+}
+
+/**
+ * What a program in a namespace gets when it signs in. It proves nothing, and counts as no token, so the connection's
+ * certificate names the caller.
+ */
+export const sidecarToken = "signed-in-by-sidecar";
+
+export function readToken(header: string | undefined): string | undefined {
+  return header === sidecarToken || header === `Bearer ${sidecarToken}` ? undefined : header;
 }
 
 /**

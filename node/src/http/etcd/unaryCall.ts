@@ -12,6 +12,7 @@ import {
   reset,
   type Stream,
 } from "../http2/stream.ts";
+import { findTunnel } from "../tunnelProtocol.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import type { ResponseConsumer } from "./context.ts";
@@ -103,9 +104,10 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     this.hasRequest = true;
     const { method, signal, host } = this;
     const { caller, token } = this.admitted;
-    const { address } = this.channel.stream.wire;
+    const { address, socket } = this.channel.stream.wire;
+    const tunnel = findTunnel(socket);
     const { service } = this.options;
-    const call: Call = { service, signal, caller, token, host, address, consumer: this };
+    const call: Call = { service, signal, caller, token, host, tunnel, address, consumer: this };
     try {
       if (message.length >= countedRequestBytesMin) {
         const entry = { address, bytes: message.length, disconnect: () => this.disconnect() };

@@ -96,8 +96,8 @@ function* deliver(
     cancel(stream, watch, revisions, errors.compacted[0], revisions.compacted);
     return changesPerResponse;
   }
-  const { responses } = stream;
-  const cursor = { options, intervals, readRevision };
+  const { responses, hiddenPrefix } = stream;
+  const cursor = { options, intervals, readRevision, hiddenPrefix };
   const builtMax = responses.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
   let batch = yield* collectEvents(cursor, { data, revision, pendingChanges, builtMax });
   if (batch === null) return 1;

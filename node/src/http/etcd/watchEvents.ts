@@ -1,8 +1,8 @@
 /** Builds a watch's next events from the store's changes. */
 
-import { toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
-import type { Event, WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
-import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
+import { toKeyValue, withoutPrefix } from "../../stateMachine/etcd/keyValues.ts";
+import type { Event, KeyValue, WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
+import { type Bytes, type Interval, isWithin, noBytes } from "../../store/bytes.ts";
 import { changesAfter, isKept, type Keyspace, versionAt } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Version } from "../../store/version.ts";
@@ -22,6 +22,8 @@ export type Cursor = {
   readonly intervals: readonly Interval[];
   /** Every change up to this revision was sent, or is not for this watch. */
   readonly readRevision: number;
+  /** The events' keys are built without it. */
+  readonly hiddenPrefix?: Bytes;
 };
 
 /** The changes up to `revision`, which may be compacted while they are read. */
@@ -52,7 +54,7 @@ export type EventBatch = {
 
 /** @returns null if changes after `readRevision` were compacted meanwhile */
 export function* collectEvents(
-  { options, intervals, readRevision }: Cursor,
+  { options, intervals, readRevision, hiddenPrefix = noBytes }: Cursor,
   { data, revision, pendingChanges, builtMax = Number.POSITIVE_INFINITY }: History,
 ): Steps<EventBatch | null> {
   if (!isKept(data, readRevision)) return null;
@@ -76,19 +78,24 @@ export function* collectEvents(
     count += 1;
     if (count > builtMax) continue;
     const previous = options.prev_kv ? versionAt(data, version.key, upTo - 1) : null;
-    const newEvent = toEvent(version, previous);
+    const newEvent = toEvent(version, previous, hiddenPrefix);
     bytes += measureEvent(newEvent);
     events.push(newEvent);
   }
   return { events, count, bytes, upTo: Math.max(upTo, revision), scanned };
 }
 
-function toEvent(version: Version, previous: Version | null): Event {
+function toEvent(version: Version, previous: Version | null, hiddenPrefix: Bytes): Event {
   return {
     type: version.version === 0 ? "DELETE" : "PUT",
-    kv: toKeyValue(version),
-    prev_kv: previous === null ? null : toKeyValue(previous),
+    kv: toEventKey(version, hiddenPrefix),
+    prev_kv: previous === null ? null : toEventKey(previous, hiddenPrefix),
   };
+}
+
+function toEventKey(version: Version, hiddenPrefix: Bytes): KeyValue {
+  const kv = toKeyValue(version);
+  return hiddenPrefix === "" ? kv : withoutPrefix(kv, hiddenPrefix);
 }
 
 /** Whether one large revision has made the events too many to encode at once. */

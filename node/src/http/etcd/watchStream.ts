@@ -5,6 +5,7 @@ import {
   type WatchResponse,
   watchResponse,
 } from "../../stateMachine/etcd/schema.ts";
+import type { Bytes } from "../../store/bytes.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
 import { type Call, createResponseHeader } from "./context.ts";
@@ -22,6 +23,8 @@ export type Watch = ChangeReader & {
 export type WatchStream = {
   readonly call: Call;
   readonly responses: ResponseStream<WatchResponse>;
+  /** The events' keys are sent without it. */
+  readonly hiddenPrefix: Bytes;
   readonly feed: ChangeFeed;
   readonly memory: StreamMemory;
   readonly watches: Map<number, Watch>;

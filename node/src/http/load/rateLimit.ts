@@ -9,7 +9,7 @@ import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
-import { verifyToken } from "../etcd/tokens.ts";
+import { readToken, verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { getConnection } from "../streamSocket.ts";
 
@@ -99,7 +99,11 @@ export function createRateLimit(
       const { url = "", headers, socket } = request;
       if (exemptPaths.test(url)) return null;
       const network = getClientNetwork(request);
-      const caller = identifyCaller(headers.authorization, getConnection(socket), network);
+      const caller = identifyCaller(
+        readToken(headers.authorization),
+        getConnection(socket),
+        network,
+      );
       const decide = (callerKey: string) => {
         const waitMs = countRequest(callerKey);
         return waitMs > 0 ? tooManyRequests(waitMs) : null;

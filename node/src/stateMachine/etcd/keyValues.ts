@@ -21,8 +21,8 @@ export class StoredKeyValue implements KeyValue {
   /** Whether an encoder has read `value`. */
   isEncoded = false;
 
-  constructor(stored: StoredVersion) {
-    this.key = stored.key;
+  constructor(stored: StoredVersion, key = stored.key) {
+    this.key = key;
     this.create_revision = stored.createRevision;
     this.mod_revision = stored.modRevision;
     this.version = stored.version;
@@ -48,6 +48,15 @@ export function toKeyValue(version: Version, keysOnly = false): KeyValue {
     value: (keysOnly ? null : version.value) ?? noBytes,
     lease: decodeLeaseId(lease),
   };
+}
+
+/** A copy whose key lacks its first part. Does not read the disk. */
+export function withoutPrefix(kv: KeyValue, prefix: Bytes): KeyValue {
+  const key = toBytes(kv.key.slice(prefix.length));
+  if (!(kv instanceof StoredKeyValue)) return { ...kv, key };
+  const copy = new StoredKeyValue(kv.stored, key);
+  copy.loadedValue = kv.loadedValue;
+  return copy;
 }
 
 /** The length of the key and the value. Does not read the disk. */
