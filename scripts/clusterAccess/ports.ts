@@ -54,6 +54,11 @@ export function getProviderPorts(basePort: number): readonly number[] {
   return Array.from({ length: providerCount }, (_, index) => getPccsPort(basePort) + 1 + index);
 }
 
+/** The port of a sidecar that runs as one of the cluster's processes. @param number from 1 */
+export function getSidecarPort(basePort: number, number: number): number {
+  return getPccsPort(basePort) + providerCount + number;
+}
+
 export function getNodePorts(basePort: number, number: number): NodePorts {
   const http = basePort + number - 1;
   return { number, http, peer: http + peerOffset };

@@ -2,11 +2,16 @@
 import { describeError } from "../lib/failure.ts";
 import type { DiskConditions } from "./diskFaults/conditions.ts";
 import type { FaultInjector } from "./faultInjector.ts";
+import type { RootLogin } from "./rootLogin.ts";
 
 /**
  * Capabilities that some clusters lack. `shaping` covers all faults of links between nodes, except a two-way partition.
  */
-export type Capability = "shaping" | "mount" | "rpc";
+export type Capability = "shaping" | "mount" | "rpc" | "production";
+
+export const unsupportedWithoutProduction: ReadonlyMap<Capability, string> = new Map([
+  ["production", "only a cluster with --production has RPC providers and a root password"],
+]);
 
 /** Why a cluster of containers lacks a capability, as far as that is known before the cluster starts. */
 export const unsupportedInContainers: ReadonlyMap<Capability, string> = new Map([
@@ -14,12 +19,15 @@ export const unsupportedInContainers: ReadonlyMap<Capability, string> = new Map(
     "shaping",
     "Docker networks can only disconnect containers; they cannot delay or drop packets, or cut one direction",
   ],
+  ...unsupportedWithoutProduction,
 ]);
 
 export type NodeUnderTest = {
   readonly name: string;
   /** The node's URL for clients. */
   readonly url: string;
+  /** Set for a member that needs a login. Calls to it are then made as root. */
+  readonly root?: RootLogin;
 };
 
 export type ClusterUnderTestOptions = {
@@ -35,6 +43,8 @@ export type ClusterUnderTest = {
   readonly cluster: FaultInjector;
   /** The nodes in order, starting with node1. */
   readonly nodes: readonly NodeUnderTest[];
+  /** In the production shape, clients call these instead of the nodes. Otherwise there are none. */
+  readonly sidecars: readonly NodeUnderTest[];
   /** The capabilities that this cluster lacks, each with a readable reason. */
   readonly unsupported: ReadonlyMap<Capability, string>;
   /**
@@ -61,6 +71,14 @@ export type ClusterUnderTest = {
   stop(keepDisks: boolean): Promise<void>;
 };
 
+/** Where an app's clients connect. */
+export function listClientEndpoints({
+  nodes,
+  sidecars,
+}: Pick<ClusterUnderTest, "nodes" | "sidecars">): readonly NodeUnderTest[] {
+  return sidecars.length > 0 ? sidecars : nodes;
+}
+
 /** One deployment's containers, as the engine itself lists them. */
 export type Workloads = {
   readonly name: string;
@@ -76,7 +94,7 @@ export type Workloads = {
 export type Evidence = {
   /** Elections won, from the log of each boot that became leader. */
   readonly elections: readonly Election[];
-  /** Nodes that exited on their own. */
+  /** Nodes and sidecars that exited on their own. */
   readonly endings: readonly NodeExit[];
   /** The mandates that have begun according to the contract on the current chain, in on-chain order. */
   readonly mandates: readonly number[] | Unobserved;

@@ -38,7 +38,7 @@ export async function areAgentsListening(agents: Omit<Agents, "service">): Promi
   return listening.every((listens) => listens);
 }
 
-function acceptsConnections(address: NetConnectOpts): Promise<boolean> {
+export function acceptsConnections(address: NetConnectOpts): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(address);
     socket.once("connect", () => {

@@ -66,6 +66,12 @@ export type Cluster = {
   stopChain(): Promise<void>;
   /** Restarts the chain from its saved state. Resolves once it responds. */
   startChain(): Promise<void>;
+  /**
+   * Runs a sidecar whose clients have private keys, until the cluster stops. The cluster needs TLS.
+   *
+   * @throws StartError
+   */
+  startSidecar(request: SidecarRequest): Promise<Sidecar>;
   processes(): readonly RecordedProcess[];
   readonly faults: Faults;
   /** Stops all processes within 5 s. It is safe to call this again. */
@@ -80,3 +86,14 @@ export type ClusterNode = {
   /** `null` while the node does not run. */
   pid(): number | null;
 };
+
+export type SidecarRequest = {
+  /** From 1. It decides the sidecar's name and port. */
+  readonly number: number;
+  /** Sidecars with the same name here have the same keys. */
+  readonly app: string;
+  /** The app's roles besides `private`. */
+  readonly roles: readonly string[];
+};
+
+export type Sidecar = Omit<ClusterNode, "dataDir">;

@@ -2,6 +2,7 @@
 
 import { listRpcUrls, localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
 import { nodeNumbers } from "../clusterAccess/record.ts";
+import { startSidecar } from "./app/sidecar.ts";
 import { chainService, isChainReachable } from "./chain.ts";
 import type { Cluster, ClusterNode } from "./clusterType.ts";
 import type { Context } from "./context.ts";
@@ -64,6 +65,7 @@ export function createClusterHandle(
     },
     stopChain: () => supervisor.stop(["chain"], chainGraceMs),
     startChain: () => startChain(context),
+    startSidecar: (request) => startSidecar(context, request),
     processes: () => supervisor.processes(),
     stop,
   };

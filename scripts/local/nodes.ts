@@ -54,14 +54,15 @@ export async function waitUntilReachable(
   context: Context,
   name: string,
   isReachable: () => Promise<boolean>,
+  timeoutMs = startTimeoutMs,
 ): Promise<void> {
   const responded = await pollUntil(async () => {
     context.supervisor.requireRunning(name);
     return isReachable();
-  }, startTimeoutMs);
+  }, timeoutMs);
   if (responded) return;
   throw new StartError(
-    `${name} did not respond within ${startTimeoutMs / 1_000} s; see ${context.layout.log(name)}`,
+    `${name} did not respond within ${timeoutMs / 1_000} s; see ${context.layout.log(name)}`,
   );
 }
 

@@ -10,6 +10,8 @@ import { newCommand } from "../../lib/command.ts";
 export type ChaosOptions = {
   /** Run the nodes in containers instead of processes. */
   readonly docker: boolean;
+  /** Gives the cluster the shape of `start --production`, and runs the clients behind sidecars. */
+  readonly production: boolean;
   readonly nodes: number;
   readonly clients: number;
   readonly seconds: number;
@@ -52,12 +54,19 @@ export function command(): Command {
       ["chaos --seed 42 --dry-run", "prints that schedule"],
       ["chaos --faults isolate,bridge", "injects only these faults"],
       ["chaos --each", "injects each fault once"],
+      ["chaos --production", "with TLS, permissions, three RPC providers and sidecars"],
       ["chaos --docker", "uses containers; needs Docker Engine 25 and Compose 2.24"],
     ],
     exitMeanings: ["all checks passed", "a violation was found, or the cluster did not start"],
   });
   const options = [
     new Option("--docker", "run the nodes as containers instead of processes").default(false),
+    new Option(
+      "--production",
+      "test the cluster of `start --production`, with clients behind sidecars that make their keys private",
+    )
+      .default(false)
+      .conflicts("docker"),
     new Option("--nodes <count>", "members of the cluster, 3 to 9")
       .argParser((text) => wholeNumber(text, 3, 9))
       .default(3),
@@ -113,10 +122,14 @@ function formatFaultList(): string {
   return allFaults
     .map(({ name, description, isBeyondFaultModel: beyond, needs }) => {
       const remark = beyond === true ? " (beyond the fault model)" : "";
-      const limit = needs.some((capability) => unsupportedInContainers.has(capability))
-        ? " (not with --docker)"
-        : "";
+      const limit = describeLimit(needs);
       return `  ${name.padEnd(16)} ${description}${remark}${limit}`;
     })
     .join("\n");
+}
+
+function describeLimit(needs: Fault["needs"]): string {
+  if (needs.includes("production")) return " (only with --production)";
+  const needsProcesses = needs.some((capability) => unsupportedInContainers.has(capability));
+  return needsProcesses ? " (not with --docker)" : "";
 }

@@ -14,7 +14,10 @@ import type {
   ClusterUnderTest,
   ClusterUnderTestOptions,
 } from "../../lab/clusterUnderTest.ts";
-import { unsupportedInContainers } from "../../lab/clusterUnderTest.ts";
+import {
+  unsupportedInContainers,
+  unsupportedWithoutProduction,
+} from "../../lab/clusterUnderTest.ts";
 import { startContainers } from "../../lab/containers/start.ts";
 import { startProcesses } from "../../lab/processes/start.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
@@ -30,7 +33,14 @@ type Backend = {
   readonly lacks: ReadonlyMap<Capability, string>;
 };
 
-const processes: Backend = { start: startProcesses, lacks: new Map() };
+const processes: Backend = { start: startProcesses, lacks: unsupportedWithoutProduction };
+const productionShape: Backend = {
+  start: (options, signal) => {
+    const nodeEnvironment = { ...options.nodeEnvironment, ...withinRateLimits(options.nodeCount) };
+    return startProcesses({ ...options, nodeEnvironment, production: true }, signal);
+  },
+  lacks: new Map(),
+};
 const containers: Backend = { start: startContainers, lacks: unsupportedInContainers };
 
 export async function main(args: readonly string[]): Promise<Result> {
@@ -42,9 +52,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   );
   if (supported.length === 0) {
     const names = options.faults.map(({ name }) => name).join(", ");
-    throw new UsageError(
-      `none of these faults is supported (${names}): ${[...lacks.values()].join("; ")}`,
-    );
+    const needed = new Set(options.faults.flatMap(({ needs }) => needs));
+    const reasons = [...needed].flatMap((capability) => lacks.get(capability) ?? []);
+    throw new UsageError(`none of these faults is supported (${names}): ${reasons.join("; ")}`);
   }
   const schedule = drawSchedule({
     seed,
@@ -52,6 +62,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     nodeCount,
     durationMs: seconds * 1_000,
     each,
+    prefersFeatured: options.production,
   });
   printLine(
     `seed ${seed}: ${schedule.length} faults on ${nodeCount} nodes, ${options.clients} clients`,
@@ -63,7 +74,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   return runSchedule(options, schedule);
 }
 
-function selectBackend({ docker }: ChaosOptions): Backend {
+function selectBackend({ docker, production }: ChaosOptions): Backend {
+  if (production) return productionShape;
   return docker ? containers : processes;
 }
 
@@ -88,8 +100,10 @@ async function runSchedule(
   );
   let keepDisks = options.keepDisks;
   try {
-    for (const [capability, reason] of testCluster.unsupported)
-      printLine(`skipping faults that need ${capability}: ${reason}`);
+    for (const [capability, reason] of testCluster.unsupported) {
+      if (capability !== "production")
+        printLine(`skipping faults that need ${capability}: ${reason}`);
+    }
     const runResult = await run({
       testCluster,
       schedule,
@@ -149,3 +163,8 @@ export const chaosEnvironment = {
   ANCHOR_EVERY_MS: "2000",
   SNAPSHOT_EVERY: "1000",
 } as const;
+
+/** All members share an account at each provider, and each anchor makes all of them read the contract again. */
+function withinRateLimits(nodeCount: number): Readonly<Record<string, string>> {
+  return { CHAIN_POLL_MS: String(350 * nodeCount), ANCHOR_EVERY_MS: String(2_000 * nodeCount) };
+}

@@ -28,8 +28,8 @@ export type Operation = {
   readonly value: number | null;
   readonly index: number | null;
   readonly term: number | null;
-  /** The position of the node that received the last attempt. */
-  readonly node: number;
+  /** The position of the node that received the last attempt. `null` behind a sidecar, which chooses the node. */
+  readonly node: number | null;
   /** When the last attempt was sent. Only that attempt got a response. */
   readonly askedNs: number;
   readonly attempts: number;

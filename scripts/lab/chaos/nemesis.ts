@@ -5,7 +5,7 @@ import { createRandom } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { ClusterUnderTest } from "../clusterUnderTest.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
-import type { FaultContext } from "./faults/fault.ts";
+import type { FaultContext, InjectedFault } from "./faults/fault.ts";
 import type { Recorder } from "./history.ts";
 import type { HealthCheck } from "./observe/health.ts";
 import type { Watch } from "./observe/watch.ts";
@@ -77,13 +77,13 @@ export async function runNemesis(options: NemesisOptions): Promise<NemesisOutcom
     if (signal.aborted) break;
     await options.readLogs();
     onFault(planned);
-    const injected = await injectAndHeal(options, planned);
-    const { unhealed } = injected;
-    const isHealthy = unhealed === null && (await health.becomesHealthy(recoveryTimeoutMs));
+    const { stuck, ...injected } = await injectAndHeal(options, planned);
+    const problem = injected.unhealed ?? stuck ?? null;
+    const isHealthy = problem === null && (await health.becomesHealthy(recoveryTimeoutMs));
     strikes.push({ ...injected, wellNs: isHealthy ? recorder.nowNs() : null });
     onFault(null);
     if (isHealthy) continue;
-    const why = unhealed ?? (await health.describeProblem());
+    const why = problem ?? (await health.describeProblem());
     return { strikes, stuck: `after ${planned.fault.name}: ${why}` };
   }
   return { strikes, stuck: null };
@@ -92,7 +92,7 @@ export async function runNemesis(options: NemesisOptions): Promise<NemesisOutcom
 async function injectAndHeal(
   options: NemesisOptions,
   planned: PlannedFault,
-): Promise<Omit<FaultRecord, "wellNs">> {
+): Promise<Omit<FaultRecord, "wellNs"> & Pick<InjectedFault, "stuck">> {
   const { testCluster, recorder } = options;
   const { fault, number, atMs, holdMs, target } = planned;
   const context = createFaultContext(options, planned);
@@ -121,7 +121,7 @@ async function injectAndHeal(
   const healNs = recorder.nowNs();
   const unhealed = await injected.heal().then(() => null, describeError);
   const affected = injected.affected.map((node) => node - 1);
-  const { detail = null, losses } = injected;
+  const { detail = null, losses, stuck } = injected;
   const times = { healNs, healedNs: recorder.nowNs() };
   return {
     ...baseRecord,
@@ -131,6 +131,7 @@ async function injectAndHeal(
     skipped: null,
     unhealed,
     ...(losses && { losses }),
+    ...(stuck !== undefined && { stuck }),
   };
 }
 

@@ -6,14 +6,21 @@ import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { createRandom } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import { type ClusterUnderTest, type NodeUnderTest, unseen } from "../clusterUnderTest.ts";
+import {
+  type ClusterUnderTest,
+  listClientEndpoints,
+  type NodeUnderTest,
+  unseen,
+} from "../clusterUnderTest.ts";
 import { call } from "./clients/call.ts";
 import { incrementOnce, runClient } from "./clients/client.ts";
 import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";
 import { runFlagClients } from "./clients/flagClients.ts";
 import { startJobClients } from "./clients/jobClients.ts";
+import { runLockClients } from "./clients/lockClients.ts";
 import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
 import { startStoreClients } from "./clients/storeClients.ts";
+import { startWatches } from "./clients/watches.ts";
 import { createRecorder, type Recorder } from "./history.ts";
 import type { Evidence, FinalState, NodeFinalState } from "./judge/evidence.ts";
 import { type NemesisOutcome, runNemesis } from "./nemesis.ts";
@@ -64,35 +71,29 @@ const readLogsTimeoutMs = 20_000;
 
 export async function run(options: RunOptions): Promise<Run> {
   const { testCluster, durationMs, signal, seed, pauseMs } = options;
-  const { nodes } = testCluster;
+  const { nodes, sidecars } = testCluster;
+  const endpoints = listClientEndpoints(testCluster);
   const recorder = createRecorder();
   const watch = watchNodes(nodes, recorder.nowNs);
   const processor = watchProcessor(recorder.nowNs);
   const logs = createLogs(nodes);
   const stopping = new AbortController();
   const clients = startClients(options, recorder, stopping.signal);
-  const store = startStoreClients({
-    nodes,
-    random: createRandom(seed).fork(0),
+  const watches = startWatches({ members: nodes, sidecars, nowNs: recorder.nowNs });
+  const clientOptions = (stream: number) => ({
+    nodes: endpoints,
+    random: createRandom(seed).fork(stream),
     pauseMs,
     nowNs: recorder.nowNs,
     signal: stopping.signal,
   });
-  const longReads = createLongReadClient({ nodes, watchedRevision: store.watchedRevision });
-  const flags = runFlagClients({
-    nodes,
-    pauseMs,
-    nowNs: recorder.nowNs,
-    signal: stopping.signal,
-    random: createRandom(seed).fork(1_000),
-  });
-  const jobs = startJobClients({
-    nodes,
-    pauseMs,
-    nowNs: recorder.nowNs,
-    signal: stopping.signal,
-    random: createRandom(seed).fork(2_000),
-  });
+  const store = startStoreClients(clientOptions(0), watches);
+  const { watchedRevision } = watches;
+  const longReads = createLongReadClient({ nodes: endpoints, members: nodes, watchedRevision });
+  const flags = runFlagClients(clientOptions(1_000));
+  const jobs = startJobClients(clientOptions(2_000), nodes);
+  const recovery = createRecoverySignal();
+  const locking = runLockClients({ ...clientOptions(3_000), recovered: recovery.recovered });
   const deployment = startDeployment(options, recorder, stopping.signal);
   const reading = keepReadingLogs(logs, stopping.signal);
   const write = createWriter(options, recorder);
@@ -106,6 +107,7 @@ export async function run(options: RunOptions): Promise<Run> {
     longReads,
     readLogs,
     deployment,
+    onFault: recovery.onFault,
   });
   const remainingMs = outcome.stuck === null ? durationMs - (performance.now() - startedMs) : 0;
   await delay(Math.max(0, remainingMs), undefined, { signal }).catch(() => undefined);
@@ -113,6 +115,7 @@ export async function run(options: RunOptions): Promise<Run> {
   stopping.abort();
   await Promise.all([...clients, write.settled()]);
   const lengthNs = recorder.nowNs();
+  const tenures = await locking;
   // Wait for these before reading the final logs, because expiring leases still append entries.
   const [storeEvidence, jobHistory, deploymentHistory] = await Promise.all([
     ...([store.finish(), jobs.settled(), deployment?.settled() ?? null] as const),
@@ -127,6 +130,7 @@ export async function run(options: RunOptions): Promise<Run> {
     operations: recorder.operations,
     store: storeEvidence,
     longReads: longReads.reads,
+    tenures,
     flags: await flags,
     jobs: jobHistory,
     deployment: deploymentHistory,
@@ -143,10 +147,14 @@ function startClients(
   recorder: Recorder,
   signal: AbortSignal,
 ): readonly Promise<void>[] {
-  const { nodes } = testCluster;
+  const caller = {
+    nodes: listClientEndpoints(testCluster),
+    isBehindSidecars: testCluster.sidecars.length > 0,
+    recorder,
+  };
   const random = createRandom(seed);
   return Array.from({ length: clientCount }, (_, client) =>
-    runClient({ client, nodes, recorder, random: random.fork(client + 1), pauseMs, signal }),
+    runClient({ ...caller, client, random: random.fork(client + 1), pauseMs, signal }),
   );
 }
 
@@ -158,7 +166,20 @@ function startDeployment(
   return workloads === null ? null : startDeploymentClient({ nodes, workloads, nowNs, signal });
 }
 
+/** Lets clients wait until the cluster has recovered from the current fault. */
+function createRecoverySignal() {
+  let current: PromiseWithResolvers<void> | null = null;
+  return {
+    recovered: async () => void (await current?.promise),
+    onFault(planned: PlannedFault | null): void {
+      current?.resolve();
+      current = planned === null ? null : Promise.withResolvers();
+    },
+  };
+}
+
 type Observers = {
+  readonly onFault: (planned: PlannedFault | null) => void;
   readonly recorder: Recorder;
   readonly watch: Watch;
   readonly write: (node: number) => void;
@@ -173,7 +194,7 @@ async function runSchedule(options: RunOptions, observers: Observers): Promise<N
   const { recorder, watch } = observers;
   const health = combineHealthChecks(
     combineHealthChecks(
-      createHealthCheck(testCluster.nodes, recorder),
+      createHealthCheck([...testCluster.nodes, ...testCluster.sidecars], recorder),
       createRecordedLeaderCheck(testCluster.nodes, watch, testCluster.cluster.chain),
     ),
     observers.deployment,
@@ -188,6 +209,7 @@ async function runSchedule(options: RunOptions, observers: Observers): Promise<N
   }, progressEveryMs);
   const onFault = (planned: PlannedFault | null) => {
     fault = planned;
+    observers.onFault(planned);
   };
   try {
     if (!(await health.becomesHealthy(initialHealthTimeoutMs))) {
@@ -232,7 +254,8 @@ function createWriter({ testCluster, clientCount }: RunOptions, recorder: Record
   return {
     begin(node: number): void {
       const client = clientCount + pending.length;
-      pending.push(incrementOnce({ client, nodes: testCluster.nodes, recorder }, node));
+      const caller = { client, nodes: testCluster.nodes, isBehindSidecars: false, recorder };
+      pending.push(incrementOnce(caller, node));
     },
     settled: async () => void (await Promise.all(pending)),
   };
@@ -297,23 +320,27 @@ function isSettled(
   return isLogIdle && checkpoint !== null && hasSameCheckpoint;
 }
 
-async function fetchFinalState({ name, url }: NodeUnderTest): Promise<NodeFinalState> {
-  return { node: name, ...(await fetchState(url).catch(unseen)) };
+async function fetchFinalState(node: NodeUnderTest): Promise<NodeFinalState> {
+  return { node: node.name, ...(await fetchState(node).catch(unseen)) };
 }
 
 /** @throws Error if the node does not respond, or has not joined yet */
-async function fetchState(url: string): Promise<FinalState> {
+async function fetchState(node: NodeUnderTest): Promise<FinalState> {
   const [{ appliedIndex, checkpoint: newest }, { value }] = await Promise.all([
-    get(url, "/status", statusSchema),
-    get(url, "/counter?consistency=local", counterSchema),
+    get(node, "/status", statusSchema),
+    get(node, "/counter?consistency=local", counterSchema),
   ]);
   if (newest === null) return { appliedIndex, value, checkpoint: null };
-  const { checkpoint } = await get(url, `/receipts/${newest.index}`, receiptSchema);
+  const { checkpoint } = await get(node, `/receipts/${newest.index}`, receiptSchema);
   return { appliedIndex, value, checkpoint };
 }
 
-async function get<T>(url: string, path: string, schema: z.ZodType<T>): Promise<T> {
-  const options = { method: "GET", headers: {}, body: null, timeoutMs: 2_000 } as const;
+async function get<T>(
+  { url, root }: NodeUnderTest,
+  path: string,
+  schema: z.ZodType<T>,
+): Promise<T> {
+  const options = { method: "GET", headers: {}, body: null, timeoutMs: 2_000, root } as const;
   const reply = await call({ url: `${url}${path}`, ...options });
   if (reply.outcome !== "ok") throw new Error(`${path}: ${reply.error}`);
   const { data } = schema.safeParse(reply.body);

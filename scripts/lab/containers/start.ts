@@ -169,6 +169,7 @@ async function toClusterUnderTest(
   return {
     cluster,
     nodes: layout.nodes.map(({ name, url }) => ({ name, url })),
+    sidecars: [],
     unsupported,
     workloads,
     fillDisk: disks.fill,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
 import { getInitialNodeNumbers } from "../../clusterAccess/ports.ts";
-import type { Cluster } from "../../local/clusterType.ts";
+import type { Cluster, Sidecar } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { startCluster } from "../../local/launch.ts";
@@ -13,20 +13,27 @@ import { openFaultInjection } from "../../local/network/faultInjection.ts";
 import {
   type ClusterUnderTest,
   type ClusterUnderTestOptions,
+  type NodeExit,
   unseen,
+  unsupportedWithoutProduction,
 } from "../clusterUnderTest.ts";
 import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks } from "../disks.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
+import { generatedPasswordEnvironment, startProductionApp } from "../productionApp.ts";
 import type { SupervisorClient } from "./agents.ts";
 import { openProcesses } from "./processes.ts";
 
 /** @throws StartError. Then nothing is left running */
 export async function startProcesses(
-  { dataDir, ...options }: ClusterUnderTestOptions,
+  { dataDir, ...options }: ClusterUnderTestOptions & { readonly production?: boolean },
   signal: AbortSignal,
 ): Promise<ClusterUnderTest> {
-  const { nodeCount, report } = options;
+  const { nodeCount, report, production = false } = options;
+  const nodeEnvironment = {
+    ...options.nodeEnvironment,
+    ...(production && generatedPasswordEnvironment),
+  };
   const layout = createLayout(join(dataDir, "cluster"));
   const numbers = getInitialNodeNumbers(nodeCount);
   const faultInjection = await openFaultInjection(layout, report);
@@ -42,20 +49,29 @@ export async function startProcesses(
     await rm(layout.savedDir, { recursive: true, force: true });
   };
   const started = await startCluster(
-    { ...options, ...faultInjection, adaptNode, dataDir: layout.dataDir },
+    { ...options, ...faultInjection, nodeEnvironment, adaptNode, dataDir: layout.dataDir },
     signal,
   ).catch(async (error: unknown) => {
     await shutDown(null, false);
     throw error;
   });
+  const app = await (production ? startProductionApp(started) : Promise.resolve(null)).catch(
+    async (error: unknown) => {
+      await shutDown(started, false);
+      throw error;
+    },
+  );
+  const sidecars = app?.sidecars ?? [];
   const cluster = openProcesses(layout, inProcessSupervisor(started), () => undefined);
   return {
     cluster,
-    nodes: started.nodes.map(({ name, url }) => ({ name, url })),
+    nodes: started.nodes.map(({ name, url }) => ({ name, url, ...(app && { root: app.root }) })),
+    sidecars: sidecars.map(({ name, url }) => ({ name, url })),
     workloads: null,
-    unsupported: new Map(
-      disks.unfillableReason === null ? [] : [["mount", disks.unfillableReason]],
-    ),
+    unsupported: new Map([
+      ...(disks.unfillableReason === null ? [] : [["mount", disks.unfillableReason] as const]),
+      ...(production ? [] : unsupportedWithoutProduction),
+    ]),
     fillDisk: disks.fill,
     impairDisk: conditions.impair,
     diskFolder,
@@ -64,7 +80,7 @@ export async function startProcesses(
       const logs = numbers.flatMap((number) => readNodeLogs(number, layout));
       return {
         elections: logs.flatMap(({ elections }) => elections),
-        endings: logs.flatMap(({ endings }) => endings),
+        endings: [...logs.flatMap(({ endings }) => endings), ...sidecars.flatMap(findExit)],
         mandates: await cluster.chain.mandates().catch(unseen),
       };
     },
@@ -78,6 +94,11 @@ function inProcessSupervisor({ faults }: Cluster): SupervisorClient {
     execute: async (request) => void (await faults.execute(request)),
     notes: async () => faults.listLabels(),
   };
+}
+
+/** A sidecar must never exit. Its own exit code is in the launcher's notes. */
+function findExit({ name, pid, logFile }: Sidecar): readonly NodeExit[] {
+  return pid() === null ? [{ node: name, exitCode: 1, why: `see ${logFile}` }] : [];
 }
 
 function readNodeLogs(number: number, layout: Layout): readonly NodeReports[] {

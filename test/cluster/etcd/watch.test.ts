@@ -10,7 +10,7 @@ import {
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
 import { callEtcd } from "../../../scripts/lab/chaos/clients/etcd.ts";
-import { watchWithFailover } from "../../../scripts/lab/chaos/clients/storeClients.ts";
+import { watchWithFailover } from "../../../scripts/lab/chaos/clients/watches.ts";
 import { createChanges } from "../../../scripts/lab/chaos/judge/changes.ts";
 import { encodeValue } from "../../../scripts/lab/chaos/largeValues.ts";
 import { pollUntil } from "../../../scripts/lib/wait.ts";
@@ -40,7 +40,7 @@ async function write(nth: number): Promise<void> {
   const isWritten = await pollUntil(async () => {
     at += 1;
     const url = cluster.nodes[at % cluster.nodes.length]?.url ?? "";
-    const { outcome } = await callEtcd(url, txn, { compare: [guard], success });
+    const { outcome } = await callEtcd({ url }, txn, { compare: [guard], success });
     return outcome === "ok";
   }, patience.timeout);
   expect(isWritten, `batch ${nth}`).toBe(true);

@@ -12,6 +12,8 @@ import { type Call, call, type Reply } from "./call.ts";
 export type Caller = {
   readonly client: number;
   readonly nodes: readonly NodeUnderTest[];
+  /** Whether `nodes` are sidecars, each of which leads to any member. */
+  readonly isBehindSidecars: boolean;
   readonly recorder: Recorder;
 };
 
@@ -54,11 +56,10 @@ export async function runClient(options: ClientOptions): Promise<void> {
   while (!signal.aborted) {
     if (random.chance(0.3)) node = random.integer(0, options.nodes.length - 1);
     const planned = drawOperation(options, lastIncrement);
-    const operation = await execute(options, planned, node);
+    const { operation, lastNode } = await execute(options, planned, node);
     if (operation.outcome === "ok" && operation.kind === "increment" && operation.key !== null)
       lastIncrement = planned;
-    node =
-      operation.outcome === "ok" ? operation.node : (operation.node + 1) % options.nodes.length;
+    node = operation.outcome === "ok" ? lastNode : (lastNode + 1) % options.nodes.length;
     const ms = operation.outcome === "ok" ? pauseMs * 2 * random.float() : retryPauseMs;
     await delay(ms, undefined, { signal }).catch(() => undefined);
   }
@@ -100,7 +101,7 @@ async function execute(
   options: Caller,
   planned: PlannedOperation,
   firstNode: number,
-): Promise<Operation> {
+): Promise<{ readonly operation: Operation; readonly lastNode: number }> {
   const { recorder, client } = options;
   const [id, invokedNs] = [recorder.nextId(), recorder.nowNs()];
   const { node, askedNs, attempts, reply, mayHaveApplied } = await sendWithRetries(
@@ -119,13 +120,13 @@ async function execute(
     value: response?.value ?? null,
     index: response?.index ?? null,
     term: response?.term ?? null,
-    node,
+    node: options.isBehindSidecars ? null : node,
     askedNs,
     attempts,
     error: reply.outcome === "ok" ? null : reply.error,
   };
   recorder.add(operation);
-  return operation;
+  return { operation, lastNode: node };
 }
 
 async function sendWithRetries(
@@ -139,7 +140,10 @@ async function sendWithRetries(
   let mayHaveApplied = false;
   for (let attempts = 1; ; attempts += 1) {
     const askedNs = recorder.nowNs();
-    const reply = await call(toCall(planned, nodes[node]?.url ?? ""));
+    const reply = await call({
+      ...toCall(planned, nodes[node]?.url ?? ""),
+      root: nodes[node]?.root,
+    });
     const isLastAttempt = planned.key === null || performance.now() > deadlineMs;
     if (reply.outcome === "ok" || isLastAttempt)
       return { node, askedNs, attempts, reply, mayHaveApplied };

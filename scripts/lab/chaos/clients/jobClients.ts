@@ -9,6 +9,7 @@ import type { jobs } from "../../../../node/src/services/jobs/index.ts";
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import { type Market, openMarket } from "../../../operations/worker/market.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import { findOverdueJobs, type JobClaim, type JobHistory } from "../judge/jobHistory.ts";
 import { readJobRecords } from "./jobRecords.ts";
 import type { StoreClientOptions } from "./storeClients.ts";
@@ -43,7 +44,11 @@ const jobSpec = {
   requirements: { cpu: 1, memoryMb: 1 },
 };
 
-export function startJobClients(options: StoreClientOptions): JobClients {
+/** @param recordHolders the members, at which the final records are read */
+export function startJobClients(
+  options: StoreClientOptions,
+  recordHolders: readonly NodeUnderTest[],
+): JobClients {
   const { nodes, random } = options;
   const reported: Client["reported"] = { created: [], claims: [], submissions: [], endings: [] };
   const members = nodes.map(({ url }) => url);
@@ -57,10 +62,10 @@ export function startJobClients(options: StoreClientOptions): JobClients {
   return {
     async settled() {
       await Promise.all(clients);
-      let books = await readJobRecords(nodes);
+      let books = await readJobRecords(recordHolders);
       await pollUntil(async () => {
         if (!("unseen" in books) && findOverdueJobs(books).length === 0) return true;
-        books = await readJobRecords(nodes);
+        books = await readJobRecords(recordHolders);
         return false;
       }, settleMs);
       return { ...reported, books };

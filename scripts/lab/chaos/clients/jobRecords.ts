@@ -23,20 +23,20 @@ export async function readJobRecords(
   nodes: readonly NodeUnderTest[],
 ): Promise<JobRecords | Unobserved> {
   const reasons: string[] = [];
-  for (const { name, url } of nodes) {
-    const records = await readFromNode(url).catch((error: unknown) => {
+  for (const node of nodes) {
+    const records = await readFromNode(node).catch((error: unknown) => {
       if (error instanceof ReadError) return unseen(error);
       throw error;
     });
     if (!("unseen" in records)) return records;
-    reasons.push(`${name}: ${records.unseen}`);
+    reasons.push(`${node.name}: ${records.unseen}`);
   }
   return { unseen: reasons.join("; ") };
 }
 
 class ReadError extends Error {}
 
-async function readFromNode(url: string): Promise<JobRecords> {
+async function readFromNode(node: NodeUnderTest): Promise<JobRecords> {
   let revision = 0;
   /** Reads the rows below `prefix`, indexed by the rest of their keys. */
   async function readRows<Row>(
@@ -47,7 +47,7 @@ async function readFromNode(url: string): Promise<JobRecords> {
     const { from, to } = prefixInterval(toBytes(`dstack-cluster/${prefix}`));
     for (let key = from; ; ) {
       const request = { key, range_end: to ?? toBytes("\0"), limit: pageLength, revision };
-      const reply = await callEtcd(url, rangeMethod, request);
+      const reply = await callEtcd(node, rangeMethod, request);
       if (reply.outcome !== "ok") throw new ReadError(reply.error);
       const { kvs, more, header } = reply.response;
       revision ||= header?.revision ?? 0;

@@ -12,7 +12,7 @@ import type { Random } from "../../../lib/random.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import type { LongRead } from "../judge/longReads.ts";
-import { callEtcd } from "./etcd.ts";
+import { callEtcd, txn } from "./etcd.ts";
 
 export type LongReadClient = {
   /** Reads and compacts, round after round, until `signal` is aborted. It then still tries to finish one round. */
@@ -21,7 +21,10 @@ export type LongReadClient = {
 };
 
 export type LongReadOptions = {
+  /** Where the client reads and writes: the nodes, or sidecars. */
   readonly nodes: readonly NodeUnderTest[];
+  /** Where it compacts. A compaction through a sidecar changes nothing. */
+  readonly members: readonly NodeUnderTest[];
   /**
    * The last revision that all watches have seen. The watches still need the later revisions, so those must not be
    * compacted.
@@ -39,7 +42,6 @@ const triesMin = 4;
 const retryMs = 20;
 const watchedWithinMs = 10_000;
 
-const txn = { path: "kv/txn", request: schema.txnRequest, response: schema.txnResponse };
 const range = { path: "kv/range", request: schema.rangeRequest, response: schema.rangeResponse };
 const compact = {
   path: "kv/compaction",
@@ -73,7 +75,7 @@ export function createLongReadClient(options: LongReadOptions): LongReadClient {
 }
 
 async function runRound(state: ClientState): Promise<void> {
-  const { nodes, random, watchedRevision } = state;
+  const { nodes, members, random, watchedRevision } = state;
   const block = random.integer(0, blockCount - 1);
   const oldRevision = await putBlock(state, block);
   const overwriteRevision = await putBlock(state, block);
@@ -86,14 +88,14 @@ async function runRound(state: ClientState): Promise<void> {
   const readers = nodes.flatMap((node) =>
     [countKeys, listKeys].map(async (read) => {
       while (!isCompacted) {
-        const result = await read(node.url, oldRevision);
+        const result = await read(node, oldRevision);
         state.reads.push({ node: node.name, revision: oldRevision, keyCount, ...result });
         if ("error" in result) return;
       }
     }),
   );
   await delay(random.integer(0, 50));
-  await callEtcd(random.pick(nodes).url, compact, { revision });
+  await callEtcd(random.pick(members), compact, { revision });
   isCompacted = true;
   await Promise.all(readers);
 }
@@ -104,7 +106,7 @@ async function putBlock({ nodes, random }: ClientState, block: number): Promise<
     const key = toBytes(`${prefix}${block}/${position}`);
     return create(schema.requestOp, { request_put: create(schema.putRequest, { key }) });
   });
-  const reply = await callEtcd(random.pick(nodes).url, txn, { success });
+  const reply = await callEtcd(random.pick(nodes), txn, { success });
   if (reply.outcome === "ok") return reply.response.header?.revision ?? null;
   await delay(retryMs);
   return null;
@@ -117,18 +119,18 @@ function allKeysAt(revision: number): Partial<schema.RangeRequest> {
   return { key: from, range_end: to ?? toBytes("\0"), revision };
 }
 
-async function countKeys(url: string, revision: number): Promise<CountResult> {
+async function countKeys(node: NodeUnderTest, revision: number): Promise<CountResult> {
   const request_range = create(schema.rangeRequest, { ...allKeysAt(revision), count_only: true });
   const success = Array.from({ length: operationsMax }, () =>
     create(schema.requestOp, { request_range }),
   );
-  const reply = await callEtcd(url, txn, { success });
+  const reply = await callEtcd(node, txn, { success });
   if (reply.outcome !== "ok") return { error: reply.error };
   return { counts: reply.response.responses.map((each) => each.response_range?.count ?? 0) };
 }
 
-async function listKeys(url: string, revision: number): Promise<CountResult> {
-  const reply = await callEtcd(url, range, allKeysAt(revision));
+async function listKeys(node: NodeUnderTest, revision: number): Promise<CountResult> {
+  const reply = await callEtcd(node, range, allKeysAt(revision));
   if (reply.outcome !== "ok") return { error: reply.error };
   const { count, kvs } = reply.response;
   return { counts: [count, kvs.filter(({ mod_revision }) => mod_revision <= revision).length] };

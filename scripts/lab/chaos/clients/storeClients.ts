@@ -1,29 +1,29 @@
 /**
  * Clients of the store. Some run transactions on a few keys. Some keep leases alive for a while and then let them
- * expire. One watcher per node watches all keys, and fails over to the next node whenever its node stops responding.
+ * expire.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
-import { firstRevision } from "../../../../node/src/store/keyspace.ts";
 import type { Random } from "../../../lib/random.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { NodeUnderTest } from "../../clusterUnderTest.ts";
-import { type Changes, createChanges, toEvent, type WatchCursor } from "../judge/changes.ts";
 import type { Lease } from "../judge/leases.ts";
 import type { StoredKey, StoreHistory, StoreOperation } from "../judge/storeHistory.ts";
-import { callEtcd, type Method, streamEtcd } from "./etcd.ts";
+import { callEtcd, grant, keepAlive, txn } from "./etcd.ts";
 import { drawTransaction, prefix, toTransactionResult, toTxnRequest } from "./transaction.ts";
+import type { Watched, Watches } from "./watches.ts";
 
 export type StoreEvidence = StoreHistory &
-  Pick<Changes, "violations"> & {
+  Watched & {
     readonly leases: readonly Lease[];
     /** Why the watches may have missed something; `null`: they saw everything. */
     readonly watchGap: string | null;
   };
 
 export type StoreClientOptions = {
+  /** Where the clients connect: the nodes, or sidecars. */
   readonly nodes: readonly NodeUnderTest[];
   readonly random: Random;
   /** Pause between operations, on average. */
@@ -34,8 +34,6 @@ export type StoreClientOptions = {
 };
 
 export type StoreClients = {
-  /** The last revision that all watches have seen. */
-  watchedRevision(): number;
   /**
    * Resolves once the clients have stopped, their leases have expired, and the watches have seen all resulting events.
    */
@@ -47,29 +45,12 @@ const leasingCount = 2;
 /** The lease TTL in seconds. It is short, so that leases expire while faults are active. */
 const ttl = 3;
 const settleMs = 30_000;
-const silentMs = 1_500;
 
-const txn: Method<schema.TxnRequest, schema.TxnResponse> = {
-  path: "kv/txn",
-  request: schema.txnRequest,
-  response: schema.txnResponse,
-};
-const grant = {
-  path: "lease/grant",
-  request: schema.leaseGrantRequest,
-  response: schema.leaseGrantResponse,
-};
-const keepAlive = {
-  path: "lease/keepalive",
-  request: schema.leaseKeepAliveRequest,
-  response: schema.leaseKeepAliveResponse,
-};
 const leaseList = {
   path: "lease/leases",
   request: schema.leaseLeasesRequest,
   response: schema.leaseLeasesResponse,
 };
-const watch = { path: "watch", request: schema.watchRequest, response: schema.watchResponse };
 
 type ClientState = StoreClientOptions & {
   readonly operations: StoreOperation[];
@@ -77,15 +58,9 @@ type ClientState = StoreClientOptions & {
   readonly leases: Lease[];
 };
 
-export function startStoreClients(options: StoreClientOptions): StoreClients {
-  const { nodes, random, nowNs } = options;
+export function startStoreClients(options: StoreClientOptions, watches: Watches): StoreClients {
+  const { nodes, random } = options;
   const state: ClientState = { ...options, operations: [], refused: new Set(), leases: [] };
-  const changes = createChanges();
-  const stopping = new AbortController();
-  const cursors = nodes.map(({ name }) => changes.follow(`the watch of ${name}`, firstRevision));
-  const watching = cursors.map((cursor, node) =>
-    watchWithFailover({ nodes, follower: cursor, node, nowNs, signal: stopping.signal }),
-  );
   const clients = [
     ...Array.from({ length: transactingCount }, (_, nth) =>
       transact(state, `t${nth}`, random.fork(nth)),
@@ -95,59 +70,24 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
     ),
   ];
   return {
-    watchedRevision: () => Math.min(...cursors.map((cursor) => cursor.lastRevision())),
     async finish() {
       await Promise.all(clients);
-      let finalCheck: FinalCheck = { haveLeasesExpired: false, watchGap: null };
-      await pollUntil(async () => {
-        finalCheck = await checkFinalState(nodes, cursors);
-        return finalCheck.haveLeasesExpired && finalCheck.watchGap === null;
-      }, settleMs);
-      stopping.abort();
-      await Promise.all(watching);
+      await pollUntil(() => haveLeasesExpired(nodes), settleMs);
+      await pollUntil(async () => (await watches.findGap()) === null, settleMs);
+      const watchGap = await watches.findGap();
       const { operations, refused, leases } = state;
-      const { observed, violations } = changes;
-      return {
-        prefix,
-        operations,
-        refused,
-        leases,
-        observed,
-        violations,
-        watchGap: finalCheck.watchGap,
-      };
+      return { prefix, operations, refused, leases, ...(await watches.stop()), watchGap };
     },
   };
 }
 
-type FinalCheck = {
-  readonly haveLeasesExpired: boolean;
-  /** Why the watches may have missed something; `null`: they saw everything. */
-  readonly watchGap: string | null;
-};
-
 /** Reads from the first node that responds. */
-async function checkFinalState(
-  nodes: readonly NodeUnderTest[],
-  cursors: readonly WatchCursor[],
-): Promise<FinalCheck> {
-  const reasons: string[] = [];
-  for (const { name, url } of nodes) {
-    const reply = await callEtcd(url, leaseList, {});
-    if (reply.outcome === "ok") {
-      const { leases, header } = reply.response;
-      const revision = header?.revision ?? 0;
-      const laggingIndex = cursors.findIndex((cursor) => cursor.lastRevision() < revision);
-      const laggingRevision = cursors[laggingIndex]?.lastRevision();
-      const watchGap =
-        laggingRevision === undefined
-          ? null
-          : `the watch of ${nodes[laggingIndex]?.name} received events up to revision ${laggingRevision} of ${revision}`;
-      return { haveLeasesExpired: leases.length === 0, watchGap };
-    }
-    reasons.push(`${name} did not report its latest revision (${reply.error})`);
+async function haveLeasesExpired(nodes: readonly NodeUnderTest[]): Promise<boolean> {
+  for (const node of nodes) {
+    const reply = await callEtcd(node, leaseList, {});
+    if (reply.outcome === "ok") return reply.response.leases.length === 0;
   }
-  return { haveLeasesExpired: false, watchGap: reasons.join("; ") };
+  return false;
 }
 
 async function transact(state: ClientState, name: string, random: Random): Promise<void> {
@@ -156,7 +96,7 @@ async function transact(state: ClientState, name: string, random: Random): Promi
   for (let count = 1; !signal.aborted; count += 1) {
     const input = drawTransaction(random, `${name}-${count}`, lastReadKeys);
     const invoked = nowNs();
-    const reply = await callEtcd(random.pick(nodes).url, txn, toTxnRequest(input));
+    const reply = await callEtcd(random.pick(nodes), txn, toTxnRequest(input));
     if (reply.outcome === "ok") {
       const output = toTransactionResult(reply.response);
       lastReadKeys = output.held;
@@ -177,8 +117,8 @@ async function keepLeases(state: ClientState, nth: number, random: Random): Prom
     );
     const computeExpiryNs = () => nowNs() + ttl * 1e9;
     let keptUntil = computeExpiryNs();
-    const granted = await callEtcd(random.pick(nodes).url, grant, { ID, TTL: ttl });
-    const attached = await callEtcd(random.pick(nodes).url, txn, { success });
+    const granted = await callEtcd(random.pick(nodes), grant, { ID, TTL: ttl });
+    const attached = await callEtcd(random.pick(nodes), txn, { success });
     for (
       let renewalsLeft = random.integer(0, 8);
       renewalsLeft > 0 && !signal.aborted;
@@ -186,7 +126,7 @@ async function keepLeases(state: ClientState, nth: number, random: Random): Prom
     ) {
       await delay(random.integer(100, 900));
       const renewedUntil = computeExpiryNs();
-      const renewed = await callEtcd(random.pick(nodes).url, keepAlive, { ID });
+      const renewed = await callEtcd(random.pick(nodes), keepAlive, { ID });
       if (renewed.outcome !== "ok") continue;
       if (renewed.response.TTL === 0) break;
       keptUntil = renewedUntil;
@@ -200,40 +140,4 @@ async function keepLeases(state: ClientState, nth: number, random: Random): Prom
 
 async function pause({ pauseMs, signal }: ClientState, random: Random): Promise<void> {
   await delay(pauseMs * 2 * random.float(), undefined, { signal }).catch(() => undefined);
-}
-
-type WatchOptions = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
-  /** The watch's cursor, not a Raft follower. */
-  readonly follower: WatchCursor;
-  readonly node: number;
-};
-
-/**
- * Watches the keys below `chaos/` and the cluster's internal keys, from the last revision that `cursor` has seen. It
- * starts at `node`, and fails over to the next node when the stream ends. No other keys are written, so the watch must
- * receive every revision.
- */
-export async function watchWithFailover({
-  nodes,
-  follower,
-  node,
-  nowNs,
-  signal,
-}: WatchOptions): Promise<void> {
-  const wholeStore = { key: toBytes("\0"), range_end: toBytes("dstack-cluster/\xff") };
-  for (let nodeIndex = node; !signal.aborted; nodeIndex += 1) {
-    const start_revision = follower.lastRevision() + 1;
-    const create_request = create(schema.watchCreateRequest, { ...wholeStore, start_revision });
-    const url = nodes[nodeIndex % nodes.length]?.url ?? "";
-    await streamEtcd(
-      { url, silentMs, signal },
-      watch,
-      { create_request },
-      ({ events, canceled }) => {
-        follower.addEvents(events.map(toEvent), nowNs());
-        return !canceled;
-      },
-    );
-    await delay(20, undefined, { signal }).catch(() => undefined);
-  }
 }

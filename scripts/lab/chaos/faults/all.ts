@@ -6,6 +6,7 @@ import { lastCopies } from "./lastCopies.ts";
 import { loadFaults } from "./load.ts";
 import { machineFaults } from "./machines.ts";
 import { networkFaults } from "./network.ts";
+import { productionFaults } from "./production.ts";
 
 export const allFaults: readonly Fault[] = [
   ...machineFaults,
@@ -14,4 +15,5 @@ export const allFaults: readonly Fault[] = [
   ...networkFaults,
   ...chainFaults,
   ...loadFaults,
+  ...productionFaults,
 ];

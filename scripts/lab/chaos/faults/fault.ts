@@ -42,6 +42,8 @@ export type InjectedFault = {
   readonly detail?: string;
   /** The values that the fault has found lost or changed. It is complete once the fault is healed. */
   readonly losses?: readonly string[];
+  /** Why the cluster did not serve during the fault, although it had to. This ends the run. */
+  readonly stuck?: string;
   heal(): Promise<void>;
 };
 
@@ -57,6 +59,8 @@ export type Fault = {
    * Set if the fault is outside the fault model: acknowledged writes may be lost, or the cluster may stay unavailable.
    */
   readonly isBeyondFaultModel?: true;
+  /** Set if the fault matters most in the production shape, where every second fault is one of these. */
+  readonly isFeatured?: true;
   /** Whether the protocol guarantees that writes continue at the unaffected nodes, for this kind of target. */
   readonly writesContinue: (target: TargetKind) => boolean;
   inject(context: FaultContext): Promise<InjectedFault>;

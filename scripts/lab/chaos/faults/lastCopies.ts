@@ -103,7 +103,7 @@ async function writeUntilSnapshots(context: FaultContext): Promise<void> {
 async function write(context: FaultContext, key: string, value: string): Promise<void> {
   const fields = { key: toBytes(key), value: toBytes(value) };
   const isWritten = async () =>
-    (await callEtcd(getUrl(context, context.currentLeader()), put, fields)).outcome === "ok";
+    (await callEtcd(getNode(context, context.currentLeader()), put, fields)).outcome === "ok";
   if (!(await pollUntil(isWritten, timeoutMs))) throw new Error(`${key} could not be written`);
 }
 
@@ -125,7 +125,7 @@ async function findLosses(context: FaultContext, values: readonly string[]): Pro
     let found: readonly string[] = [];
     let failure = "";
     const isRead = await pollUntil(async () => {
-      const reply = await callEtcd(getUrl(context, node), range, allKeys);
+      const reply = await callEtcd(getNode(context, node), range, allKeys);
       if (reply.outcome === "ok") found = reply.response.kvs.map(({ value }) => value);
       else failure = JSON.stringify(reply);
       return reply.outcome === "ok";
@@ -138,6 +138,7 @@ async function findLosses(context: FaultContext, values: readonly string[]): Pro
   return (await Promise.all(reads)).flat();
 }
 
-function getUrl({ testCluster }: FaultContext, node: number): string {
-  return testCluster.nodes[node - 1]?.url ?? "";
+/** Private values stay in memory, so this fault writes ordinary keys at the nodes, also in the production shape. */
+function getNode({ testCluster }: FaultContext, node: number) {
+  return testCluster.nodes[node - 1] ?? { url: "" };
 }

@@ -14,7 +14,9 @@ const largeCalls: Fault = {
   holdMs: [3_000, 6_000],
   writesContinue: always,
   async inject(context) {
-    const { url = "" } = context.testCluster.nodes[context.target - 1] ?? {};
+    const { nodes, sidecars } = context.testCluster;
+    // A sidecar spreads the calls over all members.
+    const { url = "" } = sidecars[0] ?? nodes[context.target - 1] ?? {};
     // Use only calls that change nothing, because the rest would delete keys that the clients check.
     const calls = (await largestCalls(url)).flat().filter(({ changesNothing }) => changesNothing);
     const stopController = new AbortController();

@@ -44,6 +44,15 @@ const pause: Fault = {
   },
 };
 
+const freeze: Fault = {
+  ...pause,
+  name: "freeze",
+  description: "SIGSTOP of a node until its clients have moved to other nodes, then SIGCONT",
+  // A sidecar closes a member's connections after two health checks, which take up to 8 s.
+  holdMs: [10_000, 12_000],
+  isFeatured: true,
+};
+
 const pauseAtQuorum: Fault = {
   name: "pause-at-quorum",
   description: "SIGSTOP of the leader just before it reads a quorum's acks of a write",
@@ -184,6 +193,7 @@ async function keepHandingOver(
 export const machineFaults: readonly Fault[] = [
   kill,
   pause,
+  freeze,
   pauseAtQuorum,
   killAll,
   clone,

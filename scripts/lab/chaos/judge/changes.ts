@@ -37,7 +37,16 @@ export type Changes = {
   readonly violations: readonly string[];
 };
 
-export function createChanges(): Changes {
+/**
+ * @param isPartial whether the watches may read only some keys. They then skip revisions, but all must skip the same ones.
+ */
+export function createChanges({
+  isPartial = false,
+}: {
+  readonly isPartial?: boolean;
+} = {}): Changes {
+  /** For each revision that a watch has received, the one that it received next. */
+  const successors = new Map<number, number>();
   const reported = new Map<number, SeenChanges>();
   const violations: string[] = [];
 
@@ -60,8 +69,14 @@ export function createChanges(): Changes {
         lastRevision: () => lastRevision,
         addEvents(events, receivedNs) {
           for (const { revision, changes } of groupByRevision(events)) {
-            if (revision !== lastRevision + 1)
-              violations.push(`${name} received revision ${revision} after ${lastRevision}`);
+            const expected = isPartial
+              ? (successors.get(lastRevision) ?? revision)
+              : lastRevision + 1;
+            if (isPartial) successors.set(lastRevision, expected);
+            if (revision !== expected || revision <= lastRevision)
+              violations.push(
+                `${name} received revision ${revision} after ${lastRevision}${isPartial ? `, and another watch ${expected}` : ""}`,
+              );
             lastRevision = revision;
             record(name, revision, { changes, at: receivedNs });
           }

@@ -8,12 +8,14 @@ import type { ProcessorSpan } from "../observe/processor.ts";
 import type { DeploymentHistory } from "./deploymentHistory.ts";
 import type { FlagChange } from "./flagHistory.ts";
 import type { JobHistory } from "./jobHistory.ts";
+import type { Tenure } from "./lockHistory.ts";
 import type { LongRead } from "./longReads.ts";
 
 export type Evidence = {
   readonly operations: readonly Operation[];
   readonly store: StoreEvidence;
   readonly longReads: readonly LongRead[];
+  readonly tenures: readonly Tenure[];
   readonly flags: readonly FlagChange[];
   readonly jobs: JobHistory;
   /** null: members ran no containers. */

@@ -14,6 +14,7 @@ import { checkStatesEqual } from "./finalStates.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";
 import { checkJobEndings, checkJobTotals, findFenceViolations } from "./jobHistory.ts";
+import { findLockViolations } from "./lockHistory.ts";
 import {
   checkAcknowledgedWrites,
   checkAtMostOnce,
@@ -84,6 +85,12 @@ export function judge(evidence: Evidence): Judgement {
       checkLeases(store),
     ],
     [
+      "locks and elections have one holder",
+      `${evidence.tenures.length} holders`,
+      onlyViolations(findLockViolations(evidence.tenures)),
+    ],
+    ...privacyChecks(evidence),
+    [
       "a service's changes have one history",
       `${evidence.flags.length} changes`,
       onlyViolations(findFlagViolations(evidence.flags)),
@@ -123,6 +130,14 @@ function rowCount({ jobs: { books } }: Evidence): string {
 
 function mandateCount({ mandates }: Evidence): string {
   return `${"unseen" in mandates ? 0 : mandates.length} mandates`;
+}
+
+function privacyChecks({ store: { exposedKeys, observed } }: Evidence): readonly Check[] {
+  if (exposedKeys === null) return [];
+  const violations = exposedKeys.map((key) => `root's watch received ${key}`);
+  return [
+    ["root sees no key of the app", `${observed.size} revisions`, onlyViolations(violations)],
+  ];
 }
 
 function deploymentChecks({ deployment }: Evidence): readonly Check[] {

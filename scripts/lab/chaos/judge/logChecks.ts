@@ -80,7 +80,7 @@ export function checkReads(evidence: Evidence, replayed: Replay): Findings {
     if (expected === null) unseenCount += 1;
     else if (expected !== value) {
       violations.push(
-        `${kind} ${id} at node ${node + 1} returned ${value} at index ${index}, expected ${expected}`,
+        `${kind} ${id} at ${node === null ? "a sidecar" : `node ${node + 1}`} returned ${value} at index ${index}, expected ${expected}`,
       );
     }
   }

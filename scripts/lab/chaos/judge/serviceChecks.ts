@@ -32,7 +32,10 @@ export function checkWriteAvailability({ operations, strikes, processor }: Evide
   return mergeFindings(
     faultsThatAllowWrites(strikes).map(({ number, name, startedNs, healNs, affected }) => {
       const times = acknowledged
-        .filter(({ node, completedNs }) => !affected.includes(node) && completedNs > startedNs)
+        .filter(
+          ({ node, completedNs }) =>
+            !affected.some((each) => each === node) && completedNs > startedNs,
+        )
         .map(({ completedNs }) => completedNs);
       const endNs = Math.max(healNs, lastCompletedNs);
       const pauses = [startedNs, ...times.filter((atNs) => atNs < healNs)].map((fromNs, index) => {

@@ -77,11 +77,11 @@ export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
 
   async function readNodeLog(
     node: number,
-    url: string,
+    target: NodeUnderTest,
     from: number,
   ): Promise<readonly UnreadLog[]> {
     for (let next = from; ; ) {
-      const page = await fetchPage(url, next);
+      const page = await fetchPage(target, next);
       if ("unseen" in page) return [{ node, ...page }];
       for (const each of page.entries) record(node, toLogEntry(each));
       const last = page.entries.at(-1)?.index ?? 0;
@@ -98,15 +98,15 @@ export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
     heads: () => heads,
     async readAll(fromStart) {
       const from = (node: number) => (fromStart ? 1 : (heads.get(node) ?? 0) + 1);
-      const unread = nodes.map(({ url }, node) => readNodeLog(node, url, from(node)));
+      const unread = nodes.map((target, node) => readNodeLog(node, target, from(node)));
       return (await Promise.all(unread)).flat();
     },
   };
 }
 
-async function fetchPage(url: string, from: number): Promise<Page | Unobserved> {
+async function fetchPage({ url, root }: NodeUnderTest, from: number): Promise<Page | Unobserved> {
   const path = `/log?from=${from}&limit=${pageLength}`;
-  const options = { method: "GET", headers: {}, body: null, timeoutMs } as const;
+  const options = { method: "GET", headers: {}, body: null, timeoutMs, root } as const;
   const reply = await call({ url: `${url}${path}`, ...options });
   if (reply.outcome !== "ok") return { unseen: reply.error };
   return (

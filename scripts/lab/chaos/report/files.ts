@@ -9,12 +9,13 @@ import { countPerSecond, measureAvailability, measureRecoveries } from "./tally.
 /** @returns what `report.json` holds */
 export function writeReport(folder: string, report: Report): object {
   const { evidence, samples, lengthNs, judgement, seed, nodes, notes } = report;
-  const { operations, store, longReads, jobs, entries, strikes, deployment, ...rest } = evidence;
+  const { operations, store, longReads, tenures, jobs, entries, strikes, deployment, ...rest } =
+    evidence;
   const books = "unseen" in jobs.books ? null : jobs.books;
   const content = {
     verdict: decideVerdict(judgement),
     seed,
-    nodes,
+    nodes: nodes.map(({ name, url }) => ({ name, url })),
     lengthNs,
     ...judgement,
     ...measureAvailability(operations, lengthNs),
@@ -37,6 +38,7 @@ export function writeReport(folder: string, report: Report): object {
     leases: store.leases,
     changes,
     longReads,
+    locks: tenures,
     jobs: [...(books?.jobs.values() ?? [])],
     jobHistory: [...(books?.history ?? [])].map(([id, row]) => ({ id, ...row })),
     claims: jobs.claims,

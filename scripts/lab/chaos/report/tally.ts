@@ -88,12 +88,12 @@ function measureRecovery(writes: readonly Operation[], fault: FaultRecord): Reco
   const findFirstWriteAfter = (ns: number, onlyUnaffectedNodes: boolean) =>
     writes.find(
       ({ askedNs: invokedNs, node }) =>
-        invokedNs >= ns && !(onlyUnaffectedNodes && affected.includes(node)),
+        invokedNs >= ns && !(onlyUnaffectedNodes && affected.some((each) => each === node)),
     );
   const sinceMs = (ns: number, first: Operation | undefined) =>
     first === undefined ? null : (first.completedNs - ns) / 1e6;
   const areAllWritersAffected =
-    affected.length > 0 && writes.every(({ node }) => affected.includes(node));
+    affected.length > 0 && writes.every(({ node }) => affected.some((each) => each === node));
   const endNs = healthyNs ?? healedNs;
   const times = writes
     .map(({ completedNs }) => completedNs)

@@ -31,6 +31,8 @@ export type ScheduleOptions = {
   readonly durationMs: number;
   /** Whether to run each fault exactly once, for its minimum duration, regardless of `durationMs`. */
   readonly each: boolean;
+  /** Whether every second fault is a featured one, so that a run of a minute has them all. */
+  readonly prefersFeatured?: boolean;
 };
 
 /** A period without faults at the beginning and the end of a run, which is the baseline for its figures. */
@@ -49,11 +51,17 @@ export function drawSchedule(options: ScheduleOptions): readonly PlannedFault[] 
   );
   const random = createRandom(seed);
   const planned: PlannedFault[] = [];
-  let remainingFaults: Fault[] = [];
+  const byKind = Map.groupBy(
+    eligibleFaults,
+    ({ isFeatured }) => options.prefersFeatured === true && !each && isFeatured === true,
+  );
+  const decks = [true, false].flatMap((isFeatured) => {
+    const faults = byKind.get(isFeatured);
+    return faults === undefined ? [] : [createDeck(faults, random)];
+  });
   let atMs = baselineMs;
   while (each ? planned.length < eligibleFaults.length : atMs < durationMs - baselineMs) {
-    if (remainingFaults.length === 0) remainingFaults = shuffle(eligibleFaults, random);
-    const fault = remainingFaults.pop();
+    const fault = decks[planned.length % decks.length]?.();
     if (fault === undefined) break;
     const next = drawPlannedFault(fault, {
       random,
@@ -69,6 +77,15 @@ export function drawSchedule(options: ScheduleOptions): readonly PlannedFault[] 
   return planned.filter(
     (plannedFault) => each || plannedFault.atMs + plannedFault.holdMs < durationMs,
   );
+}
+
+/** @returns a function that draws the faults in random order, and repeats none before all have been drawn */
+function createDeck(faults: readonly Fault[], random: Random): () => Fault | undefined {
+  let remainingFaults: Fault[] = [];
+  return () => {
+    if (remainingFaults.length === 0) remainingFaults = shuffle(faults, random);
+    return remainingFaults.pop();
+  };
 }
 
 type DrawOptions = {

@@ -1,0 +1,92 @@
+/** Faults that need the production shape: an RPC provider fails, or root's password changes. */
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { providerName } from "../../../clusterAccess/addresses.ts";
+import { providerCount } from "../../../clusterAccess/ports.ts";
+import { describeError } from "../../../lib/failure.ts";
+import { pollUntil } from "../../../lib/wait.ts";
+import type { ProviderBehaviour } from "../../../local/control/messages.ts";
+import { callEtcd } from "../clients/etcd.ts";
+import {
+  always,
+  type Fault,
+  type FaultContext,
+  type InjectedFault,
+  never,
+  nodeNumbers,
+} from "./fault.ts";
+
+const providerFails: Fault = {
+  name: "provider-503",
+  description: "an RPC provider responds with 503, while all nodes restart one by one",
+  needs: ["production"],
+  nodesMin: 3,
+  targets: ["all"],
+  holdMs: [8_000, 10_000],
+  isFeatured: true,
+  writesContinue: never,
+  inject: (context) => restartWithoutProvider(context, "503", nodeNumbers(context.testCluster)),
+};
+
+const providerHangs: Fault = {
+  name: "provider-hangs",
+  description: "an RPC provider never responds, while a node restarts",
+  needs: ["production"],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [4_000, 6_000],
+  isFeatured: true,
+  writesContinue: never,
+  inject: (context) => restartWithoutProvider(context, "hangs", [context.target]),
+};
+
+/** A restarted node has a new key, which each sidecar has to verify with the remaining providers. */
+async function restartWithoutProvider(
+  { testCluster: { cluster }, random, readLogs, waitUntilHealthy }: FaultContext,
+  behaviour: ProviderBehaviour,
+  restarted: readonly number[],
+): Promise<InjectedFault> {
+  const provider = random.integer(1, providerCount);
+  await cluster.setProvider(provider, behaviour);
+  const fault = { affected: restarted, detail: providerName(provider), heal: cluster.clearFaults };
+  try {
+    for (const node of restarted) {
+      await readLogs();
+      await cluster.nodes.kill(node);
+      await cluster.nodes.start(node);
+      await waitUntilHealthy();
+    }
+    return fault;
+  } catch (error) {
+    return { ...fault, stuck: `without ${providerName(provider)}, ${describeError(error)}` };
+  }
+}
+
+const changePassword = {
+  path: "auth/user/changepw",
+  request: schema.userPasswordRequest,
+  response: schema.headerResponse,
+};
+const changeTimeoutMs = 60_000;
+
+const rootPassword: Fault = {
+  name: "root-password",
+  description: "root's password changes, which revokes the sidecars' certificates",
+  needs: ["production"],
+  nodesMin: 1,
+  targets: ["all"],
+  holdMs: [1_000, 2_500],
+  isFeatured: true,
+  writesContinue: always,
+  async inject({ testCluster: { nodes }, random }) {
+    const password = `password-${random.integer(0, 2 ** 31)}`;
+    nodes[0]?.root?.expectPassword(password);
+    const isChanged = await pollUntil(async () => {
+      const reply = await callEtcd(random.pick(nodes), changePassword, { name: "root", password });
+      return reply.outcome === "ok";
+    }, changeTimeoutMs);
+    const fault = { affected: [], heal: async () => undefined };
+    return isChanged ? fault : { ...fault, stuck: "root could not change its password" };
+  },
+};
+
+export const productionFaults: readonly Fault[] = [providerFails, providerHangs, rootPassword];
