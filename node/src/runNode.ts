@@ -8,8 +8,9 @@ import type { AnyService } from "./framework/anyService.ts";
 import { describeUncaught, getCurrentService } from "./runtime/hosting/serviceHost.ts";
 import { printableLines } from "./runtime/lib/printable.ts";
 import { describeStartFailure, exitBadConfiguration, startNode } from "./startNode.ts";
+import { realAdapters } from "./startup/adapters.ts";
 import { readFiles } from "./startup/configuredFiles.ts";
-import { loadServices } from "./startup/services.ts";
+import { loadConfiguredServices } from "./startup/services.ts";
 import { collectWhenFirstIdle, measureProcessLoad } from "./telemetry/firstCollection.ts";
 import { createLogFileWriter } from "./telemetry/logFile.ts";
 import { createLogger } from "./telemetry/logger.ts";
@@ -71,12 +72,13 @@ async function start(): Promise<SignalHandlers> {
   });
   const metrics = createMetrics();
   const { files } = filesResult;
-  services = await loadServices(config.services, config, config);
+  services = await loadConfiguredServices(config);
   const node = await startNode({
     config,
     environment: process.env,
     files,
     services,
+    adapters: realAdapters,
     version,
     log,
     metrics,

@@ -35,9 +35,6 @@ import { openSecrets } from "./startup/secrets.ts";
 import { trackKnowledge } from "./startup/storedView.ts";
 import { monitorTimings, trackTimings } from "./startup/timings.ts";
 import { sha256Chain } from "./storage/digest.ts";
-import { openJournal } from "./storage/journal.ts";
-import { isIntelRoot } from "./tee/quote/intelRoot.ts";
-import { createVerifierProcess } from "./tee/quote/verifierProcess.ts";
 import { withCountLogging } from "./telemetry/debugLog.ts";
 import { registerNodeGauges } from "./telemetry/gauges.ts";
 import { registerUploadsGauge } from "./telemetry/uploadsGauge.ts";
@@ -59,7 +56,7 @@ const handOverMsMax = 2_000;
  * @throws StorageError, QuotaError, ListenError: faults that waiting would not fix
  */
 export async function startNode(options: NodeOptions): Promise<Node> {
-  const { config, version } = options;
+  const { config, adapters, version } = options;
   const isDebug = config.logLevel === "debug";
   const count = isDebug
     ? withCountLogging(options.metrics.count, options.log)
@@ -72,11 +69,13 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, count);
   const observe = trackTimings(nodeState, options.metrics.observe);
   const metrics = { ...options.metrics, count, observe };
-  nodeState.attestationRoot = isIntelRoot(options.files.attestationRoot) ? "intel" : "other";
+  nodeState.attestationRoot = adapters.isIntelRoot(options.files.attestationRoot)
+    ? "intel"
+    : "other";
   const log = withMemberNames(options.log, createMemberDirectory(nodeState), isDebug);
   const elections = createElectionLog(log.child({ part: "election" }), Date.now);
   nodeState.elections = elections;
-  const journal = await openJournal({
+  const journal = await adapters.openJournal({
     directory: config.dataDir,
     digest: sha256Chain,
     log: log.child({ part: "journal" }),
@@ -86,7 +85,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     acceptedDamageIds: config.acceptedDamageIds,
   });
   // This boot's own quote is verified in a moment.
-  const signatures = createVerifierProcess();
+  const signatures = adapters.createVerifierProcess();
   signatures.prepare();
   const quotas = await findQuotas(config, log);
   const stopController = new AbortController();

@@ -1,4 +1,4 @@
-import { type ClusterChain, openChain } from "../chain/chain.ts";
+import type { ClusterChain } from "../chain/chain.ts";
 import { createRegistration } from "../chain/contract/registration.ts";
 import { type Watch, watchChain } from "../chain/contract/watch.ts";
 import { fillPlaceholders } from "../config/placeholders.ts";
@@ -58,7 +58,7 @@ export async function findContract(context: NodeContext, enclave: Enclave): Prom
   let storedViewProblem = "";
   onWaiting("the chain");
   const reportProblem = trackChainDependency({ config, nodeState });
-  const chain = await openChain({
+  const chain = await context.adapters.openChain({
     rpcUrls: config.rpcUrls,
     rpcQuorum: config.rpcQuorum,
     confirmations: config.confirmations,

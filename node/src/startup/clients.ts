@@ -1,5 +1,5 @@
 import { hasStreams } from "../config/sharedPorts.ts";
-import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
+import { type HttpServer, httpLimits } from "../http/server.ts";
 import type { Backups } from "../runtime/backup/backups.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
@@ -51,7 +51,7 @@ export async function serveClients(
   });
   const service = isDebug ? withCallLogging(nodeApi, log.child({ part: "calls" })) : nodeApi;
   const { backups, restores, privateSeal } = await createBackupParts(context, service);
-  const http = await startHttp({
+  const http = await context.adapters.startHttp({
     backups,
     restores,
     privateSeal,

@@ -16,6 +16,7 @@ import type { AttestationServices } from "../tee/attestation.ts";
 import type { VerifierProcess } from "../tee/quote/verifierProcess.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
+import type { Adapters } from "./adapters.ts";
 import type { Files } from "./configuredFiles.ts";
 
 export type NodeOptions = {
@@ -24,6 +25,7 @@ export type NodeOptions = {
   readonly environment: Environment;
   readonly files: Files;
   readonly services: readonly AnyService[];
+  readonly adapters: Adapters;
   readonly version: string;
   readonly log: Log;
   readonly metrics: Metrics;

@@ -6,7 +6,6 @@ import type { Member } from "../runtime/memberTypes.ts";
 import type { Peers } from "../runtime/ports.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
-import { openPeers } from "../transport/peers.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
 import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
 import type { Knowledge } from "./storedView.ts";
@@ -24,7 +23,7 @@ export async function connectToPeers(
   // Import this before opening the peers: peer events must not fire before the caller has received the peers.
   const needsStreams = hasStreams(config) || config.dockerSocket !== null;
   const streams = needsStreams ? await import("./streams.ts") : null;
-  const peers = await openPeers({
+  const peers = await context.adapters.openPeers({
     identity,
     cluster: { chainId, contract },
     self: wallet.address,

@@ -4,6 +4,7 @@
  */
 import { basename, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import type { Config } from "../config/config.ts";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import {
@@ -18,6 +19,11 @@ import {
 
 export type ServicesFault = { readonly code: "services.unusable" };
 export class ServicesError extends ClusterError<ServicesFault> {}
+
+/** @throws ServicesError */
+export function loadConfiguredServices(config: Config): Promise<readonly AnyService[]> {
+  return loadServices(config.services, config, config);
+}
 
 /**
  * @param files modules that export one or more services

@@ -1,0 +1,131 @@
+/** Who may reach a node, and as whom. */
+import { createHash, X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { connect as connectTcp, createServer } from "node:net";
+import { connect as connectTls } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
+import { httpLimits } from "../../../../node/src/http/server.ts";
+import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
+import { createAuthority } from "../../../support/authority.ts";
+import { toPut } from "./request.ts";
+import {
+  createTestBed,
+  linuxTest,
+  type TestNode,
+  until,
+  useSimulator,
+  writeTemporaryFile,
+} from "./testBed.ts";
+
+const simulator = await useSimulator();
+
+async function fetchCertificate({ config }: TestNode, maxVersion?: "TLSv1.2") {
+  const address = { host: "127.0.0.1", port: config.httpPort };
+  const socket = connectTls({ ...address, rejectUnauthorized: false, maxVersion });
+  onTestFinished(() => void socket.destroy());
+  await once(socket, "secureConnect");
+  return socket.getPeerX509Certificate() ?? expect.unreachable();
+}
+
+test("ROOT_PASSWORD: only that password signs root in, and strangers cannot write", async () => {
+  const node = await createTestBed(simulator).serve({ ROOT_PASSWORD: await hashPassword("right") });
+  const signIn = (password: string) =>
+    node.request("POST /v3/auth/authenticate", { name: "root", password });
+  expect((await node.request("POST /v3/kv/put", toPut("k"))).status).toBe(400);
+  expect((await signIn("wrong")).status).toBe(400);
+  const { token } = (await signIn("right")).body as { token: string };
+  const headers = { authorization: token };
+  expect((await node.request("POST /v3/kv/put", toPut("k"), { headers })).status).toBe(200);
+});
+
+test("TLS: clients get TLS 1.3 only, with the key that the proof names", async () => {
+  const node = await createTestBed(simulator).serve({ TLS: "attested" });
+  const key = (await fetchCertificate(node)).publicKey.export({ type: "spki", format: "der" });
+  const { text } = await node.request("GET /attestation");
+  expect(text).toContain(createHash("sha256").update(key).digest("hex"));
+  await expect(fetchCertificate(node, "TLSv1.2")).rejects.toThrow();
+});
+
+test("TLS_CERT, TLS_KEY, CLIENT_CA: the node shows its certificate, and only that authority names users", async () => {
+  const [authority, stranger] = [await createAuthority(), await createAuthority("CN=stranger")];
+  const { cert, key } = await authority.issue({ subject: "CN=node", isForServers: true });
+  const node = await createTestBed(simulator).serve({
+    TLS_CERT: writeTemporaryFile(cert),
+    TLS_KEY: writeTemporaryFile(key),
+    CLIENT_CA: authority.certificate,
+    ROOT_PASSWORD: "none",
+  });
+  expect((await fetchCertificate(node)).raw).toEqual(new X509Certificate(cert).raw);
+  const putAsRoot = async ({ issue }: typeof authority) =>
+    (await node.request("POST /v3/kv/put", toPut("k"), await issue({ subject: "CN=root" }))).status;
+  expect(await putAsRoot(authority)).toBe(200);
+  expect(await putAsRoot(stranger)).toBeGreaterThanOrEqual(400);
+});
+
+test("CORS_ORIGINS: only the pages of these origins may write", async () => {
+  const node = await createTestBed(simulator).serve({ CORS_ORIGINS: "https://app.example" });
+  const writes = [
+    ["POST /increment", undefined, 403],
+    ["POST /v3/kv/put", toPut("k"), 400],
+  ] as const;
+  for (const [route, body, refusal] of writes) {
+    const sendFrom = async (origin: string) =>
+      (await node.request(route, body, { headers: { origin } })).status;
+    expect([route, await sendFrom("https://app.example")]).toEqual([route, 200]);
+    expect([route, await sendFrom("https://other.example")]).toEqual([route, refusal]);
+  }
+});
+
+test("RATE_LIMIT, TRUSTED_PROXIES: each client behind a trusted proxy has its own limit, and no other client can name one", async () => {
+  async function sendFromTwoClients(TRUSTED_PROXIES: string): Promise<readonly number[]> {
+    const bed = createTestBed(simulator);
+    const node = await bed.serve({ RATE_LIMIT: "1", TRUSTED_PROXIES });
+    bed.setClockSpeed(0);
+    const sendFrom = async (client: string) =>
+      (await node.request("GET /status", undefined, { headers: { "x-forwarded-for": client } }))
+        .status;
+    const statuses = [];
+    for (const client of ["192.0.2.1", "192.0.2.1", "192.0.2.2"])
+      statuses.push(await sendFrom(client));
+    return statuses;
+  }
+  expect(await sendFromTwoClients("127.0.0.1")).toEqual([200, 429, 200]);
+  expect(await sendFromTwoClients("")).toEqual([200, 429, 429]);
+});
+
+test("PROXY_PROTOCOL_FROM: both ports refuse a proxy's connection without a header", async () => {
+  const { chain, start } = createTestBed(simulator);
+  const node = await start({ PROXY_PROTOCOL_FROM: "127.0.0.1" });
+  await until(() => expect(chain.sent).toContain("register"));
+  const countRefusals = () =>
+    node.lines.filter((line) => /PROXY/.test(JSON.stringify(line))).length;
+  for (const port of [node.config.httpPort, node.config.peerPort]) {
+    const before = countRefusals();
+    const socket = connectTcp(port, "127.0.0.1").on("error", () => undefined);
+    socket.end("GET /status HTTP/1.0\r\n\r\n").resume();
+    await new Promise((resolve) => socket.on("close", resolve));
+    expect(socket.bytesRead).toBe(0);
+    await until(() => expect(countRefusals()).toBeGreaterThan(before));
+  }
+});
+
+linuxTest("HTTP_HOST, PEER_HOST: the node listens on no other address", async () => {
+  const { config } = await createTestBed(simulator).serve();
+  for (const port of [config.httpPort, config.peerPort]) {
+    const server = createServer().listen(port, "127.0.0.2");
+    await expect(once(server, "listening")).resolves.toEqual([]);
+    server.close();
+  }
+});
+
+test("GATEWAY_DOMAIN: clients get no more connections than the gateway has for them", async () => {
+  const startHttp: Adapters["startHttp"] = (options) =>
+    realAdapters.startHttp({ ...options, limits: { ...httpLimits, gatewayConnectionsMax: 1 } });
+  const { start } = createTestBed(simulator);
+  const node = await start({ GATEWAY_DOMAIN: "gateway.invalid" }, { adapters: { startHttp } });
+  const first = connectTcp(node.config.httpPort, "127.0.0.1").on("error", () => undefined);
+  onTestFinished(() => void first.destroy());
+  await once(first, "connect");
+  await expect(node.request("GET /status")).rejects.toMatchObject({ code: "ECONNRESET" });
+});

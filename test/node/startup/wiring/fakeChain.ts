@@ -1,0 +1,195 @@
+/** A chain in memory, on the simulation's model of the contract. It checks no signatures, and each transaction is a block. */
+import { hash } from "node:crypto";
+import type { ChainOptions, ClusterChain } from "../../../../node/src/chain/chain.ts";
+import { reverted, unreachable } from "../../../../node/src/chain/errors.ts";
+import { type MemberId, memberId } from "../../../../node/src/consensus/state/ids.ts";
+import type { Member } from "../../../../node/src/consensus/state/roster.ts";
+import type { Admission } from "../../../../node/src/runtime/attestation.ts";
+import { retry } from "../../../../node/src/runtime/lib/retry.ts";
+import type {
+  Block,
+  ChainView,
+  MemberRecord,
+  Registration,
+} from "../../../../node/src/runtime/ports.ts";
+import { sha256Chain } from "../../../../node/src/storage/digest.ts";
+import {
+  type Call,
+  emptyLedger,
+  type Ledger,
+  startTerm,
+  toContractView,
+} from "../../../simulation/contract/ledger.ts";
+import { coldStart, handOver } from "../../../simulation/contract/mandates.ts";
+import { register } from "../../../simulation/contract/roster.ts";
+
+export type FakeChain = ReturnType<typeof createFakeChain>;
+
+type Listing = Registration & { readonly tokenId: bigint };
+
+const notModelled = () => Promise.reject(unreachable("the fake chain lacks this call"));
+
+const unusedParts = {
+  reregister: notModelled,
+  updateEndpoint: notModelled,
+  updatePeerEndpoint: notModelled,
+  admit: notModelled,
+  remove: notModelled,
+  reportEquivocation: notModelled,
+  call: notModelled,
+  callContract: notModelled,
+  openSharedWallet: notModelled,
+  readMandates: notModelled,
+  findTokenNames: notModelled,
+  readColdStartPermit: async () => [],
+  readExcusedFormerMembers: async () => [],
+  hasPermits: () => false,
+  canExcuseFormerMembers: () => false,
+  canPayForColdStart: () => true,
+  refreshBalance: () => undefined,
+  disagreeingEndpoints: () => [],
+  funds: {
+    balance: () => null,
+    affordableLeaderChanges: () => null,
+    problem: () => null,
+    recentTransactions: () => [],
+  },
+} satisfies Partial<ClusterChain>;
+
+const allowingAll = {
+  laterKmsRoots: [],
+  kmsGeneration: 0,
+  composeHashAllowed: true,
+  deviceAllowed: true,
+  osImageAllowed: true,
+  osImagesRestricted: false,
+  tcbUpToDateRequired: false,
+};
+
+export function createFakeChain(genesisSize: number, app: { appId: string; kmsRoot: string }) {
+  let ledger = emptyLedger(genesisSize, sha256Chain);
+  let admission: Admission = {
+    appId: app.appId,
+    kmsRoot: memberId(app.kmsRoot.toLowerCase()),
+    ...allowingAll,
+  };
+  let policyBlock = -1n;
+  const listings = new Map<MemberId, Listing>();
+  const blocks: Block[] = [];
+  const chain = {
+    /** No endpoint responds. */
+    isDown: false,
+    /** The name of each transaction that a node has sent, whether it reverted or not. */
+    sent: [] as string[],
+    /** The options with which nodes have opened the chain. */
+    opened: [] as ChainOptions[],
+    ledger: () => ledger,
+    listings,
+    mine,
+    /** Changes the contract's allow-lists. With `isLogged` false, no event shows the change. */
+    changeAdmission(change: Partial<Admission>, { isLogged = true } = {}): void {
+      admission = { ...admission, ...change };
+      const { number } = mine();
+      if (isLogged) policyBlock = number;
+    },
+    open,
+  };
+  mine();
+
+  function mine(timeMs = Date.now()): Block {
+    const timestampMs = Math.max(timeMs, blocks.at(-1)?.timestampMs ?? 0);
+    const number = BigInt(blocks.length);
+    const block = { number, hash: `0x${hash("sha256", `${number}`)}`, timestampMs };
+    blocks.push(block);
+    return block;
+  }
+
+  async function call<Result>(read: () => Result): Promise<Result> {
+    if (chain.isDown) throw unreachable("it is down");
+    return read();
+  }
+
+  function send(name: string, transaction: Call): Promise<void> {
+    return call(() => {
+      chain.sent.push(name);
+      const after = transaction(ledger, Date.now());
+      if (after === null) throw reverted(name, "StaleMandate()");
+      ledger = after;
+      mine();
+    });
+  }
+
+  const readView = () => toView(ledger, listings, blocks.at(-1) as Block);
+  const findMember = (slot: number) => (ledger.roster.members[slot] as Member).id;
+
+  async function open(options: ChainOptions): Promise<ClusterChain> {
+    chain.opened.push(options);
+    const { onWaiting, identifyWithoutChain, signal } = options;
+    await retry(
+      async () => {
+        if (chain.isDown && (await identifyWithoutChain?.()) == null)
+          throw unreachable("it is down");
+      },
+      { signal, onFailure: (error) => onWaiting?.((error as Error).message) },
+    );
+    const sender = options.wallet.address;
+    const record = (name: string) => () => send(name, (before) => before);
+    return {
+      chainId: 1,
+      contract: options.contract,
+      contractVersion: 2,
+      read: () => call(readView),
+      head: () => call(() => readView().block),
+      blockAt: (number) => call(() => blocks[Number(number)] ?? null),
+      readAdmission: () => call(() => admission),
+      policyChanged: (from, to) => call(() => from <= policyBlock && policyBlock <= to),
+      readRegistrationStatus: () =>
+        call(() => {
+          const own = readView().members.find(({ id }) => id === sender);
+          if (own === undefined) return { kind: "token", tokenId: BigInt(listings.size + 1) };
+          return { ...own, kind: "registered", waiting: ledger.mandate === 0 };
+        }),
+      async register(tokenId, registration) {
+        listings.set(sender, { ...registration, tokenId });
+        await send("register", register({ ...registration, id: sender }, sha256Chain));
+      },
+      handOver: ({ mandate, successorSlot }) =>
+        send("handOver", handOver({ sender, mandate, successor: findMember(successorSlot) })),
+      submitNoConfidence: ({ mandate, successorSlot }) =>
+        send("submitNoConfidence", (before) =>
+          mandate === before.mandate ? startTerm(before, findMember(successorSlot)) : null,
+        ),
+      coldStart: (start) => send("coldStart", coldStart({ ...start, sender }, sha256Chain)),
+      announceBoot: record("announceBoot"),
+      castVote: record("castVote"),
+      submitRemoval: record("submitRemoval"),
+      anchor: record("anchor"),
+      ...unusedParts,
+    };
+  }
+
+  return chain;
+}
+
+function toView(ledger: Ledger, listings: ReadonlyMap<MemberId, Listing>, block: Block): ChainView {
+  function toRecord(member: Member): MemberRecord {
+    const { tokenId, instanceId, endpoint, peerEndpoint } = listings.get(member.id) as Listing;
+    return {
+      ...member,
+      tokenId,
+      instanceId,
+      endpoint,
+      peerEndpoint,
+      revoked: false,
+      departing: false,
+    };
+  }
+  return {
+    view: toContractView(ledger, true),
+    members: ledger.roster.members.map(toRecord),
+    pending: ledger.pending.map(toRecord),
+    owner: `0x${"0e".repeat(20)}`,
+    workloads: [],
+    block,
+  };
+}

@@ -1,0 +1,46 @@
+/** What a node does while it starts and stops. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { createTestBed, until, useSimulator } from "./testBed.ts";
+
+const simulator = await useSimulator();
+
+test("a node without a guest agent reports what it waits for", async () => {
+  const DSTACK_SIMULATOR_ENDPOINT = join(temporaryFolder(), "absent.sock");
+  const node = await createTestBed(simulator).start({ DSTACK_SIMULATOR_ENDPOINT });
+  expect(await node.status()).toMatchObject({
+    node: { wallet: null },
+    role: "unregistered",
+    waitingFor: expect.stringMatching(/^the guest agent/),
+  });
+  for (const route of ["GET /health", "GET /attestation", "POST /increment"])
+    expect([route, (await node.request(route)).status]).toEqual([route, 503]);
+  expect((await node.request("GET /metrics")).status).toBe(200);
+});
+
+test("a node without the chain reports its wallet, and joins once the chain is back", async () => {
+  const { chain, start } = createTestBed(simulator);
+  chain.isDown = true;
+  const node = await start();
+  await until(async () => expect((await node.status()).waitingFor).toMatch(/^the chain: /));
+  expect(await node.status()).toMatchObject({
+    node: { wallet: expect.any(String), endpoint: node.config.endpoint },
+    chain: { id: null },
+  });
+  expect((await node.request("GET /@cluster/app-compose")).status).toBe(200);
+  expect((await node.request("GET /health")).status).toBe(503);
+  chain.isDown = false;
+  await node.waitUntilHealthy();
+  expect(await node.status()).not.toHaveProperty("waitingFor");
+});
+
+test("HEALTH_FILE: the gateway is told to send clients only while the node serves", async () => {
+  const HEALTH_FILE = join(temporaryFolder(), "health");
+  const readHealth = () => readFileSync(HEALTH_FILE, "utf8").split("\n")[0];
+  const node = await createTestBed(simulator).start({ HEALTH_FILE });
+  await until(() => expect(readHealth()).toBe("healthy"));
+  await node.stop();
+  expect(readHealth()).toBe("unhealthy");
+});

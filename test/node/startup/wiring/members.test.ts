@@ -1,0 +1,125 @@
+/** Several members in one process: reads, elections, removals and restarts. */
+import { expect, test } from "vitest";
+import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
+import { toPut } from "./request.ts";
+import { createTestBed, type TestNode, until, useSimulator } from "./testBed.ts";
+
+const simulator = await useSimulator();
+
+/** Several time limits are multiples of this one. A fast clock then reaches them. */
+const impatient = { SUSPECT_AFTER_MS: "10000" };
+
+type Three = readonly [TestNode, TestNode, TestNode];
+
+/** The real channels. The protocol's messages from `heldSender` wait, but its responses arrive. */
+function createSlowInbox() {
+  const held: (() => void)[] = [];
+  const inbox = {
+    heldSender: null as string | null,
+    readIndexCount: 0,
+    release(): void {
+      inbox.heldSender = null;
+      for (const deliver of held.splice(0)) deliver();
+    },
+  };
+  const openPeers: Adapters["openPeers"] = async ({ events, ...options }) => {
+    const message: typeof events.message = (from, received) => {
+      if (from.member === inbox.heldSender) held.push(() => events.message(from, received));
+      else events.message(from, received);
+    };
+    const peers = await realAdapters.openPeers({ ...options, events: { ...events, message } });
+    const request: typeof peers.request = async (...args) => {
+      const response = await peers.request(...args);
+      if (response.kind === "read-index") inbox.readIndexCount += 1;
+      return response;
+    };
+    return { ...peers, request };
+  };
+  return { inbox, adapters: { openPeers } };
+}
+
+test("a linearizable read waits until a lagging member has applied the last write", async () => {
+  const { inbox, adapters } = createSlowInbox();
+  const { chain, serveAll } = createTestBed(simulator, 3);
+  const [leader, , lagging] = (await serveAll({}, (nth) => (nth === 2 ? adapters : {}))) as Three;
+  inbox.heldSender = chain.ledger().leader;
+  await leader.request("POST /v3/kv/put", toPut("k", "new"));
+  const read = (serializable: boolean) =>
+    lagging.request("POST /v3/kv/range", { key: btoa("k"), serializable });
+  const reading = read(false);
+  await until(() => expect(inbox.readIndexCount).toBe(1));
+  expect((await read(true)).body).not.toHaveProperty("kvs");
+  inbox.release();
+  expect((await reading).body).toMatchObject({ kvs: [toPut("k", "new")] });
+});
+
+test("SUSPECT_AFTER_MS: the members vote out a leader that is silent for that long", async () => {
+  const inboxes = [0, 1, 2].map(createSlowInbox);
+  const { chain, serveAll, setClockSpeed } = createTestBed(simulator, 3);
+  await serveAll(impatient, (nth) => inboxes[nth]?.adapters ?? {});
+  for (const { inbox } of inboxes) inbox.heldSender = chain.ledger().leader;
+  setClockSpeed(50);
+  await until(() => expect(chain.sent).toContain("submitNoConfidence"));
+  expect(chain.ledger().mandate).toBeGreaterThan(1);
+});
+
+test("CHAIN_WAIT_MS: with `forever`, no new leader serves without the chain", async () => {
+  const { chain, serveAll, setClockSpeed } = createTestBed(simulator, 3);
+  const [leader, ...others] = (await serveAll({ CHAIN_WAIT_MS: "forever" })) as Three;
+  const listMandates = () =>
+    Promise.all(others.map(async (node) => (await node.status()).leader?.mandate));
+  chain.isDown = true;
+  setClockSpeed(5);
+  // It resigns, and waits two seconds for its successor. That is four times the default wait.
+  await leader.stop();
+  expect(await listMandates()).not.toContain(2);
+});
+
+test("REMOVE_AFTER_MS: the others vote to remove a member that is unreachable for that long", async () => {
+  const { chain, serveAll, setClockSpeed } = createTestBed(simulator, 3);
+  const [, , gone] = (await serveAll({ ...impatient, REMOVE_AFTER_MS: "10000" })) as Three;
+  await gone.stop();
+  setClockSpeed(30);
+  await until(() => expect(chain.sent).toContain("submitRemoval"));
+});
+
+test("COLD_START: a cold start waits for all members, unless a majority is enough", async () => {
+  const { chain, start, serveAll, setClockSpeed } = createTestBed(simulator, 3);
+  const nodes = await serveAll();
+  // Otherwise the leader would hand over.
+  for (const node of nodes.slice(1)) await node.stop();
+  await until(async () =>
+    expect((await nodes[0]?.request("GET /peers/stats"))?.text).not.toContain('"connected":true'),
+  );
+  await nodes[0]?.stop();
+  const restartTwo = (COLD_START: string) =>
+    Promise.all([0, 1].map((instance) => start({ ...impatient, COLD_START }, { instance })));
+  const waiting = await restartTwo("");
+  await until(async () =>
+    expect((await waiting[0]?.status())?.waitingFor).toMatch("all members must be running"),
+  );
+  expect(chain.sent).not.toContain("coldStart");
+  for (const node of waiting) await node.stop();
+  const restarted = await restartTwo("majority");
+  setClockSpeed(50);
+  for (const node of restarted) await node.waitUntilHealthy();
+  expect(chain.sent).toContain("coldStart");
+});
+
+test("a member restarts without the chain only from a stored view that fits it", async () => {
+  const { chain, start, serve, serveAll } = createTestBed(simulator, 3);
+  const nodes = (await serveAll()) as Three;
+  await nodes[2].stop();
+  chain.isDown = true;
+  const moved = await start({ CONTRACT_ADDRESS: `0x${"d0".repeat(20)}` }, { instance: 2 });
+  const status = await until(async () => {
+    const current = await moved.status();
+    return current.waitingFor?.includes("stored view") || current.chain.id
+      ? current
+      : expect.fail();
+  });
+  expect(status.waitingFor).toContain("it belongs to the contract");
+  await moved.stop();
+  const restarted = await serve({}, { instance: 2 });
+  expect((await restarted.status()).chain.stored).toBe(true);
+});

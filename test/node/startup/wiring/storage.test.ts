@@ -1,0 +1,104 @@
+/** What a node keeps on its disk, and how much. */
+import { constants, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { realAdapters } from "../../../../node/src/startup/adapters.ts";
+import { markDamage, readDamageId } from "../../../../node/src/storage/damageMark.ts";
+import { realDisk } from "../../../../node/src/storage/disk.ts";
+import { toPut } from "./request.ts";
+import { createTestBed, linuxTest, type TestNode, until, useSimulator } from "./testBed.ts";
+
+const simulator = await useSimulator();
+const mebibyte = 1_048_576;
+
+/** For each segment of the log that the node has open, whether the kernel syncs its writes. */
+function listSegmentSyncs({ config }: TestNode): readonly boolean[] {
+  const directory = realpathSync(config.dataDir);
+  return readdirSync("/proc/self/fd").flatMap((descriptor) => {
+    try {
+      const path = readlinkSync(`/proc/self/fd/${descriptor}`);
+      if (!path.startsWith(directory) || !path.endsWith(".segment")) return [];
+      const info = readFileSync(`/proc/self/fdinfo/${descriptor}`, "utf8");
+      const flags = Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "", 8);
+      return [(flags & constants.O_DSYNC) !== 0];
+    } catch {
+      // It was closed meanwhile.
+      return [];
+    }
+  });
+}
+
+/** @returns the status of the first call that fails; 200 if none of twelve does */
+async function fill(send: (nth: number) => ReturnType<TestNode["request"]>): Promise<number> {
+  for (let nth = 0; nth < 12; nth += 1) {
+    const { status } = await send(nth);
+    if (status >= 300) return status;
+  }
+  return 200;
+}
+
+linuxTest("DURABILITY: by default every write to the log is synced", async () => {
+  const synced = await createTestBed(simulator).serve({ DURABILITY: "" });
+  expect(new Set(listSegmentSyncs(synced))).toEqual(new Set([true]));
+  const unsynced = await createTestBed(simulator).serve({ DURABILITY: "none" });
+  expect(new Set(listSegmentSyncs(unsynced))).toEqual(new Set([false]));
+});
+
+test("CALL_MS_MAX: a write that the disk does not complete is never acknowledged, and ends in a timeout", async () => {
+  let gate = Promise.resolve();
+  const openJournal: typeof realAdapters.openJournal = async (options) => {
+    const journal = await realAdapters.openJournal(options);
+    const { write } = journal;
+    return Object.assign(journal, {
+      write: ((writes) => gate.then(() => write(writes))) satisfies typeof write,
+    });
+  };
+  const bed = createTestBed(simulator);
+  const node = await bed.serve({ CALL_MS_MAX: "100" }, { adapters: { openJournal } });
+  const { promise, resolve: release } = Promise.withResolvers<void>();
+  gate = promise;
+  const { body } = await node.request("POST /increment").finally(release);
+  expect(body).toMatchObject({ code: "commit.timeout" });
+});
+
+test("DATA_DIR: a restarted node has its data, and no second node gets the directory", async () => {
+  const { serve, start } = createTestBed(simulator);
+  const first = await serve();
+  await first.request("POST /v3/kv/put", toPut("k", "kept"));
+  const second = start({ DATA_DIR: first.config.dataDir }, { instance: 1 });
+  await expect(second).rejects.toMatchObject({ fault: { code: "storage.locked" } });
+  await first.stop();
+  const { body } = await (await serve()).request("POST /v3/kv/range", { key: btoa("k") });
+  expect(body).toMatchObject({ kvs: [toPut("k", "kept")] });
+});
+
+test("ACCEPT_DATA_LOSS: a cold start uses a damaged disk only if its id is named", async () => {
+  const { serve, start } = createTestBed(simulator);
+  const first = await serve();
+  await first.stop();
+  await markDamage(realDisk("none"), first.config.dataDir, "a segment is missing");
+  const id = readDamageId(first.config.dataDir) ?? expect.unreachable();
+  const refusing = await start({ ACCEPT_DATA_LOSS: "0".repeat(16) });
+  await until(async () => expect((await refusing.request("GET /health")).text).toContain(id));
+  await refusing.stop();
+  await serve({ ACCEPT_DATA_LOSS: id });
+});
+
+test("STORE_MEMORY_QUOTA, STORE_DISK_QUOTA: writes beyond either quota are refused", async () => {
+  const long = "x".repeat(mebibyte / 4);
+  const memory = await createTestBed(simulator).serve({ STORE_MEMORY_QUOTA: "1MiB" });
+  expect(await fill((nth) => memory.request("POST /v3/kv/put", toPut(nth + long)))).toBe(429);
+  const disk = await createTestBed(simulator).serve({ STORE_DISK_QUOTA: "1MiB" });
+  expect(await fill((nth) => disk.request("POST /v3/kv/put", toPut(`${nth}`, long)))).toBe(429);
+});
+
+test("STORE_ANONYMOUS_QUOTA, SERVICES: callers without a login can fill only that much of a service's tables", async () => {
+  const node = await createTestBed(simulator).serve({
+    STORE_ANONYMOUS_QUOTA: "1MiB",
+    ROOT_PASSWORD: "none",
+    SERVICES: join(import.meta.dirname, "guestBook.ts"),
+  });
+  const sign = (nth: number) => node.request(`PUT /guests/${nth}`);
+  expect(await fill(sign)).toBe(409);
+  expect((await sign(99)).body).toMatchObject({ code: "anonymous.full" });
+});

@@ -1,0 +1,40 @@
+/** Every variable either has a test of its effect on a running node in this folder, or is listed here. */
+import { globSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { variableNames } from "../../../../node/src/config/config.ts";
+import type { VariableName } from "./testBed.ts";
+
+/** If the node ignored one of these, it would accept, reveal and lose nothing that it otherwise would not. */
+const guardingNothing: Readonly<Record<string, readonly VariableName[]>> = {
+  "addresses without which no test here would reach its node": [
+    "DSTACK_SIMULATOR_ENDPOINT",
+    "ENDPOINT",
+    "PEER_ENDPOINT",
+    "HTTP_PORT",
+    "PEER_PORT",
+  ],
+  "the pace of the protocol": ["HEARTBEAT_MS", "VOTE_FALLBACK_MS", "SNAPSHOT_EVERY"],
+  "reports, and the form of responses": ["LOG_LEVEL", "LOG_DIR", "SNAKE_CASE", "SHARED_PORTS_FILE"],
+  "where an optional feature finds another system": [
+    "BACKUP_S3_STYLE",
+    "DATABASE_URL",
+    "DATABASE_PASSWORD",
+    "IPFS_API_URL",
+    "REPUTATION_BOOK",
+    "REPUTATION_RPC_URLS",
+  ],
+};
+
+/** The title of a variable's test begins with its name, as in "TLS_CERT, TLS_KEY: …". */
+function listTestedVariables(): readonly string[] {
+  return globSync(`${import.meta.dirname}/*.test.ts`).flatMap((path) =>
+    [...readFileSync(path, "utf8").matchAll(/^(?:test|linuxTest)\(\s*"([A-Z0-9_, ]+): /gm)].flatMap(
+      ([, names = ""]) => names.split(", "),
+    ),
+  );
+}
+
+test("each variable is either tested in a running node, or listed as guarding nothing", () => {
+  const covered = [...new Set(listTestedVariables()), ...Object.values(guardingNothing).flat()];
+  expect(covered.toSorted()).toEqual(variableNames.toSorted());
+});
