@@ -238,6 +238,17 @@ test("8.7 votes for different successors or deadlines are not combined", () => {
   expect(submittedWith(another, another)).toEqual([]);
 });
 
+test("8.7 a vote no longer counts once its member is revoked", () => {
+  const vote = makeVote(1, b, deadline);
+  const { effects } = stepAll(createSuspectingMember(b), [
+    receive(c, vote),
+    receive(d, vote),
+    { kind: "view", view: { ...view, revoked: [c.member] } },
+    signed(vote),
+  ]);
+  expect(submissions(effects)).toEqual([]);
+});
+
 test("8.7 votes from revoked members, from non-members or for another mandate are not counted", () => {
   const revoking = stepAll(createSuspectingMember(b), [
     { kind: "view", view: { ...view, revoked: [c.member] } },

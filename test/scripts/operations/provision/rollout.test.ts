@@ -1,4 +1,6 @@
-/** Requests to a provider whose outcome the command did not learn. */
+/** The order of restarts, and requests to a provider whose outcome the command did not learn. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import {
   readBootRecord,
@@ -7,11 +9,14 @@ import {
 import type { Cvm, Provider } from "../../../../scripts/operations/provision/provider.ts";
 import {
   createCvm,
+  listMembers,
   type Rollout,
   updateMember,
+  updateMembers,
 } from "../../../../scripts/operations/provision/rollout.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { serveHttp } from "../../../support/servers.ts";
 
 const [image] = productionImages;
 const address = `0x${"12".repeat(20)}` as const;
@@ -84,4 +89,25 @@ test("an update that fails does not count as the member's last boot", async () =
   const member = { name: "node1", cvm, url: null, variables, hasOtherFile: true, isOutdated: true };
   await expect(updateMember(rollout, created, member)).rejects.toThrow("bad gateway");
   expect(readBootRecord(rollout, "node1", variables)).toBeNull();
+});
+
+test("the leader restarts last, so that a rollout causes one election", async () => {
+  const members = ["node1", "node2", "node3"];
+  const restarted: string[] = [];
+  const listCvms = async () => members.map((id) => ({ ...cvm, id, instanceId: "ab".repeat(20) }));
+  const rollout = {
+    ...makeRollout({ listCvms, update: async (_app, name) => void restarted.push(name) }),
+    members,
+  };
+  for (const name of members) {
+    const ENDPOINT = await serveHttp((_request, response) => {
+      const node = { wallet: address, bootKey: restarted.includes(name) ? "new" : "old" };
+      response.end(JSON.stringify({ node, role: name === "node2" ? "leader" : "follower" }));
+    });
+    writeFileSync(join(rollout.dir, `${name}.env`), `ENDPOINT=${ENDPOINT}\n`);
+  }
+  const placed = Object.fromEntries(members.map((name) => [name, { machine: "m1", cvm: name }]));
+  for (const { url } of await listMembers(rollout, placed)) expect(url).toMatch("//127.0.0.1:");
+  await updateMembers(rollout, placed);
+  expect(restarted).toEqual(["node1", "node3", "node2"]);
 });
