@@ -20,6 +20,7 @@ import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
+import { shareChecks } from "./sharedChecks.ts";
 import { type Member, openTunnel } from "./tunnel.ts";
 import { healthEveryMs, type VerifiedCluster, verifyMembers } from "./verified.ts";
 import { createWorkloadLogin, NotAllowedError, type WorkloadLogin } from "./workloadLogin.ts";
@@ -167,7 +168,7 @@ export async function openSidecar(
   await retry(signIn, describeProblem);
   const health = { everyMs: healthEveryMs, report };
   const server = await openTunnel(port, trusted, reverify, login.identity, health, {
-    prepare: login.confirm,
+    prepare: shareChecks(login.confirm),
     hasNamespace,
   });
   isOpen = true;
