@@ -18,6 +18,8 @@ export type BenchOptions = {
   readonly tls: boolean;
   /** Permissions are enabled, and clients send a token. */
   readonly token: boolean;
+  /** The cluster of `start --production`, with the loads behind sidecars that make their keys private. */
+  readonly production: boolean;
   readonly vsEtcd: boolean;
   /** If set, only the overload test runs, at this multiple of the cluster's capacity. */
   readonly overload: number | null;
@@ -50,6 +52,12 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
       "--chains applies only to --recovery; add --recovery, or leave --chains out",
     );
   }
+  if (options.production && options.vsEtcd) {
+    throw new UsageError(
+      "--production cannot be compared with etcd, which would run without sidecars, TLS and permissions; " +
+        "leave --vs-etcd out, or compare direct calls with --tls --token --vs-etcd",
+    );
+  }
   return options;
 }
 
@@ -60,6 +68,7 @@ export function command(): Command {
       "Benchmarks a local three-node cluster through etcd's API: requests, watches, leases and failover.",
     examples: [
       ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
+      ["bench --production", "measures private keys behind sidecars, over attested TLS"],
       ["bench --recovery --vs-etcd", "measures the downtime after a leader fails"],
       ["bench --round-trip 0,20,80 --vs-etcd", "measures members that are far apart"],
       ["bench --overload", "sends five times the cluster's capacity"],
@@ -96,6 +105,12 @@ export function command(): Command {
     new Option("--token", "enable permissions and send a token; skips failovers")
       .default(false)
       .conflicts(["failovers", "overload", "recovery"]),
+    new Option(
+      "--production",
+      "measure the cluster of `start --production`, through sidecars with private keys; skips failovers",
+    )
+      .default(false)
+      .conflicts(["tls", "token", "failovers", "overload", "recovery", "roundTrip", "scale"]),
     new Option(
       "--vs-etcd",
       "also measure a three-member etcd, alternating for three rounds",

@@ -89,15 +89,15 @@ async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
   const { options, etcd, dataDir } = setup;
   await makeFolder(dataDir);
   const withProxy = options.recovery !== null;
-  const { tls } = options;
-  systems.push(await startDstackCluster(join(dataDir, "ours"), { withProxy, tls }));
+  const { tls, production } = options;
+  systems.push(await startDstackCluster(join(dataDir, "ours"), { withProxy, tls, production }));
   if (options.overload !== null) return await runOverload(systems[0], setup);
   if (etcd !== null)
     systems.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { withProxy, tls }));
   if (options.recovery !== null) return await runRecovery(systems, options.recovery, setup);
   const measured = options.token ? await Promise.all(systems.map(withToken)) : systems;
   const figures = await measureAll(measured, options);
-  return saveResults(figures, setup, formatReport(figures));
+  return saveResults(figures, setup, formatReport(figures, options));
 }
 
 async function withToken(system: BenchSystem): Promise<BenchSystem> {
@@ -134,7 +134,7 @@ async function measureAll(
   );
   const failovers = await measureFailovers(
     systems,
-    options.tls || options.token ? 0 : options.failovers,
+    options.tls || options.token || options.production ? 0 : options.failovers,
   );
   return { measurements, failovers, members };
 }

@@ -20,17 +20,28 @@ export type Figures = {
   readonly members: readonly MemberUsage[];
 };
 
+const productionShape = [
+  "production shape: attested TLS, permissions, three RPC providers, and private keys",
+  "All calls pass through two sidecars, which spread the connections over the members.",
+  "",
+];
+
 /** The first system in the measurements is the one that is compared with the other systems. */
-export function formatReport({ measurements, failovers, members }: Figures): string {
+export function formatReport(
+  { measurements, failovers, members }: Figures,
+  { production = false }: { readonly production?: boolean } = {},
+): string {
+  const headings = ["", "conn.", "subject", "req/s", "p50 ms", "p99 ms", "failed"];
   return [
+    ...(production ? productionShape : []),
     "load",
     ...columns([
-      ["", "conn.", "subject", "req/s", "p50 ms", "p99 ms", "failed", "CPU µs: leader", "all"],
+      [...headings, "CPU µs: leader", "all", ...(production ? ["sidecars"] : [])],
       ...measurements.map(toRow),
     ]),
     "CPU µs: CPU time per request, or per event delivered to a watcher",
     "lease: how late a lease expires, with puts running on this many connections",
-    "status, increment: GET /status and POST /increment at the leader, over HTTP/1.1",
+    `status, increment: GET /status and POST /increment${production ? "" : " at the leader"}, over HTTP/1.1`,
     ...formatComparison(measurements),
     "",
     "failover: kill -9 of the leader to the next acknowledged write, ms",
@@ -52,6 +63,7 @@ export function formatReport({ measurements, failovers, members }: Figures): str
 
 function toRow(measurement: Measurement): readonly string[] {
   const { workload, connections, subject, perSecond, latencyMs, failed } = measurement;
+  const { sidecars } = measurement.cpuMicros;
   return [
     workload,
     String(connections),
@@ -62,6 +74,7 @@ function toRow(measurement: Measurement): readonly string[] {
     String(failed),
     formatNumber(measurement.cpuMicros.leader),
     formatNumber(measurement.cpuMicros.all),
+    ...(sidecars === undefined ? [] : [formatNumber(sidecars)]),
   ];
 }
 

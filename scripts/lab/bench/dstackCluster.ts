@@ -20,6 +20,7 @@ import { createBlockControls } from "../../local/chain/blocks.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
+import { generatedPasswordEnvironment, startProductionApp } from "../productionApp.ts";
 import { createClientRequests } from "./gateway.ts";
 import { type BenchChain, mineAtInterval } from "./recovery/chain.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
@@ -39,6 +40,8 @@ export type DstackClusterOptions = {
   /** Puts a proxy between the nodes. */
   readonly withProxy: boolean;
   readonly tls: boolean;
+  /** Starts the cluster of `start --production`, with sidecars that make the keys private. It implies `tls`. */
+  readonly production?: boolean;
   /** Changes how each node is started. */
   readonly adaptNode?: AdaptNode;
   /** Receives progress messages while the cluster starts and while a member is added. */
@@ -50,6 +53,7 @@ export async function startDstackCluster(
   {
     withProxy,
     tls,
+    production = false,
     adaptNode = (_, command) => command,
     report = printError,
   }: DstackClusterOptions,
@@ -60,8 +64,9 @@ export async function startDstackCluster(
     dataDir,
     basePort,
     nodeCount,
-    tls,
-    nodeEnvironment,
+    tls: tls || production,
+    production,
+    nodeEnvironment: { ...nodeEnvironment, ...(production && generatedPasswordEnvironment) },
     report,
     adaptNode: network === null ? adaptNode : withProxyEndpoints(network, adaptNode),
   };
@@ -69,6 +74,7 @@ export async function startDstackCluster(
     await network?.close();
     throw error;
   });
+  const sidecars = production ? await startSidecars(cluster, report) : [];
   const members = [...cluster.nodes];
   const urls = members.map(({ url }) => url);
   async function addMember(): Promise<void> {
@@ -83,11 +89,23 @@ export async function startDstackCluster(
   return {
     name: "dstack-cluster",
     members,
+    sidecars,
     addMember,
     chain: createChainControls(cluster),
     ...clients,
     ...createProcessControls(cluster, network),
   };
+}
+
+/** If this fails, it stops the cluster. */
+async function startSidecars(cluster: Cluster, report: (line: string) => void) {
+  report("sidecars   waiting up to a minute, until the members have read the app's roles");
+  try {
+    return (await startProductionApp(cluster)).sidecars;
+  } catch (error) {
+    await cluster.stop();
+    throw error;
+  }
 }
 
 /** Resolves once the new node's process runs. The leader admits it later. */

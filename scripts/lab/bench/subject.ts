@@ -20,6 +20,8 @@ export type BenchSystem = {
   readonly members: readonly Member[];
   /** Where clients reach the members, in the same order. */
   readonly urls: readonly string[];
+  /** If there are any, loads call these instead of `urls`: the first for writes, and the last for reads and watches. */
+  readonly sidecars?: readonly (Member & { readonly url: string })[];
   /** Sent with every call of a load, once permissions are enabled. */
   readonly token?: string;
   /** Position of the member that leads. */

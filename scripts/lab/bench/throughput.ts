@@ -18,7 +18,13 @@ export type Measurement = ClosedLoopResult &
   Omit<Step, "seconds"> & {
     readonly subject: string;
     /** Processor time per request, or per event that a watcher saw. */
-    readonly cpuMicros: { readonly leader: number; readonly all: number };
+    readonly cpuMicros: {
+      readonly leader: number;
+      /** All members. */
+      readonly all: number;
+      /** Only if the load went through sidecars. */
+      readonly sidecars?: number;
+    };
   };
 
 /** The number of rounds per load when two systems are compared. They alternate: A B B A A B. */
@@ -59,19 +65,25 @@ export async function measure(system: BenchSystem, step: Step): Promise<Measurem
   const urls = system.urls.map((url) => url.replace("://", `://:${system.token ?? ""}@`));
   const leader = await system.leader();
   if (leader < 0) throw new Error(`${system.name} has no leader`);
-  const before = readUsages(system);
+  const { members, sidecars = [] } = system;
+  const processes = [...members, ...sidecars];
+  const before = processes.map(readProcessUsage);
   const { workload, connections } = step;
   const result = await runLoad(step, {
-    leader: urls[leader] ?? "",
-    follower: urls[(leader + 1) % urls.length] ?? "",
+    leader: sidecars[0]?.url ?? urls[leader] ?? "",
+    follower: sidecars.at(-1)?.url ?? urls[(leader + 1) % urls.length] ?? "",
   });
-  const after = readUsages(system);
+  const after = processes.map(readProcessUsage);
   const micros = after.map((usage, position) => {
     const seconds = (usage?.cpuSeconds ?? 0) - (before[position]?.cpuSeconds ?? 0);
     return (1e6 * seconds) / (result.perSecond * result.elapsedSeconds);
   });
-  const all = micros.reduce((sum, each) => sum + each, 0);
-  const cpuMicros = { leader: micros[leader] ?? Number.NaN, all };
+  const sum = (values: readonly number[]) => values.reduce((total, each) => total + each, 0);
+  const cpuMicros = {
+    leader: micros[leader] ?? Number.NaN,
+    all: sum(micros.slice(0, members.length)),
+    ...(sidecars.length > 0 && { sidecars: sum(micros.slice(members.length)) }),
+  };
   return { ...result, subject: system.name, workload, connections, cpuMicros };
 }
 
@@ -114,6 +126,9 @@ export function combine(runs: readonly Measurement[]): Measurement {
     cpuMicros: {
       leader: median(({ cpuMicros }) => cpuMicros.leader),
       all: median(({ cpuMicros }) => cpuMicros.all),
+      ...(first.cpuMicros.sidecars !== undefined && {
+        sidecars: median(({ cpuMicros }) => cpuMicros.sidecars ?? Number.NaN),
+      }),
     },
   };
 }
