@@ -22,10 +22,14 @@ export function createHealthCheck(
   return {
     async becomesHealthy(withinMs) {
       const { writes } = recorder.counts();
+      let lagging: NodeUnderTest | null = null;
       return pollUntil(async () => {
         if (recorder.counts().writes <= writes) return false;
+        // With TLS each check costs a handshake, so poll only the first node that is not healthy yet.
+        if (lagging !== null && !(await isHealthy(lagging.url))) return false;
         const serving = await Promise.all(nodes.map(({ url }) => isHealthy(url)));
-        return serving.every((isServing) => isServing);
+        lagging = nodes[serving.indexOf(false)] ?? null;
+        return lagging === null;
       }, withinMs);
     },
     async describeProblem() {

@@ -49,3 +49,12 @@ test("--docker with only unsupported faults exits with code 2", async () => {
     /^error: none of these faults is supported \(slow-links, resets\): Docker networks can only disconnect/,
   );
 });
+
+test("only a schedule with --production has the faults that need it", async () => {
+  expect((await chaos("--each", "--dry-run")).output).not.toContain("root-password");
+  expect((await chaos("--production", "--dry-run")).output).toContain("root-password");
+  const { code, complaint } = await chaos("--faults", "provider-503");
+  expect(code).toBe(2);
+  expect(complaint).toContain("only a cluster with --production has RPC providers");
+  expect((await chaos("--production", "--docker")).code).toBe(2);
+});

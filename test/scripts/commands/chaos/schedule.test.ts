@@ -56,3 +56,12 @@ test("a short run omits long faults", () => {
   expect(namesIn(60_000)).not.toContain("blocks-12s");
   expect(namesIn(900_000)).toContain("blocks-12s");
 });
+
+test("a minute in the production shape has a freeze, both failures of a provider and a new password", () => {
+  const expected = ["freeze", "provider-503", "provider-hangs", "root-password"];
+  for (let seed = 1; seed <= 200; seed += 1) {
+    const schedule = drawSchedule({ ...options, durationMs: 60_000, prefersFeatured: true, seed });
+    const names = schedule.map(({ fault }) => fault.name);
+    expect(names, `seed ${seed}`).toEqual(expect.arrayContaining(expected));
+  }
+});
