@@ -7,15 +7,20 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import * as schema from "../../stateMachine/etcd/concurrencySchema.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readValues, toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
-import { create } from "../../stateMachine/etcd/message.ts";
-import { deleteRangeRequest } from "../../stateMachine/etcd/schema.ts";
+import { createHeader } from "../../stateMachine/etcd/schema.ts";
 import { noBytes } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Version } from "../../store/version.ts";
 import { readWithRights } from "./context.ts";
-import { deleteOp, enqueueAndWait, executeIfHeld, getQueueInterval, putOp } from "./lockQueue.ts";
+import {
+  deleteOp,
+  enqueueAndWait,
+  getQueueInterval,
+  putOp,
+  transactIfHeld,
+  unlock,
+} from "./lockQueue.ts";
 import { type Method, method } from "./method.ts";
-import { deleteRange } from "./methods.ts";
 
 const blockingMethod = (baseMethod: Method): Method => ({ ...baseMethod, isBlocking: true });
 
@@ -30,8 +35,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.unlockRequest,
     schema.unlockResponse,
     async (call, { key }) => {
-      const { header = null } = await deleteRange(call, create(deleteRangeRequest, { key }));
-      return { header };
+      return { header: createHeader(await unlock(call, key)) };
     },
   ),
   "v3electionpb.Election/Campaign": blockingMethod(
@@ -46,8 +50,8 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     async (call, { leader, value }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
       const entry = { ...leader, createRevision: leader.rev };
-      if (!(await executeIfHeld(call, entry, putOp(entry, value))))
-        throw new EtcdError("notElected");
+      const { succeeded } = await transactIfHeld(call, entry, putOp(entry, value));
+      if (!succeeded) throw new EtcdError("notElected");
       return {};
     },
   ),
@@ -80,7 +84,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     async (call, { leader }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
       // If the caller is no longer the leader, resigning does nothing. This is not an error.
-      await executeIfHeld(call, { ...leader, createRevision: leader.rev }, deleteOp(leader));
+      await transactIfHeld(call, { ...leader, createRevision: leader.rev }, deleteOp(leader));
       return {};
     },
   ),

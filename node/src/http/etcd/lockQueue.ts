@@ -2,6 +2,15 @@
  * Queues for locks and elections, which only one client may hold at a time. Each client has a key below the queue's
  * name, named after its lease, and the oldest key is first. etcd's own clients use the same keys, so all of them share
  * one queue.
+ *
+ * A client whose call has failed repeats it with the same lease, often at another member, while the first member may still
+ * be working on it. Both calls then share one entry, and the abandoned one must not delete it under the other:
+ *
+ * - Each call writes the entry, and deletes it only if no other call has written it since.
+ * - Calls may reach the leader in any order, so the last writer may be the abandoned call. A call that took an entry over
+ *   therefore leaves it in place once it is first.
+ * - Before that, it may delete the entry, and the other call then fails with an error that asks for a retry. That call must
+ *   not enter the queue again by itself: its client may be gone, and nobody would release the lock.
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -15,12 +24,12 @@ import {
   singleKey,
   toBytes,
 } from "../../store/bytes.ts";
-import { type Keyspace, versionAt, visitInSteps } from "../../store/keyspace.ts";
+import { findLastVersion, type Keyspace, versionAt, visitInSteps } from "../../store/keyspace.ts";
 import { privatePrefix } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type Moment, runUnlessCompacted } from "../../store/store.ts";
 import type { Version } from "../../store/version.ts";
-import type { Call } from "./context.ts";
+import { type Call, readWithRights } from "./context.ts";
 import { grantLease, transact } from "./methods.ts";
 import { type ReadKeys, waitForChange } from "./nextChange.ts";
 
@@ -31,6 +40,10 @@ export type QueueEntry = {
   readonly createRevision: number;
   readonly lease: bigint;
 };
+
+type Place = Omit<QueueEntry, "createRevision">;
+/** An entry, with the revision at which one call has written it. */
+type Claim = QueueEntry & { readonly modRevision: number };
 
 type QueueRequest = {
   readonly name: Bytes;
@@ -53,60 +66,94 @@ export function getQueueInterval(name: Bytes): Interval {
  * Waits until all earlier entries are deleted. Each lease has one entry, so a client that repeats its request gets the
  * same entry.
  *
- * @throws EtcdError `lostError`, if the entry itself is deleted, for example because its lease expired
+ * @throws EtcdError `lostError`, if the entry itself is deleted, for example because its lease expired; entryWithdrawn
  */
 export async function enqueueAndWait(
   call: Call,
   request: QueueRequest,
   lostError: EtcdErrorName,
 ): Promise<QueueEntry> {
-  const entry = await enqueue(call, request);
-  try {
-    await waitUntilFirst(call, entry, lostError);
-    return entry;
-  } catch (error) {
-    const signal = AbortSignal.timeout(cleanupTimeoutMs);
-    // If this fails, the entry is deleted when its lease ends.
-    executeIfHeld({ ...call, signal }, entry, deleteOp(entry)).catch(() => undefined);
+  const queue = getQueueInterval(request.name);
+  const lease = request.lease || (await grantLease(call, { ID: 0n, TTL: leaseSeconds })).ID;
+  const key = toBytes(`${request.name}/${lease.toString(16)}`);
+  const claim = await enqueue(call, { queue, key, lease }, request.value);
+  const outcome = await waitUntilFirst(call, claim).catch((error: unknown) => {
+    withdraw(call, claim);
     throw error;
+  });
+  if (outcome === "first") return claim;
+  throw new EtcdError(outcome === "deleted" ? lostError : "entryWithdrawn");
+}
+
+/** Creates the entry, or takes over the one that an earlier call has created. */
+async function enqueue(call: Call, place: Place, value: Bytes): Promise<Claim> {
+  const { key, lease } = place;
+  for (;;) {
+    const created = await transact(call, {
+      compare: [create(schema.compare, { target: "CREATE", key, create_revision: 0 })],
+      success: [operation({ request_put: create(schema.putRequest, { key, value, lease }) })],
+      failure: [operation({ request_range: create(schema.rangeRequest, { key }) })],
+    });
+    const existing = created.responses[0]?.response_range?.kvs[0];
+    const revision = created.header?.revision ?? 0;
+    if (existing === undefined)
+      return { ...place, createRevision: revision, modRevision: revision };
+    // This is a second step, so that a member that was frozen notices first that its client has gone.
+    requireWaiting(call);
+    const entry = { ...place, createRevision: existing.create_revision };
+    const { succeeded, header } = await transactIfHeld(call, entry, putOp(entry, value));
+    if (succeeded) return { ...entry, modRevision: header?.revision ?? 0 };
   }
 }
 
-async function enqueue(
-  call: Call,
-  { name, lease: requestedLease, value }: QueueRequest,
-): Promise<QueueEntry> {
-  const queue = getQueueInterval(name);
-  const lease =
-    requestedLease === 0n
-      ? (await grantLease(call, { ID: 0n, TTL: leaseSeconds })).ID
-      : requestedLease;
-  const key = toBytes(`${name}/${lease.toString(16)}`);
-  const { succeeded, header, responses } = await transact(call, {
-    compare: [create(schema.compare, { target: "CREATE", key, create_revision: 0 })],
-    success: [operation({ request_put: create(schema.putRequest, { key, value, lease }) })],
-    failure: [operation({ request_range: create(schema.rangeRequest, { key }) })],
+/** Deletes the entry of a call that has ended without it. If that fails, the entry is deleted when its lease ends. */
+function withdraw(call: Call, claim: Claim): void {
+  const { queue, key, createRevision, modRevision } = claim;
+  const isUntouched = create(schema.compare, { target: "MOD", key, mod_revision: modRevision });
+  const isFirst = create(schema.compare, {
+    target: "CREATE",
+    result: "GREATER",
+    key: queue.from,
+    range_end: queue.to ?? toBytes("\0"),
+    create_revision: createRevision - 1,
   });
-  const existing = succeeded ? null : responses[0]?.response_range?.kvs[0];
-  const createRevision = existing?.create_revision ?? header?.revision ?? 0;
-  const entry = { queue, key, createRevision, lease };
-  if (existing != null && existing.value !== value)
-    await executeIfHeld(call, entry, putOp(entry, value));
-  return entry;
+  // The call from which this one took the entry over may have got the lock.
+  const deletion =
+    modRevision === createRevision
+      ? deleteOp(claim)
+      : operation({ request_txn: { compare: [isFirst], success: [], failure: [deleteOp(claim)] } });
+  const signal = AbortSignal.timeout(cleanupTimeoutMs);
+  const request = { compare: [isUntouched], success: [deletion], failure: [] };
+  transact({ ...call, signal }, request).catch(() => undefined);
 }
 
 /**
- * Executes an operation only if the entry's key still exists with the same creation revision.
- * @returns whether the operation was executed
+ * Deletes the key of a lock, whichever entry it belongs to now. It reads first, so that a call that was held up at this
+ * member does not release a lock that its client has unlocked elsewhere, and taken again.
+ *
+ * @returns the revision of the response
  */
-export async function executeIfHeld(
+export async function unlock(call: Call, key: Bytes): Promise<number> {
+  const createRevision = await readWithRights(call, "linearizable", (_rights, { data }, at) => {
+    return versionAt(data, key, at.data)?.createRevision ?? 0;
+  });
+  requireWaiting(call);
+  const { header } = await transactIfHeld(call, { key, createRevision }, deleteOp({ key }));
+  return header?.revision ?? 0;
+}
+
+function requireWaiting({ signal }: Call): void {
+  if (signal.aborted) throw new EtcdError("deadline");
+}
+
+/** Executes an operation only if the entry's key still exists with the same creation revision. */
+export function transactIfHeld(
   call: Call,
   { key, createRevision }: Pick<QueueEntry, "key" | "createRevision">,
   op: schema.RequestOp,
-): Promise<boolean> {
+): Promise<schema.TxnResponse> {
   const isHeld = create(schema.compare, { target: "CREATE", key, create_revision: createRevision });
-  const { succeeded } = await transact(call, { compare: [isHeld], success: [op], failure: [] });
-  return succeeded;
+  return transact(call, { compare: [isHeld], success: [op], failure: [] });
 }
 
 export function deleteOp({ key }: Pick<QueueEntry, "key">): schema.RequestOp {
@@ -124,45 +171,39 @@ function operation(op: Partial<schema.RequestOp>): schema.RequestOp {
   return create(schema.requestOp, op);
 }
 
-/** @throws EtcdError `lostError`; deadline if the call ends first */
-async function waitUntilFirst(
-  call: Call,
-  entry: QueueEntry,
-  lostError: EtcdErrorName,
-): Promise<void> {
-  while (!call.signal.aborted) {
-    const keysToWatch = await call.service.store.read("local", (store, revisions) =>
+/** `withdrawn`: another call took the entry over, and then it was deleted. */
+type Outcome = "first" | "deleted" | "withdrawn";
+
+/** @throws EtcdError deadline if the call ends first */
+async function waitUntilFirst(call: Call, claim: Claim): Promise<Outcome> {
+  for (;;) {
+    const found = await call.service.store.read("local", (store, revisions) =>
       clientWork.runSteps(
-        runUnlessCompacted(findKeysToWatch(entry, store.data, revisions, lostError), {
-          store,
-          at: revisions,
-        }),
+        runUnlessCompacted(findKeysToWatch(claim, store.data, revisions), { store, at: revisions }),
       ),
     );
-    if (keysToWatch === null) continue;
-    if (keysToWatch.intervals.length === 0) return;
-    await waitForChange(call, keysToWatch);
+    requireWaiting(call);
+    if (typeof found === "string") return found;
+    if (found !== null) await waitForChange(call, found);
   }
-  throw new EtcdError("deadline");
 }
 
-/** @returns the keys that have to change before the entry can be first; none if it is first */
+/** @returns the keys that have to change before the entry can be first, or the outcome */
 function* findKeysToWatch(
-  { queue, key, createRevision }: QueueEntry,
+  { queue, key, createRevision, modRevision }: Claim,
   data: Keyspace,
   revisions: Moment,
-  lostError: EtcdErrorName,
-): Steps<ReadKeys> {
+): Steps<ReadKeys | Outcome> {
   const revision = revisions.data;
-  // This node may not have applied the entry yet.
-  if (revision < createRevision) return { intervals: [singleKey(key)], revision };
-  if (versionAt(data, key, revision)?.createRevision !== createRevision)
-    throw new EtcdError(lostError);
+  // This node may not have applied the claim yet.
+  if (revision < modRevision) return { intervals: [singleKey(key)], revision };
+  if (versionAt(data, key, revision)?.createRevision !== createRevision) {
+    const last = findLastVersion(data, key, createRevision);
+    return last !== null && last.modRevision > modRevision ? "withdrawn" : "deleted";
+  }
   const predecessor = yield* findPredecessor(data, queue, revisions, createRevision);
-  return {
-    intervals: predecessor === null ? [] : [singleKey(key), singleKey(predecessor.key)],
-    revision,
-  };
+  if (predecessor === null) return "first";
+  return { intervals: [singleKey(key), singleKey(predecessor.key)], revision };
 }
 
 /** Each client watches only its direct predecessor, so that deleting an entry wakes few clients. */

@@ -40,6 +40,11 @@ export const errors = {
   leaseExists: ["etcdserver: lease already exists", codes.failedPrecondition],
   leaseTtlTooLarge: ["etcdserver: too large lease TTL", codes.outOfRange],
   lockLost: ["mutex: session is expired", codes.unknown],
+  /** Not in etcd. */
+  entryWithdrawn: [
+    "etcdserver: another call with the same lease has left the queue, which ends this one too: call again",
+    codes.unavailable,
+  ],
   notElected: ["election: not leader", codes.unknown],
   nobodyElected: ["election: no leader", codes.unknown],
   leaderMissing: ['"leader" field must be provided', codes.unknown],

@@ -38,7 +38,8 @@ test("a lock is granted in the order of the requests", async () => {
 test("a lease that requests a lock twice holds it once", async () => {
   const { lease, lock, keys } = createLockClient();
   await lease("7");
-  expect(await lock("7")).toEqual(await lock("7"));
+  const { key } = await lock("7");
+  expect(await lock("7")).toMatchObject({ key });
   expect(await keys()).toEqual(["work/7"]);
 });
 
