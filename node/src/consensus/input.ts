@@ -56,6 +56,12 @@ export type Propose = {
 };
 /** Linearizable reads that wait until the leader has confirmed its quorum. */
 export type Read = { readonly kind: "read"; readonly tickets: readonly Ticket[] };
+/** A leader has told this member that a write which it forwarded is committed at this place. */
+export type WriteCommitted = {
+  readonly kind: "write-committed";
+  readonly index: number;
+  readonly term: Term;
+};
 /** All writes requested up to this point are durable. */
 export type Persisted = {
   readonly kind: "persisted";
@@ -120,6 +126,7 @@ export type Input =
   | Received
   | Propose
   | Read
+  | WriteCommitted
   | Persisted
   | StateCaptured
   | FilesFetched

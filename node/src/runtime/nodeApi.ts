@@ -253,6 +253,8 @@ export type StoreAccess = {
     read: StoreReader<Value>,
     options?: { readonly waitsForLeader: boolean },
   ): Promise<Value>;
+  /** Resolves once local reads see the writes that this member has acknowledged; null if they do already. */
+  readonly waitForOwnWrites?: () => Promise<void> | null;
   /**
    * Calls `listener` whenever more entries are committed here.
    * @returns a function that unsubscribes

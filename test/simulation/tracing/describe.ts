@@ -57,6 +57,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     case "files-fetched":
     case "registered":
     case "step-down":
+    case "write-committed":
       return () => input.kind;
     default:
       return input satisfies never;

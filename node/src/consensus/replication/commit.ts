@@ -4,7 +4,8 @@
  */
 
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
-import { sliceEntries } from "../state/log.ts";
+import type { WriteCommitted } from "../input.ts";
+import { positionAt, sliceEntries } from "../state/log.ts";
 import { dropReplacedRosters } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
 
@@ -19,6 +20,16 @@ export function commitTo(replica: Replica, index: number): Step {
   return isReplaced(committed)
     ? andThen(applied, haltIfReplaced)
     : andThen(applied, (current) => onCheckpointsCommitted(current, entries));
+}
+
+/**
+ * A term has one leader, so an entry with the same index and term is the same entry, and has the same log before it. That holds
+ * only for a normal boot: the disk of any other may have a log with another beginning.
+ */
+export function onWriteCommitted(replica: Replica, { index, term }: WriteCommitted): Step {
+  const isFollower = replica.status === "normal" && replica.leadership === null;
+  const isHeld = positionAt(replica.log, index)?.term === term;
+  return isFollower && isHeld ? commitTo(replica, index) : stay(replica);
 }
 
 /** Call this when the committed part of the log has changed. */

@@ -29,6 +29,7 @@ import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults 
 import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
 import { createKeepAliveForwarder, keepAliveCommand } from "./keepAliveBatches.ts";
 import { createLeaderWait } from "./leaderWait.ts";
+import { createOwnWrites } from "./ownWrites.ts";
 
 export type NodeApiOptions = {
   readonly nodeState: NodeState;
@@ -66,6 +67,12 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     throw error;
   };
   const forwardKeepAlive = buildKeepAliveForwarder(options);
+  const ownWrites = createOwnWrites();
+  const execute = (request: Request, forwardOptions: ForwardOptions) =>
+    executeOrForward(options, request, forwardOptions).then((result) => {
+      ownWrites.record(request, result);
+      return result;
+    });
   const throttle = createThrottle();
   /**
    * An uncommitted read includes all entries that this node holds. After a restart there may be thousands of them, all
@@ -80,9 +87,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
         const { caller, service, command } = request;
         const fullRequest = { caller, service, command, idempotencyKey: null };
         const forwardAs = service === keepAliveCommand ? forwardKeepAlive : undefined;
-        return executeOrForward(options, fullRequest, { forward: true, signal, forwardAs }).catch(
-          countFailure,
-        );
+        return execute(fullRequest, { forward: true, signal, forwardAs }).catch(countFailure);
       },
       async read(consistency, read, { waitsForLeader } = { waitsForLeader: true }) {
         if (consistency === "uncommitted") {
@@ -92,14 +97,14 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
         const member = await (waitsForLeader ? catchUp() : catchUpOnce());
         return member.replicated.read(read);
       },
+      waitForOwnWrites: () => ownWrites.waitUntilApplied(requireCaughtUp(nodeState)),
       subscribe: (listener) => requireCaughtUp(nodeState).replicated.subscribe(listener),
       leaseEndMs: (lease) => requireCaughtUp(nodeState).leaseEndMs(lease),
       size: () => requireCaughtUp(nodeState).replicated.size(),
       copy: async () => refuseDuringRestore(requireCaughtUp(nodeState)).replicated.copy(),
     },
     command(request, forward, client) {
-      const attempt = (signal?: CallSignal) =>
-        executeOrForward(options, request, { forward, signal });
+      const attempt = (signal?: CallSignal) => execute(request, { forward, signal });
       const kind = request.idempotencyKey === null ? "write" : "repeatable-write";
       return (forward ? waitForLeader({ kind, attempt, client }) : attempt()).catch(countFailure);
     },

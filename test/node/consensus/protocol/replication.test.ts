@@ -275,3 +275,18 @@ test("5.9 followers learn at once that the last entry is committed, and of earli
     [0, 3],
   ]);
 });
+
+test("5.9 the leader's response to a write commits that entry, and no other of its index", () => {
+  const view = makeView(makeRoster([a, b, c]), 1, a);
+  const entries = makeEntries([
+    [1, termStart(view.roster)],
+    [1, command(1)],
+    [1, command(2)],
+  ]);
+  const { replica } = step(registered(b, view, [a, c]), receive(a, makeAppend(view, { entries })));
+  const commit = (follower: Replica, index: number, inTerm: number) =>
+    step(follower, { kind: "write-committed", index, term: term(inTerm) }).replica.commitIndex;
+  expect(commit(replica, 2, 1)).toBe(2);
+  expect([commit(replica, 2, 2), commit(replica, 4, 1)]).toEqual([0, 0]);
+  expect(commit({ ...replica, status: "recovering" }, 2, 1)).toBe(0);
+});

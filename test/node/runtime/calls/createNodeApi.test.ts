@@ -38,6 +38,8 @@ import {
   registered,
 } from "../../consensus/support.ts";
 
+import { client } from "../../http/etcd/client.ts";
+
 const nowMs = () => 1_000;
 
 function followerOfA(): Replica {
@@ -389,4 +391,30 @@ test("the measured file is served once it is known, unless it is private", () =>
   expect(appCompose).toThrow("its public_tcbinfo is false");
   nodeState.appCompose = "{}";
   expect(appCompose()).toBe("{}");
+});
+
+test("a serializable read waits for the writes that the follower has acknowledged, but not for keep-alives", async () => {
+  const inputs: unknown[] = [];
+  const calls = createCalls({ commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 }, nowMs);
+  const runner = {
+    replica: followerOfA,
+    input: (input) => void inputs.push(input),
+  } as Member["runner"];
+  const { store } = createApi(async () => committed, undefined, undefined, undefined, {
+    runner,
+    calls,
+  });
+  const read = () =>
+    client({ store }).ask("etcdserverpb.KV/Range", { key: "YQ==", serializable: true });
+  await store.executeRequest(
+    { ...request, service: "etcd/lease-time-to-live" },
+    { aborted: false },
+  );
+  await read();
+  await store.executeRequest(request, { aborted: false });
+  const waiting = read();
+  await expect.poll(calls.waiting).toBe(1);
+  expect(inputs).toEqual([{ kind: "write-committed", index: 7, term: 2 }]);
+  calls.onApplied(7);
+  expect(await waiting).toHaveProperty("header");
 });

@@ -3,8 +3,8 @@
  *
  * A write must get the model's response. A read must match the model at the revision in its header. If it is
  * linearizable, that revision is at least the newest that was committed when the call began. Otherwise it is at least
- * the newest from which the same member has answered, even before a restart. A keep-alive or time-to-live usually has
- * no entry, so it must match the model at some moment during the call.
+ * the newest from which the same member has answered, or at which it has acknowledged a write, even before a restart.
+ * A keep-alive or time-to-live usually has no entry, so it must match the model at some moment during the call.
  */
 import { isDeepStrictEqual } from "node:util";
 import { letterAt } from "../../names.ts";
@@ -82,6 +82,8 @@ export class Oracle {
   readonly #open = new Set<Call>();
   /** By site: the newest revision from which its member has answered. */
   readonly #answeredFrom = new Map<number, number>();
+  /** By site: the revision of the newest write that its member has acknowledged. */
+  readonly #acknowledged = new Map<number, number>();
   /** By lease: its newest grant. */
   readonly #grants = new Map<number, Grant>();
 
@@ -101,6 +103,10 @@ export class Oracle {
     this.#answeredFrom.set(site, Math.max(this.answeredFrom(site), revision));
   }
 
+  #noteAcknowledged(site: number, revision: number): void {
+    this.#acknowledged.set(site, Math.max(this.#acknowledged.get(site) ?? 1, revision));
+  }
+
   begin(site: number, request: Request): Call {
     const { model } = this;
     const isLocal = request.kind === "range" && request.serializable === true;
@@ -109,7 +115,9 @@ export class Oracle {
       site,
       request,
       begunMs: nowMs(),
-      revisionMin: isLocal ? this.answeredFrom(site) : model.revision,
+      revisionMin: isLocal
+        ? Math.max(this.answeredFrom(site), this.#acknowledged.get(site) ?? 1)
+        : model.revision,
       compactedMin: isLocal ? 0 : model.compacted,
       expected: [],
       hasTakenEffect: false,
@@ -232,7 +240,10 @@ export class Oracle {
   }
 
   #checkWrite(call: Call, response: Result | Refusal): void {
-    if (isDeepStrictEqual(call.expected.at(-1), response)) return;
+    if (isDeepStrictEqual(call.expected.at(-1), response)) {
+      if ("revision" in response) this.#noteAcknowledged(call.site, response.revision);
+      return;
+    }
     const difference = describeDifference(call.expected.at(-1), response);
     throw new Violation("a write gets etcd's response", `${describeCall(call)}: ${difference}`);
   }
