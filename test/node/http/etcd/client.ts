@@ -17,14 +17,21 @@ type Asking = { readonly signal?: AbortSignal; readonly caller?: string | null }
  * @param by the caller, unless a call names one
  *
  * @param token the token that streams are opened with
+ *
+ * @param api the calls that it reaches
  */
-export function client(overrides: Partial<NodeApi> = {}, by: string | null = null, token = "") {
+export function client(
+  overrides: Partial<NodeApi> = {},
+  by: string | null = null,
+  token = "",
+  api = { calls, streams },
+) {
   const { service, asked } = fixture({ store: loneStore(), ...overrides });
   const never = new AbortController().signal;
   return {
     asked,
     async ask(path: string, body: object, { signal = never, caller = by }: Asking = {}) {
-      const method = calls[path];
+      const method = api.calls[path];
       if (method === undefined) throw new Error(`there is no ${path}`);
       const result = await method
         .run({ service, signal, caller, address: "" }, fromJson(method.request, body))
@@ -38,7 +45,7 @@ export function client(overrides: Partial<NodeApi> = {}, by: string | null = nul
       signal: AbortSignal,
       onResponse: (result: object) => boolean,
     ) {
-      const streaming = streams[path];
+      const streaming = api.streams[path];
       if (streaming === undefined) throw new Error(`there is no ${path}`);
       const { request, response } = streaming;
       return new Promise<void>((resolve, reject) => {

@@ -30,3 +30,15 @@ test("members with public endpoints are always listed by those", () => {
   const members = [{ name: "node1", endpoint: "https://node.example" }];
   expect(listUrls(members, "node1:8080")).toEqual(["https://node.example"]);
 });
+
+test.each([
+  ["localhost:2400", "localhost:2400"],
+  ["[::1]:2400", "[::1]:2400"],
+  ["etcd", "127.0.0.1:2379"],
+  ["#initially=[127.0.0.1:2379]", "127.0.0.1:2379"],
+  [undefined, "127.0.0.1:2379"],
+])("a client that calls %s behind connect gets %s for every member", (host, address) => {
+  const tunnel = { protocol: "h2", port: 2_379, hasNamespace: false } as const;
+  const urls = published.map(chooseClientUrl(published, host, tunnel));
+  expect(urls).toEqual([`http://${address}`, `http://${address}`]);
+});

@@ -64,7 +64,11 @@ const translatePut = translate(schema.putRequest, schema.putResponse, {
 
 const adapters: Readonly<Record<string, Adapter>> = {
   "etcdserverpb.KV/Range": translate(schema.rangeRequest, schema.rangeResponse, {
-    request: prefixRange,
+    request(prefix, request) {
+      // Otherwise the permission for it would be checked first.
+      if (request.key === "") throw new EtcdError("emptyKey");
+      return prefixRange(prefix, request);
+    },
     response: (prefix, response) => clientWork.runSteps(stripRange(prefix, response)),
   }),
   "etcdserverpb.KV/Put": (ordinary) => ({

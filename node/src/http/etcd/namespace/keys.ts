@@ -27,16 +27,15 @@ export function getNamespace({ caller }: Pick<Call, "caller">): Bytes {
   return prefix;
 }
 
-/** @throws EtcdError emptyKey, as the store would without a prefix */
+/** An empty key stays empty, so that the store refuses it. */
 export function prefixKey<Request extends { readonly key: Bytes }>(
   prefix: Bytes,
   request: Request,
 ): Request {
-  if (request.key === "") throw new EtcdError("emptyKey");
-  return { ...request, key: toBytes(prefix + request.key) };
+  return request.key === "" ? request : { ...request, key: toBytes(prefix + request.key) };
 }
 
-/** An open-ended range ends where the prefix does. @throws EtcdError emptyKey */
+/** An open-ended range ends where the prefix does. */
 export function prefixRange<Request extends { readonly key: Bytes; readonly range_end: Bytes }>(
   prefix: Bytes,
   request: Request,
@@ -49,7 +48,6 @@ function prefixRangeEnd(prefix: Bytes, end: Bytes): Bytes {
   return end === "\0" ? (prefixInterval(prefix).to ?? noBytes) : toBytes(prefix + end);
 }
 
-/** @throws EtcdError emptyKey */
 export function prefixTxn(prefix: Bytes, { compare, success, failure }: TxnRequest): TxnRequest {
   return {
     compare: compare.map((guard) => prefixRange(prefix, guard)),
