@@ -23,6 +23,8 @@ export function createDiscovery(
       const response = await fetch(`${member}/members`, { signal: timeout.signal });
       const rows: unknown = await response.json();
       if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} returned no members`);
+      // Behind `connect`, a call to a member's own endpoint would skip the verification and the sign-in.
+      if (response.headers.has("x-through-connect")) return;
       // Pending members do not serve clients yet.
       const serving = (rows as MemberRow[]).filter(({ role }) => role !== "pending");
       // A member that has just started knows no other members yet. Keep the known list in that case.

@@ -323,3 +323,19 @@ test("path parameters that would change the route are rejected", async () => {
   expect(() => createClient({ members: ["127.0.0.1:8081"] })).toThrow(/expected http URLs/);
   expect(() => createClient({ members: [] })).toThrow(/at least one URL/);
 });
+
+test("the client discovers no members behind connect", async () => {
+  const cluster = stubMembers({
+    [a]: [counterResponse, unreachable, counterResponse],
+    [b]: [counterResponse],
+  });
+  const fetch: typeof cluster.fetch = async (...request) => {
+    const response = await cluster.fetch(...request);
+    response.headers.set("x-through-connect", "true");
+    return response;
+  };
+  const client = createCounterClient({ ...cluster, fetch });
+  await client.call("GET /counter");
+  await client.call("GET /counter");
+  expect(cluster.order()).toEqual([a, a, a]);
+});

@@ -28,6 +28,8 @@ import {
   readQuery,
 } from "../message/query.ts";
 import { type HttpResponse, jsonResponse, textResponse } from "../message/response.ts";
+import { getConnection } from "../streamSocket.ts";
+import { findTunnel } from "../tunnelProtocol.ts";
 import { computeAddedFields, joinJsonObjects, withAddedFields } from "./addedFields.ts";
 import { consoleFileResponse, consolePageResponse, wantsPage } from "./console.ts";
 import { docsFile, swaggerUi } from "./docs.ts";
@@ -230,8 +232,11 @@ function appendFields(response: HttpResponse, fields: object): HttpResponse {
   return { ...response, body: joinJsonObjects(response.body, jsonResponse(fields).body) };
 }
 
-function members({ service }: AppOptions): HttpResponse {
-  return jsonResponse(service.members());
+function members({ service }: AppOptions, { env }: Context): HttpResponse {
+  const response = jsonResponse(service.members());
+  if (findTunnel(getConnection(env?.incoming?.socket)) === null) return response;
+  // The client library then stays with `connect`, and does not call the members' own endpoints.
+  return { ...response, headers: { ...response.headers, "x-through-connect": "true" } };
 }
 
 async function token(
