@@ -336,6 +336,6 @@ test("the client discovers no members behind connect", async () => {
   };
   const client = createCounterClient({ ...cluster, fetch });
   await client.call("GET /counter");
-  await client.call("GET /counter");
+  await settleWithFakeTimers(client.call("GET /counter"));
   expect(cluster.order()).toEqual([a, a, a]);
 });
