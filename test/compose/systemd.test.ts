@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { exitInvariant } from "../../node/src/runtime/perform.ts";
-import { exitBadConfiguration } from "../../node/src/startNode.ts";
+import { exitBadConfiguration } from "../../node/src/startup/startFailure.ts";
 
 const read = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../compose", name), "utf8");

@@ -304,13 +304,16 @@ function createNodeState(
     chainView: () => ({ view: { view: { beginnings: [first] }, block: { number: 7n } } }),
   };
   const nodeState = newNodeState({
+    attestationRoot: "other",
     bootKey: a.bootKey,
     endpoint: null,
     version: "1",
     startedMs: 0,
   });
-  nodeState.attestationRoot = "other";
   nodeState.member = member as unknown as Member;
-  nodeState.chain = { id: cluster.chainId, contract: cluster.contract } as typeof nodeState.chain;
+  nodeState.chain = {
+    chainId: cluster.chainId,
+    contract: cluster.contract,
+  } as typeof nodeState.chain;
   return nodeState;
 }

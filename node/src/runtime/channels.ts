@@ -16,7 +16,7 @@ import { handleKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts"
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { toVoteStatement } from "./contract/statements.ts";
 import { effectsService } from "./hosting/effectsReport.ts";
-import type { Member, MemberOptions } from "./memberTypes.ts";
+import type { Member, MemberLinks, MemberOptions } from "./memberTypes.ts";
 import type {
   ChainView,
   PeerAddress,
@@ -63,6 +63,7 @@ export function createPeerEvents(
   runner: Runner,
   calls: Calls,
   options: MemberOptions &
+    Omit<MemberLinks, "peers"> &
     Pick<Member, "clock" | "peers" | "files" | "replicated" | "execute" | "duties">,
 ): PeerEvents {
   const { log, pollViewFaster, refreshView, recoverVoter, count, execute } = options;

@@ -1,7 +1,6 @@
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import type { Setup } from "../consensus/state/replica.ts";
 import type { Alias } from "../framework/alias.ts";
-import type { Host } from "../framework/command.ts";
 import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
@@ -40,6 +39,7 @@ import type { Runner } from "./runner.ts";
 import type { SharedSecrets } from "./secrets/sharedSecrets.ts";
 import type { Execute } from "./state/leaseCalls.ts";
 import type { LeaseClock } from "./state/leaseClock.ts";
+import type { MemberFormatsOptions } from "./state/memberFormats.ts";
 import type { Replicated, ReplicatedOptions } from "./state/replicated.ts";
 import type { StagedCopies } from "./state/stagedCopies.ts";
 import type { SealKeys, StoreFiles } from "./state/storeFiles.ts";
@@ -53,25 +53,15 @@ export type MemberOptions = {
   readonly recoverVoter: RecoverVoter;
   readonly signCheckpoint: SignCheckpoint;
   readonly recoverCheckpointSigner: RecoverCheckpointSigner;
-  readonly refreshView: () => void;
-  /** Reads the contract frequently for a while. */
-  readonly pollViewFaster: () => void;
   readonly sha256: Sha256;
   readonly makeSalt: MakeSalt;
   readonly rootPassword: string | null;
   readonly services: readonly AnyService[];
   /** Alternative names for the services' calls. */
   readonly aliases: readonly Alias[];
-  readonly listOtherMembers?: Host["listOtherMembers"];
-  /** Further periodic work. */
-  readonly sweepers?: readonly Sweeper[];
+  /** The formats of the services' data. Without them, the member does not compare its formats with the others'. */
+  readonly formats?: Pick<MemberFormatsOptions, "own" | "earlier">;
   readonly findLegacyRecord?: ReplicatedOptions["findLegacyRecord"];
-  /** Handles a service's request from another member. */
-  readonly handleMemberRequest: (
-    service: string,
-    payload: Uint8Array,
-    from: Boot,
-  ) => Promise<Uint8Array>;
   /** This node's own URL. */
   readonly url: string;
   readonly secrets: SharedSecrets;
@@ -97,6 +87,21 @@ export type MemberOptions = {
   readonly onHalt: (exitCode: number, why: string) => void;
 };
 
+/** The parts that need a running member themselves, and so are created after it. */
+export type MemberLinks = {
+  readonly peers: Peers;
+  /** Reads the contract at once. */
+  readonly refreshView: () => void;
+  /** Reads the contract frequently for a while. */
+  readonly pollViewFaster: () => void;
+  /** Handles a service's request from another member. */
+  readonly handleMemberRequest: (
+    service: string,
+    payload: Uint8Array,
+    from: Boot,
+  ) => Promise<Uint8Array>;
+};
+
 export type Member = {
   readonly runner: Runner;
   readonly clock: ClusterClock;
@@ -115,7 +120,8 @@ export type Member = {
   readonly signing: Omit<SignedStateOptions, "requestCheckpoint">;
   readonly lastSigned: LastSigned;
   readonly peerEvents: PeerEvents;
-  attach(peers: Peers): void;
+  /** Call this before any of `peerEvents` except `attesting`. */
+  attach(links: MemberLinks): void;
   peers(): Peers | null;
   /** @param stored only for a view from the disk, with the time at which other members read it */
   onView(view: ChainView, stored?: { readonly readAtMs: number }): void;

@@ -1,6 +1,6 @@
 /** The state of a node: what it knows about itself so far, and what it waits for. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
-import type { MemberStreams } from "../framework/streams.ts";
+import type { CallContract } from "../lib/walletSignature.ts";
 import type { Verdicts } from "./attestation.ts";
 import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
@@ -9,80 +9,123 @@ import type { NameLookup } from "./contract/nameLookup.ts";
 import type { DaemonName } from "./hosting/daemons.ts";
 import type { MemberServices } from "./hosting/memberServices.ts";
 import type { Member } from "./memberTypes.ts";
+import type { Attestation, NodeApi } from "./nodeApi.ts";
 import type { Count, Transaction } from "./ports.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
-import type { TimingTracker } from "./report/timings.ts";
+import { createTimingTracker, type TimingTracker } from "./report/timings.ts";
+import type { ReadAppSecret } from "./secrets/appSecrets.ts";
+import type { SharedSecrets } from "./secrets/sharedSecrets.ts";
 
-/** Filled as the node starts. Only `startNode.ts` and `startup/` write to it. */
-export type NodeState = {
+export type NodeState = Readonly<Progress> & {
   readonly bootKey: BootKey;
-  /** null until the ids that fill its placeholders are known. */
-  endpoint: string | null;
+  /** The configured URL; null if it has placeholders. `identity` has it in either case. */
+  readonly endpoint: string | null;
   readonly version: string;
   readonly startedMs: number;
-  identity: { readonly wallet: MemberId; readonly instanceId: string } | null;
-  /** The measured app-compose.json, once the guest agent has responded; null if it is private. */
-  appCompose?: string | null;
-  /** The app epoch of the wallet, once it is known. */
-  appEpoch?: number;
-  chain: {
-    readonly id: number;
-    readonly contract: string;
-    /** Whether the contract is known to let its owner permit a cold start without some members. */
-    readonly hasPermits?: () => boolean;
-    /** Whether such a permit is known to be able to name members that the contract has removed. */
-    readonly canExcuseFormerMembers?: () => boolean;
-    /** Endpoints that differed from a quorum at the last read. */
-    readonly disagreeingEndpoints: () => readonly string[];
-    readonly funds: {
-      /** In the chain's native currency; null if not known yet. */
-      readonly balance: () => number | null;
-      readonly affordableLeaderChanges: () => number | null;
-      /** Why transactions fail, or soon will; null if there is no problem. */
-      readonly problem: () => string | null;
-      readonly recentTransactions: () => readonly Transaction[];
-    };
-  } | null;
-  /** Why the last read of the contract failed; null if it succeeded. */
-  chainProblem: string | null;
-  readonly dependencies: Dependencies;
-  member: Member | null;
-  /** The interface for the services on this member. Available as soon as the member has started. */
-  memberServices: MemberServices | null;
-  readonly failingDaemons: Set<DaemonName>;
-  /** null until there are peers, and on a node that shares no port. */
-  streams: MemberStreams | null;
-  /** The results of attesting other boots. */
-  verdicts: Pick<Verdicts, "get"> | null;
-  /** How the latest mandates began. */
-  mandates: Pick<Mandates, "latest"> | null;
-  readonly names: MemberNames;
-  nameLookup: Pick<NameLookup, "isExpected"> | null;
-  /** The latest log lines about elections and members. */
-  elections: Pick<ElectionLog, "latest"> | null;
-  timings: TimingTracker | null;
-  /** The file system of the data directory; null if it does not report its size. */
-  diskSpace: { readonly freeBytes: number; readonly capacityBytes: number } | null;
-  waitingFor: string | null;
-  /** Why the other members would not accept this boot; null if they would, as far as this node knows. */
-  attestation: string | null;
   /** The root certificate against which quotes are checked. */
-  attestationRoot: "intel" | "other" | null;
+  readonly attestationRoot: "intel" | "other";
+  readonly dependencies: Dependencies;
+  readonly failingDaemons: Set<DaemonName>;
+  readonly names: MemberNames;
+  readonly timings: TimingTracker;
+};
+
+/** Only `startNode.ts` and `startup/join.ts` have this type. */
+export type WritableNodeState = NodeState & Progress;
+
+/** Each of the first five fields is null until its step of the start is complete. They are in the order of the steps. */
+type Progress = {
+  identity: NodeIdentity | null;
+  chain: ChainAccess | null;
+  secrets: SecretAccess | null;
+  member: Member | null;
+  /** Set together with `member`. */
+  parts: MemberParts | null;
   /** The cron expression of scheduled backups, and why this member's last attempt or pruning failed. */
   backupSchedule: {
     readonly schedule: string | null;
     readonly failure: string | null;
     readonly pruneFailure: string | null;
   };
+  waitingFor: string | null;
   stopping: boolean;
 };
 
+/** What the guest agent has reported. */
+export type NodeIdentity = {
+  readonly wallet: MemberId;
+  readonly instanceId: string;
+  readonly endpoint: string;
+  /** The measured app-compose.json; null if it is private. */
+  readonly appCompose: string | null;
+};
+
+export type ChainAccess = {
+  readonly chainId: number;
+  readonly contract: string;
+  readonly callContract: CallContract;
+  /** Whether the contract is known to let its owner permit a cold start without some members. */
+  readonly hasPermits?: () => boolean;
+  /** Whether such a permit is known to be able to name members that the contract has removed. */
+  readonly canExcuseFormerMembers?: () => boolean;
+  /** Endpoints that differed from a quorum at the last read. */
+  readonly disagreeingEndpoints: () => readonly string[];
+  readonly funds: {
+    /** In the chain's native currency; null if not known yet. */
+    readonly balance: () => number | null;
+    readonly affordableLeaderChanges: () => number | null;
+    /** Why transactions fail, or soon will; null if there is no problem. */
+    readonly problem: () => string | null;
+    readonly recentTransactions: () => readonly Transaction[];
+  };
+};
+
+export type SecretAccess = {
+  /** The app epoch of the wallet. */
+  readonly appEpoch: number;
+  readonly shared: SharedSecrets;
+  readonly readAppSecret: ReadAppSecret;
+};
+
+/** The parts that run beside the member. */
+export type MemberParts = {
+  readonly services: MemberServices;
+  readonly attestation: {
+    /** The results of attesting other boots. */
+    readonly verdicts: Pick<Verdicts, "get">;
+    /** This boot's proof, for clients. */
+    readonly present: (nonce: string | null) => Promise<Attestation>;
+    readonly verifyWorkload: NodeApi["admit"];
+    /** Why the other members would not accept this boot; null if they would, as far as this node knows. */
+    readonly findOwnProblem: () => string | null;
+  };
+  readonly watch: {
+    /** Why the last read of the contract failed; null if it succeeded. */
+    readonly findProblem: () => string | null;
+    /** How the latest mandates began. */
+    readonly mandates: Pick<Mandates, "latest">;
+    readonly nameLookup: Pick<NameLookup, "isExpected">;
+  };
+  /** The latest log lines about elections and members. */
+  readonly elections: Pick<ElectionLog, "latest">;
+  /** The file system of the data directory; null if it does not report its size. */
+  readonly getDiskSpace: () => {
+    readonly freeBytes: number;
+    readonly capacityBytes: number;
+  } | null;
+};
+
 /** @throws CallError node.unavailable */
-export function requireMemberServices({ memberServices, waitingFor }: NodeState): MemberServices {
-  if (memberServices !== null) return memberServices;
+export function requireMemberServices({ parts, waitingFor }: NodeState): MemberServices {
+  if (parts !== null) return parts.services;
   const reason = `this node waits for ${waitingFor ?? "its start"}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
+}
+
+/** Why the last read of the contract failed; null if it succeeded, or the member has not started. */
+export function findChainProblem({ parts }: Pick<NodeState, "parts">): string | null {
+  return parts?.watch.findProblem() ?? null;
 }
 
 /** The cluster time, in milliseconds since the Unix epoch. Until the member has started, this is the wall clock. */
@@ -92,30 +135,22 @@ export function getClusterTime({ member }: NodeState): number {
 
 /** The state of a process that has just started and has not contacted anything yet. */
 export function newNodeState(
-  self: Pick<NodeState, "bootKey" | "endpoint" | "version" | "startedMs">,
+  self: Pick<NodeState, "bootKey" | "endpoint" | "version" | "startedMs" | "attestationRoot">,
   count: Count = () => undefined,
-): NodeState {
+): WritableNodeState {
   return {
     ...self,
+    dependencies: createDependencies(count),
+    failingDaemons: new Set(),
+    names: createMemberNames(),
+    timings: createTimingTracker(() => performance.now()),
     identity: null,
     chain: null,
-    chainProblem: null,
-    dependencies: createDependencies(count),
+    secrets: null,
     member: null,
-    memberServices: null,
-    failingDaemons: new Set(),
-    streams: null,
-    verdicts: null,
-    mandates: null,
-    names: createMemberNames(),
-    nameLookup: null,
-    elections: null,
-    timings: null,
-    diskSpace: null,
-    waitingFor: "the guest agent",
-    attestation: null,
-    attestationRoot: null,
+    parts: null,
     backupSchedule: { schedule: null, failure: null, pruneFailure: null },
+    waitingFor: "the guest agent",
     stopping: false,
   };
 }

@@ -3,13 +3,16 @@ import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts
 import { CallError } from "../runtime/calls/calls.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { Attestation } from "../runtime/nodeApi.ts";
+import type { MemberParts, NodeState } from "../runtime/nodeState.ts";
 import { ownCheckpoints } from "../runtime/proofs/receipts.ts";
-import { openAttestation } from "../tee/attestation.ts";
+import { type AttestationServices, openAttestation } from "../tee/attestation.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
-import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
+import type { NodeContext } from "./nodeContext.ts";
 import type { Knowledge } from "./storedView.ts";
+
+export type NodeAttestation = AttestationServices & MemberParts["attestation"];
 
 const pccsOutageImpact =
   "revocations are not seen, and no quote is accepted once the cached collateral and COLLATERAL_GRACE_MS have expired";
@@ -23,6 +26,7 @@ export function startAttestation(
   { confirmed, admissions, fetchStatements }: Knowledge,
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
+  let ownProblem: string | null = null;
   const endOwnAttestation = member.peerEvents.attesting(enclave.wallet.address);
   const attestation = openAttestation({
     ...config,
@@ -43,7 +47,7 @@ export function startAttestation(
     admissions,
     fetchStatements,
     onOwnProof: (problem) => {
-      nodeState.attestation = problem;
+      ownProblem = problem;
       if (problem === null) endOwnAttestation();
     },
     onCollateral: nodeState.dependencies.add("PCCS", pccsOutageImpact),
@@ -58,31 +62,31 @@ export function startAttestation(
     collateralFor: attestation.collateralFor,
     ownCheckpoints: () => ownCheckpoints(member.runner.replica()),
   });
-  return { ...attestation, present };
+  return { ...attestation, present, findOwnProblem: () => ownProblem };
 }
 
 /** @throws CallError node.unavailable while the node cannot make a quote yet */
 export async function getAttestation(
-  { attestation, nodeState }: NodeContext,
+  { parts, waitingFor }: NodeState,
   nonce: string | null,
 ): Promise<Attestation> {
-  if (attestation !== null) return await attestation.present(nonce);
-  const reason = `there is no quote yet: the node waits for ${nodeState.waitingFor}`;
+  if (parts !== null) return await parts.attestation.present(nonce);
+  const reason = `there is no quote yet: the node waits for ${waitingFor}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 
 /** @throws CallError command.denied; node.unavailable while the node cannot verify yet */
 export async function admitWorkload(
-  { attestation, nodeState }: NodeContext,
+  { parts, waitingFor }: NodeState,
   ...args: Parameters<VerifyWorkload>
 ): Promise<AdmittedWorkload> {
   try {
-    if (attestation !== null) return await attestation.verifyWorkload(...args);
+    if (parts !== null) return await parts.attestation.verifyWorkload(...args);
   } catch (error) {
     if (!(error instanceof QuoteError)) throw error;
     const reason = error.message;
     throw new CallError({ code: "command.denied", reason }, reason, { cause: error });
   }
-  const reason = `it cannot verify quotes yet: the node waits for ${nodeState.waitingFor}`;
+  const reason = `it cannot verify quotes yet: the node waits for ${waitingFor}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }

@@ -27,14 +27,15 @@ export async function runBackupSchedule(
   { config, nodeState, log: nodeLog, signal }: NodeContext,
   { service, backups }: Clients,
   { schedule, keep, credentials, ...location }: BackupScheduleConfig,
+  onChange: (change: Partial<NodeState["backupSchedule"]>) => void,
 ): Promise<void> {
   const log = nodeLog.child({ part: "backups" });
   const noteProblem = nodeState.dependencies.add("backup store", "scheduled backups");
   const noteFailure: NoteProblem = (failure) => {
-    nodeState.backupSchedule = { ...nodeState.backupSchedule, failure };
+    onChange({ failure });
     noteProblem(failure);
   };
-  nodeState.backupSchedule = { ...nodeState.backupSchedule, schedule };
+  onChange({ schedule });
   if (credentials === null) {
     const reason = "BACKUP_S3_CREDENTIALS is not set at this member";
     log.warn({ reason }, "this member cannot write scheduled backups");
@@ -56,9 +57,7 @@ export async function runBackupSchedule(
     contract: config.contractAddress,
     keep,
     noteFailure,
-    notePruneFailure(pruneFailure) {
-      nodeState.backupSchedule = { ...nodeState.backupSchedule, pruneFailure };
-    },
+    notePruneFailure: (pruneFailure) => onChange({ pruneFailure }),
     log,
     signal,
   });

@@ -12,14 +12,13 @@ import type { NodeContext } from "./nodeContext.ts";
 
 /** @throws RecipientError, so that a mistake shows at the start, and not at the first backup */
 export async function createBackupParts(
-  context: NodeContext,
+  { config, services, nodeState }: NodeContext,
   service: NodeApi,
 ): Promise<{
   readonly backups: Backups;
   readonly restores: Restores;
   readonly privateSeal: PrivateSeal;
 }> {
-  const { config, services, nodeState } = context;
   const { backupRecipients: recipients } = config;
   if (recipients.length > 0) await createEncrypter(recipients);
   const { privateBackupRecipients, privateBackupSigners: signers } = config;
@@ -27,7 +26,7 @@ export async function createBackupParts(
     await createEncrypter(privateBackupRecipients, "PRIVATE_BACKUP_RECIPIENTS");
 
   async function requireSecrets(): Promise<SharedSecrets> {
-    if (context.secrets !== null) return context.secrets;
+    if (nodeState.secrets !== null) return nodeState.secrets.shared;
     throw new Error(`the node waits for ${nodeState.waitingFor}`);
   }
 
@@ -39,7 +38,7 @@ export async function createBackupParts(
 
   async function hasGenesis(contract: string, genesis: string): Promise<boolean> {
     const cluster = AbiFunction.fromAbi(membershipAbi, "cluster");
-    const result = await context.callContract?.(contract, AbiFunction.encodeData(cluster));
+    const result = await nodeState.chain?.callContract(contract, AbiFunction.encodeData(cluster));
     // Searching needs no decoding, so it works with every version of the contract, and with any other code there.
     return result?.toLowerCase().includes(genesis.slice(2)) ?? false;
   }

@@ -11,6 +11,7 @@ import { registerWithNft } from "../runtime/contract/nftRegistration.ts";
 import { startReattestation } from "../runtime/contract/reattest.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import type { Member } from "../runtime/memberTypes.ts";
+import type { MemberParts } from "../runtime/nodeState.ts";
 import type { ChainView } from "../runtime/ports.ts";
 import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
 import { describeEndpointBehind } from "../runtime/report/obstacles.ts";
@@ -108,6 +109,8 @@ export function startFromStoredView(
   );
 }
 
+export type ContractWatch = Watch & MemberParts["watch"] & { readonly firstRead: Promise<void> };
+
 /** Passes the contract's state to the member, and verifies boots again when the contract's allowlists change. */
 export function watchContract(
   context: NodeContext,
@@ -115,7 +118,7 @@ export function watchContract(
   member: Member,
   verdicts: Verdicts,
   knowledge: Knowledge,
-): Watch & { readonly firstRead: Promise<void> } {
+): ContractWatch {
   const { config, log, nodeState, signal } = context;
   const { promise: firstRead, resolve: onRead } = Promise.withResolvers<void>();
   const reattest = startReattestation({
@@ -129,9 +132,10 @@ export function watchContract(
     log: log.child({ part: "attestation" }),
     signal,
   });
-  const reportView = createViewReporter(context, chain);
+  const { reportView, mandates, nameLookup } = createViewReporter(context, chain);
   const reportProblem = trackChainDependency({ config, nodeState });
   const failures = trackRepeatedFailures();
+  let problem: string | null = null;
   let wasBehind = false;
   const stored = member.chainView();
   if (stored !== null) reportView(stored.view);
@@ -141,7 +145,7 @@ export function watchContract(
     pollMs: Math.min(config.chainPollMs, (config.maxChainLagMs ?? Number.POSITIVE_INFINITY) / 2),
     isCalm: () => isStable(member.runner.replica()),
     onView: (view) => {
-      nodeState.chainProblem = null;
+      problem = null;
       failures.reset();
       reportView(view);
       const { mandate, leader, confirmed } = view.view;
@@ -161,13 +165,13 @@ export function watchContract(
       onRead();
     },
     onError: ({ fault, message }) => {
-      nodeState.chainProblem = message;
+      problem = message;
       reportProblem(message);
       log[failures.chooseLevel(fault.code)]({ fault }, "the contract could not be read");
     },
     signal,
   });
-  return { ...watch, firstRead };
+  return { ...watch, firstRead, mandates, nameLookup, findProblem: () => problem };
 }
 
 /**
@@ -176,7 +180,7 @@ export function watchContract(
 function createViewReporter(
   { config, log, nodeState, elections, signal }: NodeContext,
   { chainId, contract, findTokenNames, readMandates, blockAt }: ClusterChain,
-): (view: ChainView) => void {
+) {
   const { names } = nodeState;
   const find = withTokenNameFile(findTokenNames, {
     directory: config.dataDir,
@@ -185,17 +189,16 @@ function createViewReporter(
     log,
   });
   const nameLookup = createNameLookup({ names, find, nowMs: () => performance.now(), log, signal });
-  nodeState.nameLookup = nameLookup;
   const mandates = trackMandates({ readMandates, blockAt }, names, log);
-  nodeState.mandates = mandates;
   const namesSettled = nameLookup.settled;
   const reportChanges = reportClusterChanges({ elections, names, namesSettled, mandates });
-  return (view) => {
+  function reportView(view: ChainView): void {
     names.onView(view);
     nameLookup.onView(view);
     mandates.onView(view);
     void reportChanges(view);
-  };
+  }
+  return { reportView, mandates, nameLookup };
 }
 
 /** NFT registration: registers this boot and its addresses with the contract. */

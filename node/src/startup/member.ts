@@ -9,22 +9,20 @@ import { createVoteRecoverer, createVoteSigner } from "../chain/signed/votes.ts"
 import { fillPlaceholders } from "../config/placeholders.ts";
 import { protocolSettings } from "../config/protocol.ts";
 import type { Setup } from "../consensus/state/replica.ts";
+import { describeFormats } from "../framework/formats.ts";
+import type { MemberStreams } from "../framework/streams.ts";
 import { createMemberServices } from "../runtime/hosting/atMember.ts";
 import type { MemberServices } from "../runtime/hosting/memberServices.ts";
 import { startMember } from "../runtime/member.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import { requireMemberServices } from "../runtime/nodeState.ts";
 import { toProofJson } from "../runtime/proofs/proof.ts";
 import { explainRecordingDelay } from "../runtime/report/unrecordedLeader.ts";
-import { secretsService } from "../runtime/secrets/secretExchange.ts";
-import { formatsService } from "../runtime/state/memberFormats.ts";
-import { formerIncrementAt, loadAliases } from "../services/load.ts";
+import { createEarlierFormats, formerIncrementAt, loadAliases } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import { openLastSignedFile } from "../storage/lastSignedFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createWallet } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
-import { createMemberFormats } from "./memberFormats.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import type { NodeSecrets } from "./secrets.ts";
 
@@ -49,8 +47,7 @@ export async function createMember(
     treeHash: sha256Tree,
   };
   const url = fillPlaceholders(config.endpoint, enclave);
-  const formats = createMemberFormats(context, () => member);
-  const member: Member = await startMember({
+  const member = await startMember({
     setup,
     journal,
     lastSignedFile: openLastSignedFile(config.dataDir),
@@ -59,20 +56,12 @@ export async function createMember(
     recoverVoter: createVoteRecoverer(chain),
     signCheckpoint: createCheckpointSigner(chain, wallet),
     recoverCheckpointSigner: createCheckpointSignerRecoverer(chain),
-    refreshView: () => context.watch?.refresh(),
-    pollViewFaster: () => context.watch?.speedUp(),
     sha256: sha256Bytes,
     makeSalt,
     rootPassword: config.rootPassword,
     services,
     aliases: await loadAliases(services),
-    listOtherMembers: formats.listOthers,
-    sweepers: [formats],
-    async handleMemberRequest(service, payload, from) {
-      if (service === formatsService) return formats.encodeOwn();
-      if (service === secretsService) return secrets.handleRequest(from, payload);
-      return requireMemberServices(context.nodeState).handleRequest(service, payload);
-    },
+    formats: { own: describeFormats(services), earlier: createEarlierFormats(services) },
     findLegacyRecord: formerIncrementAt(url),
     url,
     secrets: secrets.shared,
@@ -106,6 +95,7 @@ export function connectServices(
   member: Member,
   secrets: NodeSecrets,
   { service, http }: Clients,
+  streams: MemberStreams | null,
 ): MemberServices {
   return createMemberServices({
     services,
@@ -121,7 +111,7 @@ export function connectServices(
     dependsOn: nodeState.dependencies.add,
     serve: http.fetch,
     serveAs: http.serveAs,
-    streams: () => nodeState.streams,
+    streams: () => streams,
     catchUp: () => service.query("linearizable", () => undefined),
     executeRequest: (request) => service.command(request, true),
     dataDir: config.dataDir,

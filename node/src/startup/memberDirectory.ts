@@ -11,7 +11,8 @@ export function createMemberDirectory(nodeState: NodeState): MemberDirectory {
     ownWallet: () => nodeState.identity?.wallet,
     findName(wallet) {
       const tokenId = names.findToken(wallet);
-      if (tokenId === undefined || nodeState.nameLookup?.isExpected(tokenId)) return undefined;
+      if (tokenId === undefined || nodeState.parts?.watch.nameLookup.isExpected(tokenId))
+        return undefined;
       return names.forToken(tokenId);
     },
     findSlot: (wallet) =>

@@ -1,5 +1,6 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { hasStreams } from "../config/sharedPorts.ts";
+import type { MemberStreams } from "../framework/streams.ts";
 import { reachableLeader } from "../runtime/calls/currentLeader.ts";
 import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
@@ -7,10 +8,15 @@ import type { Peers } from "../runtime/ports.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
-import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
+import type { NodeAttestation } from "./attestation.ts";
+import type { NodeContext } from "./nodeContext.ts";
 import type { Knowledge } from "./storedView.ts";
 
-/** Opens the channel to the other members. @throws Error when its address cannot be listened on */
+/**
+ * Opens the channel to the other members. `streams` is null on a node that shares no port.
+ *
+ * @throws Error when its address cannot be listened on
+ */
 export async function connectToPeers(
   context: NodeContext,
   { wallet }: Enclave,
@@ -18,7 +24,7 @@ export async function connectToPeers(
   { prove, verdicts }: NodeAttestation,
   member: Member,
   { respond }: Knowledge,
-): Promise<Peers> {
+): Promise<{ readonly peers: Peers; readonly streams: MemberStreams | null }> {
   const { config, identity, log, metrics, signatures } = context;
   // Import this before opening the peers: peer events must not fire before the caller has received the peers.
   const needsStreams = hasStreams(config) || config.dockerSocket !== null;
@@ -46,8 +52,7 @@ export async function connectToPeers(
     count: metrics.count,
     observe: metrics.observe,
   });
-  streams?.startStreams(context, member, peers.forStreams);
-  return peers;
+  return { peers, streams: streams?.startStreams(context, member, peers.forStreams) ?? null };
 }
 
 /** Probes the leader's client endpoint until the node stops. */

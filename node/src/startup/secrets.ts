@@ -4,13 +4,11 @@ import type { Boot } from "../consensus/state/ids.ts";
 import type { Admission, Machine, ReadAdmission } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import { secretPath } from "../runtime/hosting/serviceSecrets.ts";
+import type { NodeState, SecretAccess } from "../runtime/nodeState.ts";
+import { createAppSecretReader } from "../runtime/secrets/appSecrets.ts";
 import { createKeyring } from "../runtime/secrets/keyring.ts";
 import { createSecretExchange, type SecretExchange } from "../runtime/secrets/secretExchange.ts";
-import {
-  createSharedSecrets,
-  openSealKeys,
-  type SharedSecrets,
-} from "../runtime/secrets/sharedSecrets.ts";
+import { createSharedSecrets, openSealKeys } from "../runtime/secrets/sharedSecrets.ts";
 import type { SealKeys } from "../runtime/state/storeFiles.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { savedKeysPath, writeSavedKeys } from "../tee/own/savedKeys.ts";
@@ -22,10 +20,9 @@ import {
   withoutMisnamedSecrets,
 } from "./keyIssuers.ts";
 import type { NodeContext } from "./nodeContext.ts";
-import type { Knowledge } from "./storedView.ts";
+import type { ConfirmedView } from "./storedView.ts";
 
-export type NodeSecrets = {
-  readonly shared: SharedSecrets;
+export type NodeSecrets = SecretAccess & {
   readonly sealKeys: SealKeys;
   readonly handleRequest: SecretExchange["handleRequest"];
   /** The chain's `readAdmission`. Attestation repeats it when the contract changes, so it also updates the roots. */
@@ -41,7 +38,7 @@ export async function openSecrets(
   context: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
-  { confirmed }: Knowledge,
+  confirmed: ConfirmedView | null,
   firstAdmission: Admission | null,
 ): Promise<NodeSecrets> {
   const { nodeState, onWaiting, signal } = context;
@@ -56,9 +53,9 @@ export async function openSecrets(
   const { waitingFor } = nodeState;
   const ownIssuer = await identifyOwnIssuer(enclave, { ...admissions, onWaiting, signal });
   onWaiting(waitingFor);
-  nodeState.appEpoch = ownIssuer.appEpoch;
   const keyring = openKeyring(context, enclave, toKeyringRoot(ownIssuer));
   const sealKeys = await openSealKeys(keyring, lastRoots);
+  // The member needs the secrets, so the exchange starts without it.
   const exchange = createSecretExchange({
     keyring,
     readRoots,
@@ -72,7 +69,7 @@ export async function openSecrets(
         .view?.roster.members.map(({ id }) => id)
         .filter((id) => id !== enclave.wallet.address) ?? null,
     findRoot({ bootKey }: Boot) {
-      const verdict = context.attestation?.verdicts.get(bootKey);
+      const verdict = nodeState.parts?.attestation.verdicts.get(bootKey);
       const admission = admissions.latest();
       if (verdict?.kind !== "verified" || admission === null) return null;
       const issuer = findIssuer(verdict.proof.keyProof, enclave.appId, admission);
@@ -95,17 +92,24 @@ export async function openSecrets(
     await Promise.allSettled(paths.map((path) => keyring.get(keyring.ownRoot, path)));
   }
   const shared = createSharedSecrets({ keyring, readRoots, exchange });
-  return { shared, sealKeys, handleRequest: exchange.handleRequest, readAdmission };
+  return {
+    appEpoch: ownIssuer.appEpoch,
+    shared,
+    readAppSecret: createAppSecretReader(shared, enclave.secret),
+    sealKeys,
+    handleRequest: exchange.handleRequest,
+    readAdmission,
+  };
 }
 
 /** @throws CallError command.denied, node.unavailable */
 export async function readAppSecret(
-  context: NodeContext,
+  { secrets, waitingFor }: NodeState,
   name: string,
   ticket: string,
 ): Promise<string> {
-  if (context.readAppSecret !== null) return await context.readAppSecret(name, ticket);
-  const reason = `there are no secrets yet: the node waits for ${context.nodeState.waitingFor}`;
+  if (secrets !== null) return await secrets.readAppSecret(name, ticket);
+  const reason = `there are no secrets yet: the node waits for ${waitingFor}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 

@@ -18,6 +18,7 @@ import {
   type ViewStatement,
   type ViewStatements,
 } from "../runtime/contract/witnesses.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import type { ChainView } from "../runtime/ports.ts";
 import { openStoredViewFile } from "../storage/storedViewFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
@@ -72,15 +73,16 @@ export function trackKnowledge(
   context: NodeContext,
   enclave: Enclave,
   { chainId, contract, contractVersion }: ClusterChain,
+  { chainView }: Pick<Member, "chainView">,
   confirmed: ConfirmedView | null,
 ): Knowledge {
-  const { nodeState, signal } = context;
+  const { signal } = context;
   const file = openFile(context, enclave);
   const options = { cluster: { chainId, contract }, signer: createSigner(enclave) };
   const admissions = createAdmissionCache(confirmed?.admissions, save);
 
   function save(): void {
-    const latest = nodeState.member?.chainView() ?? null;
+    const latest = chainView();
     const entries = admissions.list();
     if (latest === null || latest.isStored || entries.length === 0 || signal.aborted) return;
     const { composeHash } = enclave;
@@ -89,7 +91,7 @@ export function trackKnowledge(
   }
 
   function createOwnStatement(): ViewStatement | null {
-    const latest = nodeState.member?.chainView() ?? null;
+    const latest = chainView();
     if (latest === null) return null;
     const ageMs = Math.ceil(performance.now() - latest.readAtMs);
     return createViewStatement({ view: latest.view, admissions: admissions.list() }, ageMs);

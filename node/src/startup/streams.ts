@@ -3,6 +3,7 @@ import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import { validBoot } from "../consensus/state/membership.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import { findMember } from "../consensus/state/roster.ts";
+import type { MemberStreams } from "../framework/streams.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { StreamAccess } from "../transport/peers.ts";
 import { openRelayEntrance, relayProgramPath } from "../transport/streams/relaySockets.ts";
@@ -11,8 +12,12 @@ import { createStreamListeners } from "../transport/streams/streamListeners.ts";
 import { createStreams } from "../transport/streams/streams.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
-export function startStreams(context: NodeContext, member: Member, access: StreamAccess): void {
-  const { config, identity, metrics, nodeState, signal } = context;
+export function startStreams(
+  context: NodeContext,
+  member: Member,
+  access: StreamAccess,
+): MemberStreams {
+  const { config, identity, metrics, signal } = context;
   const { replica } = member.runner;
   const self = replica().setup.self.member;
   const findMemberBoot = (id: MemberId) => findBootForStreams(replica(), id);
@@ -25,14 +30,14 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
   });
   signal.addEventListener("abort", streams.close, { once: true });
   const { logFailure: failed } = access.rejections;
-  nodeState.streams = {
+  const memberStreams: MemberStreams = {
     host: config.httpHost,
     offer: streams.offer,
     createEntrances: () => createStreamListeners(streams, failed),
     relayProgramPath,
     openRelayEntrance: (options) => openRelayEntrance(streams.passEnd, options),
   };
-  if (config.sharedPorts.length === 0) return;
+  if (config.sharedPorts.length === 0) return memberStreams;
   void sharePorts({
     ports: config.sharedPorts,
     network: config.sharedPortsNetwork,
@@ -43,6 +48,7 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
     logFailure: failed,
     signal,
   });
+  return memberStreams;
 }
 
 /** Nodes that wait to be admitted, and members that are being removed, have a channel but get no streams. */

@@ -1,40 +1,44 @@
 /** Feeds the node's report of its timings and of its disk's space. */
 import { isResigning } from "../consensus/leadership/resignation.ts";
 import { findServingLeader, isRecorded } from "../runtime/calls/currentLeader.ts";
-import type { NodeState } from "../runtime/nodeState.ts";
+import type { MemberParts, NodeState } from "../runtime/nodeState.ts";
 import type { Observe } from "../runtime/ports.ts";
 import { getHealth } from "../runtime/report/report.ts";
-import { createTimingTracker, type Observation, tickMs } from "../runtime/report/timings.ts";
+import { type Observation, tickMs } from "../runtime/report/timings.ts";
 import { readDiskSpace } from "../storage/storeFiles/diskSpace.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
 const diskSpaceEveryMs = 10_000;
 
 /** @returns an `observe` that also feeds the timings */
-export function trackTimings(nodeState: NodeState, observe: Observe): Observe {
-  const tracker = createTimingTracker(() => performance.now());
-  nodeState.timings = tracker;
+export function withTimings({ timings }: NodeState, observe: Observe): Observe {
   return (name, value, labels) => {
     observe(name, value, labels);
-    tracker.observe(name, value, labels);
+    timings.observe(name, value, labels);
   };
 }
 
 /** Runs until the node stops. */
-export function monitorTimings({ nodeState, config, signal }: NodeContext): void {
+export function monitorTimings({ nodeState, signal }: NodeContext): void {
   const isHealthy = () => getHealth(nodeState, performance.now()).ok;
-  const tick = () => nodeState.timings?.tick({ isHealthy, leader: findLeader(nodeState) });
+  const tick = () => nodeState.timings.tick({ isHealthy, leader: findLeader(nodeState) });
   const timer = setInterval(tick, tickMs).unref();
   signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+}
+
+/** Runs until the node stops. @returns a function that gives the latest result */
+export function monitorDiskSpace({ config, signal }: NodeContext): MemberParts["getDiskSpace"] {
+  let latest: ReturnType<MemberParts["getDiskSpace"]> = null;
 
   // The next read is scheduled only after this one, so that reads of a hung disk do not pile up.
-  async function updateDiskSpace(): Promise<void> {
+  async function update(): Promise<void> {
     if (signal.aborted) return;
     const space = await readDiskSpace(config.dataDir);
-    nodeState.diskSpace = Number.isFinite(space.capacityBytes) ? space : null;
-    setTimeout(updateDiskSpace, diskSpaceEveryMs).unref();
+    latest = Number.isFinite(space.capacityBytes) ? space : null;
+    setTimeout(update, diskSpaceEveryMs).unref();
   }
-  void updateDiskSpace();
+  void update();
+  return () => latest;
 }
 
 function findLeader({ member }: NodeState): Observation["leader"] {

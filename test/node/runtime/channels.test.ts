@@ -6,7 +6,7 @@ import { noElections } from "../../../node/src/consensus/state/elections.ts";
 import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { type Calls, createCalls } from "../../../node/src/runtime/calls/calls.ts";
 import { createPeerEvents } from "../../../node/src/runtime/channels.ts";
-import type { MemberOptions } from "../../../node/src/runtime/memberTypes.ts";
+import type { MemberLinks, MemberOptions } from "../../../node/src/runtime/memberTypes.ts";
 import type { Peers, RecoverVoter } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
@@ -29,7 +29,7 @@ async function deliverVote(
   const [input, refreshView] = [vi.fn(), vi.fn()];
   const { count, counted } = recordingCount();
   const runner = { input, replica: () => ({ view, elections }) } as unknown as Runner;
-  const options: Partial<MemberOptions> = {
+  const options: Partial<MemberOptions & Omit<MemberLinks, "peers">> = {
     log: recordingLog().log,
     count,
     refreshView,

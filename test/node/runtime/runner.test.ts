@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Input } from "../../../node/src/consensus/input.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Journal } from "../../../node/src/runtime/ports.ts";
-import { startRunner } from "../../../node/src/runtime/runner.ts";
+import { createRunner } from "../../../node/src/runtime/runner.ts";
 import { a, b, c } from "../consensus/boots.ts";
 import { createServingCluster } from "../consensus/protocol/cluster.ts";
 import { findMessages, propose, receive } from "../consensus/support.ts";
@@ -12,11 +12,10 @@ import { findMessages, propose, receive } from "../consensus/support.ts";
 async function runUntilWritten(replica: Replica, input: Input, isOverloaded = () => false) {
   const journal: Partial<Journal> = { write: async () => undefined };
   const send = vi.fn();
-  const runner = startRunner({
+  const runner = createRunner({
     replica,
     journal: journal as Journal,
     send,
-    perform: () => undefined,
     executeBatch: ({ wallMs }) => ({
       kind: "propose",
       wallMs,
@@ -25,12 +24,12 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
     uncommitted: () => 0,
     isReady: () => true,
     isOverloaded,
-    pauseAfter: () => 0,
     isAwaited: () => true,
     clock: () => ({ monotonicMs: 0, wallMs: 0 }),
     tickMs: 2 ** 30,
     onInternalError: (error) => expect.unreachable(String(error)),
   });
+  runner.start({ perform: () => undefined, pauseAfter: () => 0 });
   onTestFinished(runner.stop);
   runner.input(input);
   await nextTurn();

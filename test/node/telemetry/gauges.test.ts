@@ -6,6 +6,7 @@ import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 
 test("a node that waits for the guest agent reports that it is not the leader and is unhealthy", () => {
   const nodeState = newNodeState({
+    attestationRoot: "other",
     bootKey: bootKey("22".repeat(32)),
     endpoint: "http://127.0.0.1:8081",
     version: "0.1.0",

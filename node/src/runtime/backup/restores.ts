@@ -212,7 +212,7 @@ async function compareClusters(
   old: RestoreRequest["cluster"],
 ): Promise<RestoreOrigin> {
   const { chain, member } = nodeState;
-  if (old === null || old.chainId !== chain?.id) {
+  if (old === null || old.chainId !== chain?.chainId) {
     return { contract: old?.contract ?? null, isSameChain: false, isSameContract: false };
   }
   const { contract, genesis } = old;

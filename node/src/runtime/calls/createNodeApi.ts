@@ -456,12 +456,9 @@ function unavailableError(reason: string): CallError {
   return new CallError({ code: "node.unavailable", reason }, reason);
 }
 
-function getAppCompose({ appCompose }: NodeState): string {
-  if (typeof appCompose === "string") return appCompose;
-  if (appCompose === null) {
-    const reason = "the app-compose.json is private, because its public_tcbinfo is false";
-    throw new CallError({ code: "command.denied", reason }, reason);
-  }
-  const reason = "the guest agent has not responded yet";
-  throw new CallError({ code: "node.unavailable", reason }, reason);
+function getAppCompose({ identity }: NodeState): string {
+  if (identity === null) throw unavailableError("the guest agent has not responded yet");
+  if (identity.appCompose !== null) return identity.appCompose;
+  const reason = "the app-compose.json is private, because its public_tcbinfo is false";
+  throw new CallError({ code: "command.denied", reason }, reason);
 }

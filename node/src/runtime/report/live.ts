@@ -62,7 +62,7 @@ export function createLiveReporter({
     const view = nodeState.member?.chainView()?.view ?? null;
     const peers = peerStatuses(nodeState)?.map(toPeerLink) ?? null;
     const peerWallets = peers?.map(({ wallet }) => wallet) ?? [];
-    const mandates = nodeState.mandates?.latest() ?? [];
+    const mandates = nodeState.parts?.watch.mandates.latest() ?? [];
     const failingEffects = nodeState.member?.duties.listFailing();
     return {
       timeMs: wallMs(),
@@ -72,22 +72,26 @@ export function createLiveReporter({
       peers,
       contract: view === null ? null : summarizeContract(view),
       mandates,
-      electionEvents: nodeState.elections?.latest() ?? [],
+      electionEvents: nodeState.parts?.elections.latest() ?? [],
       writesPerSecond: replica?.status === "normal" ? writesPerSecond(replica) : null,
       unanchored: replica?.status === "normal" ? measureUnanchored(replica, view, wallMs()) : null,
       loopDelayMs: loopDelayMs(),
       calls: null,
-      timings: nodeState.timings?.report(peerWallets, mandates) ?? null,
+      timings: nodeState.timings.report(peerWallets, mandates),
       storage: measureStorage(nodeState),
       ...(failingEffects && { failingEffects }),
     };
   };
 }
 
-function measureStorage({ member, diskSpace }: NodeState): StorageReport | null {
+function measureStorage({ member, parts }: NodeState): StorageReport | null {
   if (member === null) return null;
   const { memory, disk } = member.replicated.usage();
-  return { memory: toQuotaUsage(memory), disk: toQuotaUsage(disk), fileSystem: diskSpace };
+  return {
+    memory: toQuotaUsage(memory),
+    disk: toQuotaUsage(disk),
+    fileSystem: parts?.getDiskSpace() ?? null,
+  };
 }
 
 function toQuotaUsage({ liveBytes, quotaBytes }: Usage): QuotaUsage {

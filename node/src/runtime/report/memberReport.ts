@@ -14,11 +14,11 @@ export function memberStatuses(
   nodeState: NodeState,
   nowMs: number,
 ): readonly MemberStatus[] | null {
-  const { member, verdicts, names } = nodeState;
+  const { member, parts, names } = nodeState;
   const view = member?.chainView()?.view ?? null;
   if (member === null || view === null) return null;
   const replica = member.runner.replica();
-  const findVerdict = (bootKey: BootKey) => verdicts?.get(bootKey) ?? null;
+  const findVerdict = (bootKey: BootKey) => parts?.attestation.verdicts.get(bootKey) ?? null;
   const row = (record: MemberRecord, pending: boolean) =>
     memberStatus(replica, {
       record,

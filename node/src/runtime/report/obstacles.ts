@@ -18,7 +18,8 @@ const patienceMs = 60_000;
 
 const checkChain = "`dstack-cluster doctor` checks the RPC endpoints and wallets of all members";
 
-type Situation = Pick<NodeState, "names" | "chain" | "chainProblem"> & {
+type Situation = Pick<NodeState, "names" | "chain"> & {
+  readonly chainProblem: string | null;
   readonly replica: Replica;
   readonly read: ChainView;
 };

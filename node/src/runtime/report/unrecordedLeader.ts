@@ -2,7 +2,7 @@
 import { listUnrecorded } from "../../consensus/state/elections.ts";
 import { hasUnrecordedLeader } from "../calls/currentLeader.ts";
 import type { Unrecorded } from "../nodeApi.ts";
-import type { NodeState } from "../nodeState.ts";
+import { findChainProblem, type NodeState } from "../nodeState.ts";
 
 /** @returns null while the contract names the leader */
 export function describeUnrecorded(nodeState: NodeState): Unrecorded | null {
@@ -11,7 +11,7 @@ export function describeUnrecorded(nodeState: NodeState): Unrecorded | null {
   const sinceMs = member.unrecordedSinceMs();
   if (sinceMs === null) return null;
   const elections = listUnrecorded(member.runner.replica().elections);
-  const isDisputed = elections.length === 0 && nodeState.chainProblem === null;
+  const isDisputed = elections.length === 0 && findChainProblem(nodeState) === null;
   return {
     since: new Date(sinceMs).toISOString(),
     reason: isDisputed
@@ -21,9 +21,10 @@ export function describeUnrecorded(nodeState: NodeState): Unrecorded | null {
   };
 }
 
-export function explainRecordingDelay({ chainProblem, chain }: NodeState): string {
+export function explainRecordingDelay(nodeState: NodeState): string {
+  const chainProblem = findChainProblem(nodeState);
   if (chainProblem !== null) return `this node cannot read the chain: ${chainProblem}`;
-  const problem = chain?.funds.problem() ?? null;
+  const problem = nodeState.chain?.funds.problem() ?? null;
   if (problem === null) return "the votes are not in a block yet";
   return `the votes are not in a block yet; the latest problem with this node's transactions: ${problem}`;
 }

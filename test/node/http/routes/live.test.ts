@@ -28,7 +28,13 @@ afterEach(async () => {
 
 /** The service of a node that has just started. */
 function newService() {
-  const self = { bootKey: bootKey("22".repeat(32)), endpoint: null, version: "0", startedMs: 0 };
+  const self = {
+    bootKey: bootKey("22".repeat(32)),
+    endpoint: null,
+    version: "0",
+    startedMs: 0,
+    attestationRoot: "other" as const,
+  };
   return createNodeApi({
     nodeState: newNodeState(self),
     nowMs: () => 1_000,

@@ -74,7 +74,7 @@ test("each recipient can open a backup, and nobody else", async () => {
 
 test("a member with real quotes writes no backup without recipients", async () => {
   const { nodeState, backups } = createBackupCluster();
-  nodeState.attestationRoot = "intel";
+  Object.assign(nodeState, { attestationRoot: "intel" });
   await expect(backups.open()).rejects.toThrow("BACKUP_RECIPIENTS");
 });
 

@@ -233,7 +233,8 @@ test("a member with real quotes restores only with ALLOW_RESTORE", async () => {
     createBackupCluster(),
     createBackupCluster({ allowsRestore: true }),
   ];
-  for (const { nodeState } of [byDefault, allowed]) nodeState.attestationRoot = "intel";
+  for (const { nodeState } of [byDefault, allowed])
+    Object.assign(nodeState, { attestationRoot: "intel" });
   await expect(byDefault.restore(file)).rejects.toThrow("ALLOW_RESTORE=on");
   expect((await allowed.restore(file)).isFinished).toBe(true);
 });

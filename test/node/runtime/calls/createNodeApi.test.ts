@@ -85,7 +85,13 @@ function createApi(
     stateAge: trackStateAge({ replica: () => replica, nowMs, catchUp: () => expect.unreachable() }),
     ...overrides,
   };
-  const self = { bootKey: b.bootKey, endpoint: "http://b", version: "0", startedMs: 0 };
+  const self = {
+    bootKey: b.bootKey,
+    endpoint: "http://b",
+    version: "0",
+    startedMs: 0,
+    attestationRoot: "other" as const,
+  };
   return createNodeApi({
     nodeState: { ...newNodeState(self), member: member as Member },
     nowMs,
@@ -372,6 +378,7 @@ test("the measured file is served once it is known, unless it is private", () =>
     endpoint: null,
     version: "0",
     startedMs: 0,
+    attestationRoot: "other" as const,
   });
   const unused = () => expect.unreachable();
   const { appCompose } = createNodeApi({
@@ -387,9 +394,10 @@ test("the measured file is served once it is known, unless it is private", () =>
     loopDelayMs: () => null,
   });
   expect(appCompose).toThrow("the guest agent has not responded yet");
-  nodeState.appCompose = null;
+  const identity = { wallet: a.member, instanceId: "ab", endpoint: "" };
+  nodeState.identity = { ...identity, appCompose: null };
   expect(appCompose).toThrow("its public_tcbinfo is false");
-  nodeState.appCompose = "{}";
+  nodeState.identity = { ...identity, appCompose: "{}" };
   expect(appCompose()).toBe("{}");
 });
 

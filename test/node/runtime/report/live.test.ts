@@ -46,7 +46,10 @@ function createReporter(anchorIndex: number | null) {
     peers: () => null,
   };
   const self = { bootKey: makeReplica(0).setup.self.bootKey, endpoint: null, version: "0" };
-  const nodeState = { ...newNodeState({ ...self, startedMs: 0 }), member: member as Member };
+  const nodeState = {
+    ...newNodeState({ ...self, startedMs: 0, attestationRoot: "other" as const }),
+    member: member as Member,
+  };
   const live = createLiveReporter({
     nodeState,
     nowMs: () => nowMs,
@@ -113,7 +116,7 @@ test("the leader's report lists the failing effects", () => {
 
 test("a node that has just started reports null for everything that it does not know yet", () => {
   const self = { bootKey: makeReplica(0).setup.self.bootKey, endpoint: null, version: "0" };
-  const nodeState = newNodeState({ ...self, startedMs: 0 });
+  const nodeState = newNodeState({ ...self, startedMs: 0, attestationRoot: "other" as const });
   const live = createLiveReporter({
     nodeState,
     nowMs: () => 0,

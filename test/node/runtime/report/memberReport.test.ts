@@ -4,14 +4,17 @@ import type { Following, Peer } from "../../../../node/src/consensus/state/repli
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
-import type { NodeState } from "../../../../node/src/runtime/nodeState.ts";
+import {
+  type MemberParts,
+  type NodeState,
+  newNodeState,
+} from "../../../../node/src/runtime/nodeState.ts";
 import type {
   ChainView,
   MemberRecord,
   Peers,
   PeerTraffic,
 } from "../../../../node/src/runtime/ports.ts";
-import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import {
   attestedCounts,
   leaderHeardAgoMs,
@@ -72,7 +75,10 @@ const traffic: PeerTraffic = {
 const names = createMemberNames();
 for (const { slot, tokenId } of records) names.add(tokenId, `node${slot + 1}`);
 
-function createNodeState(known: NodeState["verdicts"], current = replica): NodeState {
+function createNodeState(
+  known: MemberParts["attestation"]["verdicts"] | null,
+  current = replica,
+): NodeState {
   const block = { number: 5n, hash: "0x", timestampMs: 0 };
   const view: ChainView = {
     view: replica.view ?? expect.unreachable(),
@@ -90,30 +96,18 @@ function createNodeState(known: NodeState["verdicts"], current = replica): NodeS
     peers: () => ({ traffic: () => traffic }) as unknown as Peers,
   };
   return {
-    dependencies: createDependencies(() => undefined),
-    bootKey: getBootKey(0),
-    endpoint: "",
-    version: "0",
-    startedMs: 0,
-    chain: null,
-    identity: { wallet: addressForSlot(0), instanceId: "ab" },
+    ...newNodeState({
+      bootKey: getBootKey(0),
+      endpoint: "",
+      version: "0",
+      startedMs: 0,
+      attestationRoot: "intel",
+    }),
+    identity: { wallet: addressForSlot(0), instanceId: "ab", endpoint: "", appCompose: null },
     member: member as Member,
-    verdicts: known,
-    mandates: null,
+    parts: known && ({ attestation: { verdicts: known } } as MemberParts),
     names,
-    nameLookup: null,
-    elections: null,
-    timings: null,
-    diskSpace: null,
-    chainProblem: null,
     waitingFor: null,
-    attestation: null,
-    attestationRoot: "intel",
-    backupSchedule: { schedule: null, failure: null, pruneFailure: null },
-    stopping: false,
-    memberServices: null,
-    failingDaemons: new Set(),
-    streams: null,
   };
 }
 

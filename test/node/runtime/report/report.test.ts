@@ -7,10 +7,14 @@ import { createRoster } from "../../../../node/src/consensus/state/roster.ts";
 import { createContractStatus } from "../../../../node/src/runtime/contract/contractStatus.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
-import { type NodeState, newNodeState } from "../../../../node/src/runtime/nodeState.ts";
+import {
+  type MemberParts,
+  type NodeState,
+  newNodeState,
+  type WritableNodeState,
+} from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView, MemberRecord, Peers } from "../../../../node/src/runtime/ports.ts";
 import { createDamagedDisksLog } from "../../../../node/src/runtime/report/damagedDisks.ts";
-import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import { getHealth, getNodeStatus } from "../../../../node/src/runtime/report/report.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
@@ -56,7 +60,7 @@ function createNodeState(
   replica: Replica,
   views: readonly ChainView[],
   otherVersion: string | null = null,
-): NodeState {
+): WritableNodeState {
   const contractStatus = createContractStatus(addressForSlot(0));
   for (const view of views) contractStatus.record({ view, readAtMs: nowMs });
   const names = createMemberNames();
@@ -74,18 +78,19 @@ function createNodeState(
     disk: () => ({ ok: true }),
     peers: () => ({ otherVersion: () => otherVersion }) as Peers,
   };
+  const endpoint = "http://127.0.0.1:8081";
   return {
-    dependencies: createDependencies(() => undefined),
-    bootKey: selfMember.bootKey,
-    endpoint: "http://127.0.0.1:8081",
-    version: "0.1.0",
-    startedMs: 0,
-    memberServices: null,
-    failingDaemons: new Set(),
-    streams: null,
-    identity: { wallet: addressForSlot(0), instanceId: "ab" },
+    ...newNodeState({
+      bootKey: selfMember.bootKey,
+      endpoint,
+      version: "0.1.0",
+      startedMs: 0,
+      attestationRoot: "intel",
+    }),
+    identity: { wallet: addressForSlot(0), instanceId: "ab", endpoint, appCompose: null },
     chain: {
-      id: 31_337,
+      chainId: 31_337,
+      callContract: async () => null,
       contract: "0x",
       disagreeingEndpoints: () => ["rpc 2 (127.0.0.1:8545)"],
       funds: {
@@ -96,20 +101,17 @@ function createNodeState(
       },
     },
     member: member as Member,
-    verdicts: null,
-    mandates: null,
     names,
-    nameLookup: null,
-    elections: null,
-    timings: null,
-    diskSpace: null,
-    chainProblem: null,
     waitingFor: null,
-    attestation: null,
-    attestationRoot: "intel",
-    backupSchedule: { schedule: null, failure: null, pruneFailure: null },
-    stopping: false,
   };
+}
+
+function withChainProblem(nodeState: NodeState, problem: string): NodeState {
+  const parts = {
+    watch: { findProblem: () => problem },
+    attestation: { findOwnProblem: () => null },
+  };
+  return { ...nodeState, parts: parts as unknown as MemberParts };
 }
 
 function makePeer(member: MemberId, commitIndex: number): Peer {
@@ -157,7 +159,7 @@ test("the status lists the RPC endpoints that disagree about the chain, and none
 
 test("status fields are null while unknown, also after a restart", () => {
   const self = { bootKey: selfMember.bootKey, endpoint: "", version: "0", startedMs: 0 };
-  expect(getNodeStatus(newNodeState(self), nowMs)).toMatchObject({
+  expect(getNodeStatus(newNodeState({ ...self, attestationRoot: "intel" }), nowMs)).toMatchObject({
     term: null,
     mandate: null,
     leader: null,
@@ -463,17 +465,23 @@ test("a node that has no leader and cannot reach the chain reports that the elec
   const chainProblem = "the chain cannot be reached: connection refused";
   const survivor = createNodeState(outage("normal", [[1, "normal"]]), [viewWith(all)]);
   const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;
-  expect(getNodeStatus({ ...survivor, chainProblem }, nowMs).waitingFor).toBe(waitingFor);
-  expect(getHealthReason({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
+  expect(getNodeStatus(withChainProblem(survivor, chainProblem), nowMs).waitingFor).toBe(
+    waitingFor,
+  );
+  expect(getHealthReason(withChainProblem(survivor, chainProblem))).toContain(
+    `it waits for ${waitingFor}`,
+  );
   const follower = createNodeState(withLeader(alone, 10), [viewWith(all)]);
-  expect(getNodeStatus({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
+  expect(getNodeStatus(withChainProblem(follower, chainProblem), nowMs)).not.toHaveProperty(
+    "waitingFor",
+  );
 });
 
 test("from cluster version 4 on, a node waits for the chain only for a cold start or with CHAIN_WAIT_MS=forever", () => {
   function findWaitingFor(replica: Replica, chainWaitMs: number | null): string | undefined {
     const elections = { ...replica.elections, isEnabled: true };
     const enabled = { ...replica, elections, setup: { ...replica.setup, chainWaitMs } };
-    const nodeState = { ...createNodeState(enabled, [viewWith(all)]), chainProblem: "it is down" };
+    const nodeState = withChainProblem(createNodeState(enabled, [viewWith(all)]), "it is down");
     return getNodeStatus(nodeState, nowMs).waitingFor;
   }
   const survivor = outage("normal", [[1, "normal"]]);
@@ -524,7 +532,7 @@ test("the status explains why the leader is not recorded", () => {
   const explain = (state: NodeState) => getNodeStatus(state, nowMs).unrecorded?.reason;
   expect(explain({ ...nodeState, chain: null })).toBe("the votes are not in a block yet");
   expect(explain(nodeState)).toMatch(/node's transactions: the wallet has no money$/);
-  expect(explain({ ...nodeState, chainProblem: "refused" })).toBe(
+  expect(explain(withChainProblem(nodeState, "refused"))).toBe(
     "this node cannot read the chain: refused",
   );
   expect(explain(followerThatRead(2, addressForSlot(2)))).toMatch(/names another leader$/);

@@ -33,7 +33,7 @@ test("an unencrypted backup needs no identity, and members in CVMs need recipien
   const cluster = createBackupCluster();
   const member = await serveCluster(cluster);
   expect(await probe(member)).toEqual({ isEncrypted: false });
-  cluster.nodeState.attestationRoot = "intel";
+  Object.assign(cluster.nodeState, { attestationRoot: "intel" });
   expect(await probe(member)).toMatchObject({
     reason: expect.stringContaining("no BACKUP_RECIPIENTS"),
   });
@@ -75,7 +75,7 @@ test("an unfinished restore may be replaced only if its backup is from the old c
 
 test("new members in CVMs are an obstacle without ALLOW_RESTORE", async () => {
   const target = createBackupCluster();
-  target.nodeState.attestationRoot = "intel";
+  Object.assign(target.nodeState, { attestationRoot: "intel" });
   expect(await inspectTarget(old, await serveCluster(target))).toMatchObject({
     obstacle: { remedy: expect.stringContaining("ALLOW_RESTORE=on") },
   });

@@ -1,4 +1,4 @@
-/** Starts a node's journal, member and service in the current simulated process, as compose.ts does in a real one. */
+/** Starts a node's journal, member and service in the current simulated process, as startNode.ts does in a real one. */
 
 import { watchChain } from "../../../../node/src/chain/contract/watch.ts";
 import { readConfig } from "../../../../node/src/config/config.ts";
@@ -61,7 +61,13 @@ const notModelled = () => Promise.reject(new Error("the simulation has no enclav
 
 export function startNode(options: NodeOptions): Node {
   const { bootKey } = options.boot;
-  const nodeState = newNodeState({ bootKey, endpoint: "", version: "", startedMs: 0 });
+  const nodeState = newNodeState({
+    bootKey,
+    endpoint: "",
+    version: "",
+    startedMs: 0,
+    attestationRoot: "other",
+  });
   const service = createNodeApi({
     nodeState,
     nowMs: () => performance.now(),
@@ -105,7 +111,12 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     segmentBytesMax: scenario.segmentBytesMax,
   });
   observer.observe(journal);
-  nodeState.identity = { wallet: boot.member, instanceId: boot.member.slice(2) };
+  nodeState.identity = {
+    wallet: boot.member,
+    instanceId: boot.member.slice(2),
+    endpoint: "",
+    appCompose: null,
+  };
   const chain = connectChain(options.chain, boot.member);
   const member = await startMember({
     setup: createSetup(options),
@@ -115,14 +126,11 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     recoverVoter: recoverSigner,
     signCheckpoint: (checkpoint) => sign(boot.member, checkpoint),
     recoverCheckpointSigner: recoverSigner,
-    refreshView: () => watch.refresh(),
-    pollViewFaster: () => watch.speedUp(),
     sha256: sha256Bytes,
     makeSalt: () => toBytes(randomBytes(16).toString("latin1")),
     rootPassword: null,
     services: [],
     aliases: [],
-    handleMemberRequest: notModelled,
     url: "",
     secrets: {
       current: async () => ({ secret: "5e".repeat(32), generation: 0 }),
@@ -146,7 +154,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     onRestoring: ignore,
   });
   options.onMember(member);
-  member.attach(options.network.join(currentProcess(), boot, member.peerEvents));
+  const peers = options.network.join(currentProcess(), boot, member.peerEvents);
   nodeState.member = member;
   nodeState.waitingFor = null;
   const watch = watchChain({
@@ -156,6 +164,12 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     onView: member.onView,
     onError: ignore,
     signal: new AbortController().signal,
+  });
+  member.attach({
+    peers,
+    refreshView: watch.refresh,
+    pollViewFaster: watch.speedUp,
+    handleMemberRequest: notModelled,
   });
   const checkClock = createClockMonitor({
     clock: member.clock,

@@ -1,0 +1,88 @@
+/** A member's periodic work that no other part refers to. */
+import type { BootKey } from "../consensus/state/ids.ts";
+import type { Replica } from "../consensus/state/replica.ts";
+import { createPermitMonitor } from "./contract/permitMonitor.ts";
+import { createWalletMonitor } from "./contract/walletMonitor.ts";
+import { createReclaimer } from "./hosting/reclaimer.ts";
+import { commit, isTermApplied, type MemberCore, proposeAndForget } from "./memberCore.ts";
+import type { Member, MemberOptions, Sweeper } from "./memberTypes.ts";
+import { createDamagedDisksLog } from "./report/damagedDisks.ts";
+import { createFullStoreLog } from "./report/fullStore.ts";
+import {
+  createVersionRaiser,
+  isTooLargeToConvert,
+  shouldHoldConversion,
+} from "./state/clusterVersion.ts";
+import { createElectionRules } from "./state/electionRules.ts";
+import { createSuspicionTimeout } from "./state/suspicionTimeout.ts";
+
+const now = () => performance.now();
+
+/** Applies protocol settings from the replicated state, and tells the replica what a cold start depends on. */
+export function createInputSweepers(
+  { setup, chain }: MemberOptions,
+  core: MemberCore,
+): readonly Sweeper[] {
+  const { replicated, runner } = core;
+  const { replica, input } = runner;
+  return [
+    createVersionRaiser({
+      replica,
+      replicated: () => replicated,
+      isConversionHeld: () => shouldHoldConversion(replicated, isTermApplied(core)),
+      nowMs: now,
+      propose: (request) => proposeAndForget(core, request),
+    }),
+    createElectionRules({ replica, replicated: () => replicated, input }),
+    createSuspicionTimeout({ setup, replica, replicated, input }),
+    createWalletMonitor(chain, runner),
+    createPermitMonitor(chain, runner),
+  ];
+}
+
+/** Shows the peer channel that the main thread is responsive. */
+export function createAliveMarker({ runner }: MemberCore, peers: Member["peers"]): Sweeper {
+  return { sweep: () => peers()?.markAlive(actsAsLeader(runner.replica())) };
+}
+
+export function createReportSweepers(
+  options: MemberOptions,
+  { replicated, runner }: MemberCore,
+): readonly Sweeper[] {
+  return [
+    createLeaderChangeCounter(options),
+    createDamagedDisksLog(options, runner.replica),
+    createFullStoreLog({
+      measure: replicated.usage,
+      isConversionHeld: () => isTooLargeToConvert(replicated),
+      nowMs: now,
+      log: options.log,
+    }),
+  ];
+}
+
+export function createMemberReclaimer(options: MemberOptions, core: MemberCore): Sweeper {
+  const reclaimer = createReclaimer({
+    ...options,
+    quota: options,
+    replicated: core.replicated,
+    nowMs: now,
+    executeRequest: (request) => commit(core, request),
+  });
+  return { sweep: (serving) => void reclaimer.sweep(serving) };
+}
+
+function actsAsLeader({ leadership }: Replica): boolean {
+  return leadership?.stage === "active" || leadership?.stage === "starting";
+}
+
+function createLeaderChangeCounter({ count }: MemberOptions): Sweeper {
+  let lastLeaderBootKey: BootKey | null = null;
+  return {
+    sweep(leader) {
+      if (leader === null || leader.bootKey === lastLeaderBootKey) return;
+      lastLeaderBootKey = leader.bootKey;
+      count("etcd_server_leader_changes_seen_total");
+    },
+  };
+}

@@ -1,0 +1,116 @@
+/**
+ * Joins the cluster: from the guest agent's first response to a member that serves.
+ *
+ * Each step creates a part from the parts before it. Clients are served all the while, so the node's state gets each
+ * result as soon as it exists.
+ */
+import { fillPlaceholders } from "../config/placeholders.ts";
+import { startDaemons } from "../runtime/hosting/daemons.ts";
+import type { MemberServices } from "../runtime/hosting/memberServices.ts";
+import type { WritableNodeState } from "../runtime/nodeState.ts";
+import { toReadiness } from "../runtime/report/readiness.ts";
+import { getHealth } from "../runtime/report/report.ts";
+import { secretsService } from "../runtime/secrets/secretExchange.ts";
+import { startAttestation } from "./attestation.ts";
+import { findContract, register, startFromStoredView, watchContract } from "./chain.ts";
+import type { Clients } from "./clients.ts";
+import { monitorClock } from "./clock.ts";
+import { connectToGuestAgent, describeMeasuredMismatch, isControlledByHost } from "./enclave.ts";
+import { connectServices, createMember } from "./member.ts";
+import type { NodeContext } from "./nodeContext.ts";
+import { connectToPeers, monitorEndpoints } from "./peers.ts";
+import { openSecrets } from "./secrets.ts";
+import { exitBadConfiguration, haltStart } from "./startFailure.ts";
+import { trackKnowledge } from "./storedView.ts";
+import { monitorDiskSpace } from "./timings.ts";
+
+export async function join(
+  context: NodeContext,
+  clients: Clients,
+  nodeState: WritableNodeState,
+): Promise<void> {
+  const { config, elections } = context;
+  const getDiskSpace = monitorDiskSpace(context);
+
+  const enclave = await connectToGuestAgent(context);
+  const mismatch = describeMeasuredMismatch(context, enclave);
+  if (mismatch !== null) return context.onHalt(exitBadConfiguration, mismatch);
+  nodeState.identity = {
+    wallet: enclave.wallet.address,
+    instanceId: enclave.instanceId,
+    endpoint: fillPlaceholders(config.endpoint, enclave),
+    appCompose: enclave.publicAppCompose,
+  };
+  if (isControlledByHost(context, enclave)) return;
+
+  const { chain, confirmed, firstAdmission } = await findContract(context, enclave);
+  nodeState.chain = chain;
+
+  const secrets = await openSecrets(context, enclave, chain, confirmed, firstAdmission);
+  nodeState.secrets = secrets;
+
+  const member = await createMember(context, enclave, chain, secrets);
+  const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
+  if (confirmed !== null) startFromStoredView(context, member, confirmed);
+  const knowledge = trackKnowledge(context, enclave, chain, member, confirmed);
+  const chainWithRoots = { ...chain, readAdmission: secrets.readAdmission };
+  const attestation = startAttestation(context, enclave, chainWithRoots, member, knowledge);
+  const { peers, streams } = await connectToPeers(
+    context,
+    enclave,
+    chain,
+    attestation,
+    member,
+    knowledge,
+  );
+
+  // Await nothing before `attach`, because the peers' first events may come in the next turn.
+  const services = connectServices(context, enclave, chain, member, secrets, clients, streams);
+  const watch = watchContract(context, chain, member, attestation.verdicts, knowledge);
+  member.attach({
+    peers,
+    refreshView: watch.refresh,
+    pollViewFaster: watch.speedUp,
+    handleMemberRequest: async (service, payload, from) =>
+      service === secretsService
+        ? secrets.handleRequest(from, payload)
+        : services.handleRequest(service, payload),
+  });
+  nodeState.member = member;
+  nodeState.parts = { services, attestation, watch, elections, getDiskSpace };
+  monitorClock(context, chain, member);
+
+  async function registerBoot(): Promise<void> {
+    // A member that was removed while it ran registers again only after a restart.
+    if (member.removal() !== null) return;
+    const registered = await register(context, enclave, chain, attestation.prove);
+    if (registered === "this-boot") member.onRegistered();
+    watch.refresh();
+  }
+  if (confirmed === null) await registerBoot();
+  else watch.firstRead.then(registerBoot).catch((error: unknown) => haltStart(context, error));
+
+  startServiceDaemons(context, services);
+  monitorEndpoints(context, member);
+  reportStartFinished();
+  if (config.backupSchedule === null) return;
+  const { runBackupSchedule } = await import("./backupSchedule.ts");
+  void runBackupSchedule(context, clients, config.backupSchedule, (change) => {
+    nodeState.backupSchedule = { ...nodeState.backupSchedule, ...change };
+  });
+}
+
+function startServiceDaemons(
+  { services, nodeState, log, metrics, signal }: NodeContext,
+  { getContext }: MemberServices,
+): void {
+  startDaemons({
+    services,
+    getContext,
+    failingDaemons: nodeState.failingDaemons,
+    isReady: () => toReadiness(getHealth(nodeState, performance.now())).ok,
+    log: log.child({ part: "services" }),
+    count: metrics.count,
+    signal,
+  });
+}
