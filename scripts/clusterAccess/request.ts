@@ -54,6 +54,16 @@ export class UnavailableError extends Error {
   }
 }
 
+/** The node has responded with an error that another member would return too. */
+export class RefusedError extends Error {
+  readonly status: number;
+
+  constructor(message: string, status: number) {
+    super(message);
+    this.status = status;
+  }
+}
+
 /** Statuses that mean that the member, or a proxy in front of it, cannot serve now. */
 export const unavailableStatuses = [502, 503, 504];
 const responseBytesMax = 8 * 1_048_576;
@@ -122,7 +132,7 @@ export function post(url: URL | string, body: object, timeoutMs: number): Promis
  * Posts data that no intermediary may see. The node's TLS key is checked before anything is sent.
  *
  * @returns the JSON document in the response
- * @throws UnavailableError; Error that names the node, if it refuses the request; NotMemberError if the response does
+ * @throws UnavailableError; RefusedError that names the node, if it refuses the request; NotMemberError if the response does
  * not match the schema
  */
 export async function postPinned<Body>(
@@ -142,7 +152,7 @@ export async function postPinned<Body>(
   });
   if (status === 200) return parseResponse(url, text, schema);
   const message = `${url.origin} responded with status ${status}: ${printable(readErrorDetail(text))}`;
-  if (!unavailableStatuses.includes(status)) throw new Error(message);
+  if (!unavailableStatuses.includes(status)) throw new RefusedError(message, status);
   throw new UnavailableError(message, { hasResponded: true });
 }
 

@@ -17,6 +17,7 @@ import { printError } from "../../lib/terminal.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
+import { createRenewal } from "./renewal.ts";
 import { createRotation } from "./rotation.ts";
 
 export type Member = {
@@ -48,8 +49,8 @@ export type Forwarding = {
   readonly hasNamespace?: boolean;
 };
 
-/** The longest timer that Node.js allows. */
-const clockCheckEveryMs = 60_000;
+/** Pause between two checks for a renewed certificate. */
+const renewalEveryMs = 1_000;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
 const http2Preface = "PRI";
 
@@ -73,6 +74,7 @@ export async function openTunnel(
   const unexpectedKeys = new Map<string, string>();
   const dial = createDialer((message) => health?.report(message));
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
+  const renewal = createRenewal();
   const watchRecovery = createRecoveryWatch();
   let roundRobinIndex = 0;
   let verifying: Promise<void> | null = null;
@@ -130,6 +132,15 @@ export async function openTunnel(
     }
   }
 
+  async function keepRenewing(): Promise<void> {
+    for (;;) {
+      await pause(renewalEveryMs, undefined, { ref: false });
+      if (!server.listening) return;
+      const clientIdentity = openConnections.size === 0 ? null : identity();
+      if (clientIdentity !== null) await renewal.moveTo(clientIdentity);
+    }
+  }
+
   /** The healthy members in round-robin order, then the excluded ones. */
   function nextOrder(): readonly Member[] {
     const excluded = members.filter(({ endpoint }) => rotation.isExcluded(endpoint));
@@ -145,7 +156,7 @@ export async function openTunnel(
         await prepare?.({ endpoint, pin });
         const clientIdentity = identity();
         const socket = await dial({ endpoint, pin }, tunnel, clientIdentity);
-        if (clientIdentity !== null) closeOnExpiry(clientIdentity, socket);
+        if (clientIdentity !== null) renewal.track(socket, { endpoint, pin }, clientIdentity);
         openConnections.set(socket, { endpoint, pin });
         socket.once("close", () => openConnections.delete(socket));
         if (isTrusted(pin)) return socket;
@@ -166,6 +177,7 @@ export async function openTunnel(
   if (health !== null) await checkMembers();
   await listen(server, port);
   if (health !== null) void keepChecking(health.everyMs);
+  void keepRenewing();
   return server;
 }
 
@@ -212,27 +224,6 @@ async function checkPinned(
     if (error instanceof ResponseTimeoutError) return error.message;
     throw error;
   }
-}
-
-/**
- * Members refuse an expired certificate. The client reconnects with the next one. The clock is read again and again,
- * because it may be corrected while the connection is open.
- */
-export function closeOnExpiry(
-  { expiresAtMs }: Pick<Identity, "expiresAtMs">,
-  socket: Socket,
-): void {
-  let wasValid = false;
-  let timer: NodeJS.Timeout | undefined;
-  function check(): void {
-    const remainingMs = expiresAtMs - Date.now();
-    if (remainingMs > 0) wasValid = true;
-    else if (wasValid) return void socket.destroy();
-    const waitMs = wasValid ? Math.min(remainingMs, clockCheckEveryMs) : clockCheckEveryMs;
-    timer = setTimeout(check, waitMs).unref();
-  }
-  check();
-  socket.once("close", () => clearTimeout(timer));
 }
 
 /**

@@ -3,10 +3,11 @@
  * and receives a certificate for that key. An intermediary learns nothing that is useful without the private key.
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
+import { TLSSocket } from "node:tls";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readRoles } from "../../stateMachine/etcd/rights.ts";
-import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
+import { findCertificateUser, isAnonymous, moveConnection } from "../credentials/certificate.ts";
 import { credentialLifetimeMs } from "../credentials/lifetime.ts";
 import {
   type CertifyClient,
@@ -29,6 +30,11 @@ export type Admission = {
   }>;
   /** Rejects with RequestError; CallError command.denied, with what was wrong with the proof */
   verifyProof(proof: unknown): Promise<{ readonly user: string; readonly certificate: string }>;
+  /**
+   * Moves the caller's other connections to the certificate of this one. Rejects with RequestError login.refused
+   * @returns the ids of those that have moved
+   */
+  moveConnections(socket: unknown, ids: readonly string[]): Promise<readonly string[]>;
 };
 
 /** `roles` is null if this node knows no such user. */
@@ -59,6 +65,14 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
         throw loginRefused("the node does not know its cluster yet");
       const challenge = { nonce: nonces.issue(), chainId: id, contract };
       return isAnonymous(socket) ? challenge : { ...challenge, caller: await findCaller(socket) };
+    },
+    async moveConnections(socket, ids) {
+      const user = await findCertificateUser(service, socket);
+      if (user === null || !(socket instanceof TLSSocket))
+        throw loginRefused("the client certificate: expected one that this member accepts");
+      const target = { renewed: socket, user };
+      const moved = await Promise.all(ids.map((id) => moveConnection(service, id, target)));
+      return ids.filter((_, index) => moved[index]);
     },
     async verifyProof(proof) {
       const { nonce } = proof as { readonly nonce?: unknown };

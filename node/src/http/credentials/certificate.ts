@@ -2,8 +2,8 @@
  * The user that a connection's client certificate names, as with etcd's `--client-cert-auth`.
  *
  * The certificate is read once for each connection, because the TLS handshake proves its key. Its expiry and its user's
- * rights are checked at every call. A connection cannot change its certificate, so it is closed once that is no longer
- * accepted. Its client then connects again, with the next certificate.
+ * rights are checked at every call. A connection is closed once its certificate is no longer accepted. Until then,
+ * its client can move it to a renewed certificate, which it presents on another connection.
  *
  * Safety assumes: no authority in `CLIENT_CA` signs a certificate for somebody else's name.
  */
@@ -18,6 +18,7 @@ import {
   secretKey,
 } from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
+import { computeConnectionId } from "./connectionId.ts";
 import { isUnexpired } from "./lifetime.ts";
 import { verifyWorkloadCertificate } from "./workloads.ts";
 
@@ -88,13 +89,41 @@ function verifyWorkload(peer: WorkloadIdentity, secret: Bytes | null): string | 
 
 /** Checks a new connection's certificate until it closes, because a watch or a waiting lock sends no further calls. */
 export function watchCertificate(service: NodeApi, socket: TLSSocket, everyMs: number): void {
-  if (isAnonymous(socket)) return;
+  if (isAnonymous(socket) || socket.destroyed) return;
   // A node that cannot read its store yet leaves the connection open.
   const check = () =>
     void findCertificateUser(service, socket, "local", { mayAskLeader: false }).catch(() => null);
   const timer = setInterval(check, everyMs).unref();
-  socket.once("close", () => clearInterval(timer));
+  const id = computeConnectionId(socket);
+  watchedConnections.set(id, socket);
+  socket.once("close", () => {
+    clearInterval(timer);
+    watchedConnections.delete(id);
+  });
   check();
+}
+
+/** The open connections that have a certificate, by their ids. */
+const watchedConnections = new Map<string, TLSSocket>();
+
+/**
+ * Gives another connection of the same user the certificate of `renewed`. A revoked certificate cannot be replaced, and
+ * whoever has stolen an old certificate lacks the new one.
+ *
+ * @param user the user of `renewed`, from `findCertificateUser`
+ * @returns whether the connection has moved
+ */
+export async function moveConnection(
+  service: NodeApi,
+  id: string,
+  { renewed, user }: { readonly renewed: TLSSocket; readonly user: string },
+): Promise<boolean> {
+  const socket = watchedConnections.get(id);
+  if (socket === undefined) return false;
+  const owner = await findCertificateUser(service, socket, "local", { mayAskLeader: false });
+  if (owner !== user) return false;
+  peerCertificates.set(socket, { ...getPeerCertificate(renewed) });
+  return true;
 }
 
 /** Whether a connection has no usable certificate. `findCertificateUser` then always returns null for it. */

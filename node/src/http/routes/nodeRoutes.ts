@@ -16,6 +16,7 @@ import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, getCertificateExpiryMs } from "../credentials/certificate.ts";
+import { connectionIdsMax, renewalPath } from "../credentials/connectionId.ts";
 import type { RequestCredentials } from "../etcd/tokens.ts";
 import { readBody } from "../message/body.ts";
 import { invalid, readFields, readStringFields } from "../message/jsonBody.ts";
@@ -172,6 +173,14 @@ export const nodeRoutes: readonly Endpoint[] = [
       ticket: "the key that this CVM's guest agent derives for the path members-app/ticket, in hex",
     },
     handle: appSecret,
+  },
+  {
+    method: "POST",
+    path: renewalPath,
+    about:
+      "moves the caller's open connections to the renewed certificate of this one, for `connect`",
+    body: { connections: "a list with the TLS exporter value of each connection, in hex" },
+    handle: moveConnections,
   },
   {
     method: "GET",
@@ -417,6 +426,21 @@ async function admission(
   // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
   // queue.
   return jsonResponse(await jobs(() => admission.verifyProof(proof)));
+}
+
+async function moveConnections(
+  { admission }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
+  const body = await readBody(context.req.raw);
+  const { connections: ids } = await readFields(body, ["connections"], '{"connections": ["…"]}');
+  const isList = Array.isArray(ids) && ids.length <= connectionIdsMax;
+  if (!isList || !ids.every((id) => typeof id === "string")) {
+    const expected = `a list of at most ${connectionIdsMax} strings`;
+    throw invalid("connections", `connections: expected ${expected}, got ${quoted(ids)}`);
+  }
+  const { socket } = getCredentials(context);
+  return jsonResponse({ connections: await admission.moveConnections(socket, ids) });
 }
 
 async function appSecret({ service }: AppOptions, context: Context): Promise<HttpResponse> {

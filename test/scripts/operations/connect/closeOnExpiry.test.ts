@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { closeOnExpiry } from "../../../../scripts/operations/connect/tunnel.ts";
+import { closeOnExpiry } from "../../../../scripts/operations/connect/renewal.ts";
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000];
 
@@ -19,3 +19,15 @@ test.each([0, 2 * dayMs, -2 * dayMs])(
     expect(socket.destroyed).toBe(true);
   },
 );
+
+test("a connection that has moved to a later certificate is closed when that one expires", () => {
+  vi.useFakeTimers({ now: 0 });
+  onTestFinished(() => void vi.useRealTimers());
+  const [socket, certificate] = [new Socket(), { expiresAtMs: hourMs }];
+  closeOnExpiry(certificate, socket);
+  certificate.expiresAtMs += hourMs;
+  vi.advanceTimersByTime(2 * hourMs - 1);
+  expect(socket.destroyed).toBe(false);
+  vi.advanceTimersByTime(1);
+  expect(socket.destroyed).toBe(true);
+});
