@@ -1,16 +1,19 @@
-/** `verify` and `doctor` on two deployed clusters: one that is as safe as it can be, and one with four weaknesses. */
+/** `verify`, `doctor` and `connect --strict` on deployed clusters, which are as safe as they can be, or have weaknesses. */
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import * as AbiFunction from "ox/AbiFunction";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { get } from "../../scripts/clusterAccess/request.ts";
+import { parseConnectOptions } from "../../scripts/commands/connect/cli.ts";
 import { deployDevelopmentKms } from "../../scripts/contracts/kms.ts";
 import { waitForReceipt } from "../../scripts/lib/viem.ts";
+import { withinPlan } from "../../scripts/local/network/providers.ts";
+import { verifyMembers } from "../../scripts/operations/connect/verified.ts";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { withSettings } from "../../scripts/operations/release/appCompose.ts";
 import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
@@ -19,8 +22,11 @@ import { productionImages } from "../../scripts/operations/release/osImages.ts";
 import type { Facts, Warning } from "../../scripts/operations/verify/audit/facts.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { tryCli } from "../support/commandLine.ts";
+import { startConnect } from "../support/connect.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
+import { freePort } from "../support/processes.ts";
+import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 import { startSimulator } from "../support/simulator.ts";
 import { startMachines } from "./deployment/machines.ts";
 
@@ -30,6 +36,8 @@ const owner = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
 const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 const [image] = productionImages;
 const onImage = ["--os-image-hash", image.hash.slice(2)];
+/** This code returns two days for any call. */
+const timelockCode = "0x6202a3005f5260205ff3";
 const patience = { timeout: 2 * patienceMs, interval: 200 };
 
 /** @returns the URL of a further endpoint of the same chain */
@@ -43,7 +51,7 @@ async function forward(url: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-async function deployContract(release: string) {
+async function deployContract(release: string, furtherValues = {}) {
   const folder = temporaryFolder();
   const dir = join(folder, "deployment");
   const anvil = await startAnvil();
@@ -64,12 +72,13 @@ async function deployContract(release: string) {
     PCCS_URL: pccs.pccs ?? "",
     ANCHOR_EVERY_MS: "1000",
     BACKUP_RECIPIENTS: recipient,
+    ...furtherValues,
   };
   const assignments = Object.entries(values).map(([name, value]) => `${name}=${value}`);
   await deploy("--release", release, "--kms", kms, "--any-device", "--no-gateway", ...assignments);
   const { contract } = JSON.parse(await readFile(join(dir, "deployment.json"), "utf8"));
 
-  /** @returns a function that runs `verify` */
+  /** @returns a function that runs `verify`, with the machines as its property */
   async function startMembers(simulatorArgs: Readonly<Record<string, readonly string[]>>) {
     const machines = await startMachines(dir, contract, "--root-epoch", simulatorArgs);
     onTestFinished(() => machines.stop());
@@ -80,10 +89,22 @@ async function deployContract(release: string) {
       .poll(() => Promise.all(machines.urls.map(checkHealth)), patience)
       .toEqual([200, 200, 200]);
     const trust = ["--root", machines.attestationRoot, "--kms", kms, "--record", record];
-    return (...args: readonly string[]) =>
+    const verify = (...args: readonly string[]) =>
       tryCli(["verify", contract, "--rpc", anvil.url, "--timeout", "60", ...trust, ...args]);
+    return Object.assign(verify, { machines });
   }
-  return { dir, record, files, contract, values, rpc, deploy, startMembers };
+  return {
+    dir,
+    record,
+    files,
+    contract,
+    values,
+    kms,
+    rpcUrl: anvil.url,
+    rpc,
+    deploy,
+    startMembers,
+  };
 }
 
 test("a cluster with every protection has one warning, about its owner", async () => {
@@ -107,8 +128,7 @@ test("a cluster with every protection has one warning, about its owner", async (
   expect(stdout).toMatch(/^ {2}permissions +always on$/m);
   expect(stdout).toContain(`can be opened with the key of ${recipient}`);
 
-  // This code returns two days for any call.
-  await rpc.call("anvil_setCode", [owner, "0x6202a3005f5260205ff3"]);
+  await rpc.call("anvil_setCode", [owner, timelockCode]);
   const strict = await verify("--strict");
   expect(strict.stdout).toContain(`${owner}, a timelock that reports a delay of 2 days`);
   expect(strict).toMatchObject({
@@ -163,4 +183,86 @@ test("verify and doctor report no permissions, another OS image, root scripts an
   const doctor = await tryCli(["doctor", ...files, "--timeout", "60"]);
   for (const { found, remedy } of warnings) expect(doctor.stdout).toContain(`${found}; ${remedy}`);
   expect(doctor.stdout).not.toMatch(/^ok +compose hash/m);
+}, 600_000);
+
+test("connect --strict serves only while the cluster has no weakness, and an outage is none", async () => {
+  const { contract, record, kms, rpc, rpcUrl, deploy, startMembers } = await deployContract(
+    "1.0.0+core",
+    {
+      PRIVATE_BACKUP_RECIPIENTS: recipient,
+      CHAIN_POLL_MS: "500",
+    },
+  );
+  const names = ["node1", "node2", "node3"];
+  const verify = await startMembers(
+    Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
+  );
+  const { facts }: Document = JSON.parse((await verify("--json")).stdout);
+  const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
+  await deploy("--no-any-device", ...devices, "--os-image", image.hash);
+  // No search for events reaches the contract's creation, and the first provider never responds.
+  await rpc.call("anvil_mine", ["0x240"]);
+  const providers = await Promise.all(names.map(() => startRpcProxy(rpcUrl)));
+  const limited = withinPlan({ callsPerSecond: 1_000, logBlocksMax: 10 }, async () => 0);
+  const hang = async () => null;
+  for (const [index, provider] of providers.entries()) {
+    onTestFinished(provider.stop);
+    provider.tamper(index === 0 ? hang : (limited as Tamper));
+  }
+  const [composeHash = "", nextHash] = [facts.members[0]?.composeHash, `0x${"c2".repeat(32)}`];
+  const strict = [
+    ...[contract, "--strict", "--root", verify.machines.attestationRoot, "--kms", kms],
+    ...providers.flatMap(({ url }) => ["--rpc", url]),
+  ];
+  const standby = ["--standby", recipient];
+
+  const refused = await tryCli(["connect", ...strict, "--port", `${await freePort()}`]);
+  expect(refused.code).toBe(1);
+  for (const reason of [
+    "--strict refuses",
+    `owner: ${owner}`,
+    "with --standby",
+    "with --compose-hash",
+  ])
+    expect(refused.stderr).toContain(reason);
+
+  const agent = ["--attest", "--agent", verify.machines.agent("node1")];
+  const sidecar = await startConnect([...strict, ...standby, "--record", record, ...agent], {
+    ready: /owner: 0x/,
+  });
+  await expect(get(`${sidecar.url}/readyz`, patienceMs)).rejects.toThrow("ECONNREFUSED");
+  await rpc.call("anvil_setCode", [owner, timelockCode]);
+  await expect.poll(sidecar.output, patience).toContain("to allow the workload");
+  expect(sidecar.output()).toContain("limit the search for events");
+  await sidecar.stop();
+  expect((await verify("--strict", ...standby)).code).toBe(0);
+
+  const pins = ["--compose-hash", composeHash, "--compose-hash", nextHash];
+  const { reverify } = await verifyMembers(parseConnectOptions([...strict, ...standby, ...pins]));
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => now() + skippedMs);
+  onTestFinished(() => void vi.restoreAllMocks());
+  /** Verifies as if five minutes had passed. */
+  async function countTrusted(): Promise<number> {
+    skippedMs += 300_000;
+    return (await reverify([])).members.length;
+  }
+  async function send(name: "addComposeHash" | "removeComposeHash", hash: string): Promise<void> {
+    const data = AbiFunction.encodeData(membershipAbi, name, [hash as `0x${string}`]);
+    const sent = await rpc.call("eth_sendTransaction", [{ from: owner, to: contract, data }]);
+    await waitForReceipt(rpc, sent as `0x${string}`, patienceMs);
+  }
+
+  const foreignHash = `0x${"c3".repeat(32)}`;
+  await send("addComposeHash", nextHash);
+  await send("addComposeHash", foreignHash);
+  await expect.poll(countTrusted, patience).toBe(0);
+  await send("removeComposeHash", foreignHash);
+  await expect.poll(countTrusted, patience).toBe(3);
+
+  await verify.machines.kill("node3");
+  await expect.poll(countTrusted, patience).toBe(2);
+  providers[1]?.tamper(hang);
+  expect(await countTrusted()).toBe(2);
 }, 600_000);

@@ -6,13 +6,16 @@ import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import type { ConnectOptions } from "../../operations/connect/options.ts";
-import { readVerifyOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
+import { findPlaintextProblem } from "../../operations/connect/rpcQuorum.ts";
+import type { AuditSources } from "../../operations/verify/audit/audit.ts";
+import { readVerifyOptions, withAuditOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
 
 type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;
   readonly own?: number;
   readonly attest?: true;
   readonly namespace?: true;
+  readonly metrics?: true;
   readonly agent?: string;
   readonly secret: readonly string[];
   readonly secretsDir: string;
@@ -26,6 +29,9 @@ It accepts HTTP/1.1 and gRPC without TLS, on 127.0.0.1 only, and forwards each c
 has passed \`verify\`, pinned to the TLS key in its quote. It verifies again when a member restarts, and every few
 minutes: a member that no longer passes loses its connections.
 
+A majority of the RPC endpoints is enough. Without one, it verifies restarted members against its last view of the
+contract, for up to an hour.
+
 It checks /health of each member every second. An unhealthy member is left out and loses its connections, so that their
 clients reconnect. If no member is healthy, connections go to any that accepts them.
 
@@ -36,7 +42,12 @@ the workload a role. Write its options into the measured Compose file, and never
 With --namespace too, all keys of etcd's API are the app's private ones, so the program needs no prefix and no login.
 It takes no value: the members add the app's prefix, and remove it again.
 
-With --cert and --key it presents a client certificate. The files are read again for each connection.
+With --strict it opens its port only if the cluster has no weakness, and cuts all connections while it has one later.
+In place of a record of releases, --compose-hash can name each file that you trust.
+
+With --metrics it lists the members at /targets, for Prometheus's http_sd_configs. Each target leads to one member only.
+
+With --cert and --key it presents a client certificate. If the files are renewed, open connections move to the new one.
 
 Every local program that connects acts as that workload or user.
 
@@ -60,6 +71,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     own: nodePort,
     attest,
     namespace = false,
+    metrics = false,
     agent,
     secret,
     secretsDir,
@@ -81,9 +93,16 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     connect.error("error: --agent requires --own or --attest, which are for use inside a CVM");
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
+  const verifyOptions = readVerifyOptions(connect);
+  // The host of a CVM could show the sidecar a contract of its own.
+  const plaintextProblem =
+    attest || verifyOptions.strict ? findPlaintextProblem(verifyOptions) : null;
+  if (plaintextProblem !== null) connect.error(`error: --rpc: ${plaintextProblem}`);
   // A quorum is enough: one member that is down must not cut clients off from the other members.
   return {
-    ...readVerifyOptions(connect),
+    ...verifyOptions,
+    audit: readAuditSources(connect),
+    metrics,
     port,
     identity,
     ownNode: own,
@@ -91,6 +110,16 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     quorum: true,
     verbose: false,
   };
+}
+
+function readAuditSources(connect: Command): AuditSources | null {
+  const { strict, record, kms, standby } = connect.opts<AuditSources & { strict?: true }>();
+  if (strict) return { record, kms, standby };
+  const given = ["record", "kms", "standby"].find(
+    (name) => connect.getOptionValueSource(name) === "cli",
+  );
+  if (given !== undefined) connect.error(`error: --${given} has no effect without --strict`);
+  return null;
 }
 
 function rejectMixedOptions(connect: Command, isOwn: boolean): void {
@@ -129,11 +158,18 @@ export function command(): Command {
         "beside an app in its CVM: makes its keys private",
       ],
       ["connect 0x… --rpc … --cert anna.pem --key anna-key.pem", "signs in as anna"],
+      ["connect 0x… --rpc … --metrics --port 9379", "for Prometheus: a target for each member"],
       ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
-    exitMeanings: ["stopped", "no quorum passed verification, or the chain is unreachable"],
+    exitMeanings: [
+      "stopped",
+      "no quorum passed verification, --strict found a weakness, or the chain is unreachable",
+    ],
   });
-  return withVerifyOptions(connect)
+  withVerifyOptions(connect, "a majority")
+    .option("--rpc-plaintext", "trust RPC endpoints on other machines that have no TLS")
+    .option("--strict", "forward nothing while `verify --strict` would find a weakness");
+  return withAuditOptions(connect)
     .option(
       "--port <port>",
       "the port to listen on",
@@ -144,6 +180,12 @@ export function command(): Command {
     .option(
       "--namespace",
       "with --attest: make all of the program's keys private, whatever their names",
+    )
+    .addOption(
+      new Option(
+        "--metrics",
+        "serve each member's metrics to Prometheus, and forward nothing else",
+      ).conflicts(["attest", "cert", "key", "strict"]),
     )
     .option("--cert <file>", "a client certificate to sign in with")
     .option("--key <file>", "the certificate's private key")

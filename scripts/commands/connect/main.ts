@@ -23,6 +23,11 @@ export async function main(args: readonly string[]): Promise<Result> {
     const result = buildResult(`${url} forwards to the verified members, as the workload ${user}.`);
     return { ...result, document: { url, user } };
   }
+  if (options.metrics) {
+    const { serveMetrics } = await import("../../operations/connect/metrics.ts");
+    await serveMetrics(port, options);
+    return buildResult(`${url}/targets lists the members for Prometheus. Press Ctrl-C to stop.`);
+  }
   if (own === null) {
     const { connectToVerified } = await import("../../operations/connect/verified.ts");
     return buildResult(

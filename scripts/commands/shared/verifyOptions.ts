@@ -10,7 +10,7 @@ import {
   withClusterOptions,
   withUrlArgument,
 } from "../../clusterAccess/options.ts";
-import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
+import { address, httpUrl, isHttpUrl } from "../../lib/arguments.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
 
@@ -122,6 +122,34 @@ export function withAttestationOptions(command: Command): Command {
       parseSeconds,
       defaults.timeoutSeconds,
     );
+}
+
+/** The options that say what an audit compares a cluster with. @see AuditSources */
+export function withAuditOptions(command: Command): Command {
+  return command
+    .option(
+      "--record <file>",
+      "the file that lists the releases that you trust",
+      existingRecord,
+      "compose/releases.json",
+    )
+    .option(
+      "--kms <address>",
+      "the contract of the KMS that you trust (default: Phala Cloud's, on Ethereum and Base)",
+      address,
+    )
+    .option(
+      "--standby <key>",
+      "the recipient or signer of another cluster that you trust with private state; repeatable",
+      collectStandbyKeys,
+    );
+}
+
+function collectStandbyKeys(text: string, previous: readonly string[] = []): readonly string[] {
+  if (/^(age1[0-9a-z]{58,}|[0-9a-f]{64})$/i.test(text)) return [...previous, text.toLowerCase()];
+  throw new InvalidArgumentError(
+    "Expected a cluster's recipient (age1…) or signer (64 hex digits), as /@cluster/private/keys shows it.",
+  );
 }
 
 function parseTarget(command: Command, text: string | undefined): string | undefined {

@@ -1,19 +1,18 @@
 /** Defines and checks the options of `verify`. */
 
 import type { Command } from "commander";
-import { address } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { AuditSources } from "../../operations/verify/audit/audit.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
-import { existingRecord, readVerifyOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
+import { readVerifyOptions, withAuditOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
 
 export function parseVerifyOptions(args: readonly string[]): {
   readonly options: VerifyOptions;
   readonly sources: AuditSources;
 } {
   const verify = command().parse(args, { from: "user" });
-  const { record, kms } = verify.opts<AuditSources>();
-  return { options: readVerifyOptions(verify), sources: { record, kms } };
+  const { record, kms, standby } = verify.opts<AuditSources>();
+  return { options: readVerifyOptions(verify), sources: { record, kms, standby } };
 }
 
 export function command(): Command {
@@ -36,18 +35,7 @@ export function command(): Command {
       "a member failed, --strict found a weakness, or the chain is unreachable",
     ],
   });
-  return withVerifyOptions(verify)
-    .option(
-      "--record <file>",
-      "the file that lists the releases that you trust",
-      existingRecord,
-      "compose/releases.json",
-    )
-    .option(
-      "--kms <address>",
-      "the contract of the KMS that you trust (default: Phala Cloud's, on Ethereum and Base)",
-      address,
-    )
+  return withAuditOptions(withVerifyOptions(verify))
     .option("--strict", "fail if there is a warning", false)
     .option("--quorum", "succeed if a quorum of members passes", false)
     .option("--verbose", "show every check, not only those that fail", false);

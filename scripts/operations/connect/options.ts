@@ -1,4 +1,5 @@
 /** The options of a tunnel to a cluster, or to the node in the same CVM. */
+import type { AuditSources } from "../verify/audit/audit.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { IdentityFiles } from "./identity.ts";
 
@@ -10,6 +11,10 @@ export type ConnectOptions = VerifyOptions & {
   readonly ownNode: OwnOptions | null;
   /** Set if the tunnel signs in with this machine's quote. */
   readonly attest: AttestOptions | null;
+  /** What `--strict` compares the cluster with; null without that option. */
+  readonly audit: AuditSources | null;
+  /** Whether to serve each member's metrics, in place of a tunnel. */
+  readonly metrics: boolean;
 };
 
 export type AttestOptions = {

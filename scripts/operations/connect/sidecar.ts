@@ -22,7 +22,7 @@ import type { VerifyOptions } from "../verify/options.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
 import { shareChecks } from "./sharedChecks.ts";
 import { type Member, openTunnel } from "./tunnel.ts";
-import { healthEveryMs, type VerifiedCluster, verifyMembers } from "./verified.ts";
+import { createMemberVerifier, healthEveryMs, type VerifiedCluster } from "./verified.ts";
 import { createWorkloadLogin, NotAllowedError, type WorkloadLogin } from "./workloadLogin.ts";
 
 export type SidecarOptions = {
@@ -61,7 +61,7 @@ export async function connectAsWorkload(
     port: options.port,
     agent,
     namespace,
-    verify: () => verifyMembers(options, { needsPinnedContract: true }),
+    verify: createMemberVerifier(options, { needsPinnedContract: true }),
     formatOwnerOptions: (contract) => formatOwnerOptions(options, contract),
     report: printError,
   });

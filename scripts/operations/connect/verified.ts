@@ -8,13 +8,14 @@ import { mayPassSoon } from "../verify/verify.ts";
 import { nameFailures } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
 import type { ConnectOptions } from "./options.ts";
+import type { StrictCheck } from "./strict.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 import { createVerifier } from "./verifier.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
 const reverifyAfterMs = 300_000;
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
-const retryMs = 30_000;
+export const retryMs = 30_000;
 export const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass verification */
@@ -40,30 +41,64 @@ export type VerifiedCluster = {
   readonly reverify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>;
 };
 
-/** @throws UsageError; Error unless a quorum passes, and a member has an attested TLS key */
-export async function verifyMembers(
-  options: VerifyOptions,
+type MemberVerifyOptions = VerifyOptions & Partial<Pick<ConnectOptions, "audit">>;
+
+/** @throws like the function of `createMemberVerifier` */
+export function verifyMembers(options: MemberVerifyOptions): Promise<VerifiedCluster> {
+  return createMemberVerifier(options)();
+}
+
+/**
+ * @returns a function that may be called until it succeeds. It throws UsageError; Error unless a quorum passes, a member
+ * has an attested TLS key, and `--strict` finds no weakness.
+ */
+export function createMemberVerifier(
+  options: MemberVerifyOptions,
   { needsPinnedContract = false }: { readonly needsPinnedContract?: boolean } = {},
-): Promise<VerifiedCluster> {
+): () => Promise<VerifiedCluster> {
   const verify = createVerifier(options);
-  const report = await nameFailures(await verify());
-  if (needsPinnedContract && !report.target.pinned) {
-    throw new UsageError(
-      "a node cannot say which cluster to trust: expected the contract's address, or --contract",
-    );
-  }
-  if (!isAccepted(report)) throw new Error(formatRefusal(report));
-  const trusted = selectTrusted(report, []);
-  if (trusted.members.length === 0) {
-    throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
-  }
-  const logChange = createChangeLog(report);
-  const reverify = async (previousMembers: readonly Member[]) => {
-    const newReport = await verify();
-    logChange(newReport);
-    return selectTrusted(newReport, previousMembers);
+  const strictCheck = loadStrictCheck(options);
+  return async () => {
+    const report = await nameFailures(await verify());
+    if (needsPinnedContract) requirePinnedContract(report);
+    if (!isAccepted(report)) throw new Error(formatRefusal(report));
+    const trusted = selectTrusted(report, []);
+    if (trusted.members.length === 0) {
+      throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
+    }
+    const checkStrictly = await strictCheck;
+    let { refusal: lastRefusal } = await checkStrictly(report);
+    if (lastRefusal !== null) throw new Error(lastRefusal);
+    const logChange = createChangeLog(report);
+
+    async function reverify(previousMembers: readonly Member[]): Promise<TrustedMembers> {
+      const newReport = await verify();
+      logChange(newReport);
+      const { refusal, isCurrent } = await checkStrictly(newReport);
+      if (refusal !== lastRefusal) printError(refusal ?? "--strict accepts the cluster again.");
+      lastRefusal = refusal;
+      if (refusal !== null) return { members: [], reverifyAfterMs: retryMs };
+      const selected = selectTrusted(newReport, previousMembers);
+      return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
+    }
+
+    return { summary: formatSummary(report), contract: report.target.contract, trusted, reverify };
   };
-  return { summary: formatSummary(report), contract: report.target.contract, trusted, reverify };
+}
+
+/** The audit's packages take up memory, so they are imported only for `--strict`. */
+async function loadStrictCheck(options: MemberVerifyOptions): Promise<StrictCheck> {
+  if (options.audit == null) return async () => ({ refusal: null, isCurrent: true });
+  const { createStrictCheck } = await import("./strict.ts");
+  return createStrictCheck(options, options.audit);
+}
+
+/** @throws UsageError */
+export function requirePinnedContract({ target }: Report): void {
+  if (target.pinned) return;
+  throw new UsageError(
+    "a node cannot say which cluster to trust: expected the contract's address, or --contract",
+  );
 }
 
 /** Logs each verdict that differs from the one before. No client waits while the members' names are looked up. */

@@ -7,21 +7,26 @@ import type { Report } from "../verify/report.ts";
 import type { VerifyMethod } from "../verify/verify.ts";
 import { examineCluster } from "../verify/verifyTarget.ts";
 import { createLastView } from "./lastView.ts";
-import { chooseRpcQuorum } from "./rpcQuorum.ts";
+import { chooseRpcQuorum, findRpcProblem } from "./rpcQuorum.ts";
 
 /** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
 export function createVerifier(
   options: VerifyOptions,
   method: Pick<VerifyMethod, "isSingleRound"> = {},
 ): () => Promise<Report> {
-  const { quorum } = chooseRpcQuorum(options.rpc, options.rpcPlaintext === true);
+  const problem = findRpcProblem(options);
+  const effect =
+    options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";
+  if (problem !== null) printError(`warning: --rpc: ${problem}${effect}`);
   const lastView = createLastView(printError);
   return () =>
     examineCluster(options, {
       ...method,
       openContract({ endpoints, contract }) {
         const patient = endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
-        return lastView.wrap(openContract(patient, contract, quorum));
+        return lastView.wrap(
+          openContract(patient, contract, chooseRpcQuorum(options, endpoints.length)),
+        );
       },
     });
 }

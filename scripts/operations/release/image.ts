@@ -26,7 +26,10 @@ export type Target = "node" | "core" | "connect";
 function chooseCacheOptions(target: Target, after: Target | null): readonly string[] {
   if (target !== "connect") return ["--no-cache"];
   const packages = after === "node" ? [] : ["node-packages"];
-  return ["--no-cache-filter", [...packages, "connect-program", "connect"].join()];
+  return [
+    "--no-cache-filter",
+    [...packages, "connect-packages", "connect-program", "connect"].join(),
+  ];
 }
 
 const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;

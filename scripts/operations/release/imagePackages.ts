@@ -29,7 +29,7 @@ export const packageLists: Readonly<
   core,
   node: [...core, "hpke", "ipfs-unixfs-importer", "pg"],
   /** Images copy single files or folders of these. */
-  single: ["commander", "swagger-ui-dist"],
+  single: ["commander", "swagger-ui-dist", "viem", "yaml"],
   /** Only the build runs it. */
   bundler: ["rolldown"],
 };

@@ -1,4 +1,4 @@
-/** Verifies a cluster, and then audits it. `connect` only verifies, and its image lacks the packages that this needs. */
+/** Verifies a cluster, and then audits it. */
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { type AuditSources, audit } from "./audit/audit.ts";
 import type { Audit, MeasuredMember } from "./audit/facts.ts";
@@ -7,7 +7,7 @@ import type { VerifyOptions } from "./options.ts";
 import { isAccepted, memberName, type Report } from "./report.ts";
 import { examineCluster, withMemberNames } from "./verifyTarget.ts";
 
-const simulatedAudit: Audit = {
+export const simulatedAudit: Audit = {
   facts: null,
   summary: [],
   warnings: [
@@ -33,6 +33,7 @@ export async function auditCluster(options: VerifyOptions, sources: AuditSources
   const result = await audit({
     record: sources.record,
     kms: sources.kms,
+    standby: sources.standby,
     endpoints: report.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs)),
     cluster,
     members: members.filter(({ passes }) => passes).map((member) => toMeasured(member, report)),
@@ -46,7 +47,10 @@ export async function auditCluster(options: VerifyOptions, sources: AuditSources
 }
 
 /** Takes the measurements from the checks that the member has passed. */
-function toMeasured({ wallet, endpoint, findings }: MemberVerdict, report: Report): MeasuredMember {
+export function toMeasured(
+  { wallet, endpoint, findings }: MemberVerdict,
+  report: Report,
+): MeasuredMember {
   const read = (name: string) => {
     const finding = findings.find(({ check }) => check === name);
     if (finding === undefined) throw new Error(`${wallet} has passed without the check "${name}"`);

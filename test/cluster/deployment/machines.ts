@@ -17,6 +17,7 @@ export type Machines = {
   readonly attestationRoot: string;
   /** The environment with which the first node was started. */
   readonly environment: Readonly<Record<string, string>>;
+  kill(name: string): Promise<void>;
   /** Restarts that member without its data and keys. */
   loseDisk(name: string): Promise<void>;
   /** @param epoch the epoch at this boot of the CVM; without it, only the node restarts */
@@ -117,6 +118,7 @@ export async function startMachines(
     urls: ports.map(({ http }) => `https://127.0.0.1:${http}`),
     attestationRoot: simulator.attestationRoot,
     environment: nodes[0]?.environment ?? {},
+    kill: async (name) => await nodes[names.indexOf(name)]?.running.stop("SIGKILL"),
     loseDisk: (name) => startAgain(name, () => rm(join(deployment, name), { recursive: true })),
     restart: (name, epoch) =>
       startAgain(name, async () => {

@@ -23,18 +23,21 @@ const events = Abi.from([
 const rangeSizes = [100_000n, 10_000n, 2_000n, 500n, 100n, 10n];
 const requestsMax = 50;
 
+/** @param oldestBlock where an earlier search has ended */
 export async function findAddedComposeHashes(
   rpc: Endpoint,
   contract: Address,
   newestBlock: bigint,
+  oldestBlock = 0n,
 ): Promise<AddedComposeHashes> {
   const hashes = new Set<Bytes32>();
-  const sizes = [newestBlock + 1n, ...rangeSizes.filter((size) => size <= newestBlock)];
+  const span = newestBlock - oldestBlock;
+  const sizes = [span + 1n, ...rangeSizes.filter((size) => size <= span)];
   let toBlock = newestBlock;
-  for (let requests = 0; requests < requestsMax && toBlock >= 0n; requests += 1) {
+  for (let requests = 0; requests < requestsMax && toBlock >= oldestBlock; requests += 1) {
     const [size] = sizes;
     if (size === undefined) break;
-    const fromBlock = toBlock < size ? 0n : toBlock - size + 1n;
+    const fromBlock = toBlock - oldestBlock < size ? oldestBlock : toBlock - size + 1n;
     const logs = await createViemActions(rpc)
       .getLogs({ address: contract, events, fromBlock, toBlock, strict: true })
       .catch(nullIfRefused);
@@ -50,7 +53,7 @@ export async function findAddedComposeHashes(
     if (hasCreation) return { hashes: [...hashes], isComplete: true };
     toBlock = fromBlock - 1n;
   }
-  return { hashes: [...hashes], isComplete: false };
+  return { hashes: [...hashes], isComplete: oldestBlock > 0n && toBlock < oldestBlock };
 }
 
 /** Endpoints refuse a range that is too large in many ways, including timeouts. */

@@ -14,7 +14,7 @@ import type { ClusterOnChain } from "../contract.ts";
 import { fetchMeasuredFile, fetchPermissionsState } from "./askMembers.ts";
 import { examineFile } from "./examineFile.ts";
 import type { Audit, Facts, MeasuredFile, MeasuredMember, Unknown } from "./facts.ts";
-import { readContractFacts } from "./readContractFacts.ts";
+import { type ContractQuery, readContractFacts } from "./readContractFacts.ts";
 import { summarizeFacts } from "./summary.ts";
 import { findWarnings } from "./warnings.ts";
 
@@ -24,6 +24,8 @@ export type AuditSources = {
   readonly record: string;
   /** dstack's KMS contract; by default Phala Cloud's, if the chain has one. */
   readonly kms?: Address | undefined;
+  /** The recipients and signers of other clusters that may exchange private state with this one. */
+  readonly standby?: readonly string[] | undefined;
 };
 
 export type AuditOptions = AuditSources &
@@ -36,21 +38,11 @@ export type AuditOptions = AuditSources &
   };
 
 export async function audit(options: AuditOptions): Promise<Audit> {
-  const { endpoints, cluster, otherMembers, timeoutMs } = options;
+  const { endpoints, otherMembers, timeoutMs, standby = [] } = options;
   const members = options.members.toSorted((a, b) =>
     a.name.localeCompare(b.name, "en", { numeric: true }),
   );
-  const osImages = [
-    ...members.flatMap(({ osImageHash }) => osImageHash ?? []),
-    ...productionImages.map(({ hash }) => hash),
-  ];
-  const query = {
-    contract: cluster.contract as Address,
-    newestBlock: cluster.block.number,
-    kms: options.kms ?? phalaKmsContracts[cluster.chainId],
-    composeHashes: [...members.map(({ composeHash }) => composeHash), ...options.composeHashes],
-    osImages: [...new Set(osImages)],
-  };
+  const query = buildContractQuery({ ...options, members });
   const [files, contract, anchor] = await Promise.all([
     examineFiles(members, options),
     readContractFacts(endpoints, query).catch(toUnknown),
@@ -61,12 +53,30 @@ export async function audit(options: AuditOptions): Promise<Audit> {
   );
   const arePermissionsOn = areAlwaysOn ? null : await fetchPermissionsState(members, timeoutMs);
   const facts = { members, otherMembers, files, arePermissionsOn, contract, anchor };
-  return { facts, summary: summarizeFacts(facts), warnings: findWarnings(facts) };
+  const warnings = findWarnings(facts, { standbyKeys: standby, composeHashes: [] });
+  return { facts, summary: summarizeFacts(facts), warnings };
 }
 
-function examineFiles(
+export function buildContractQuery(
+  options: Pick<AuditOptions, "cluster" | "members" | "kms" | "composeHashes">,
+): ContractQuery {
+  const { cluster, members } = options;
+  const osImages = [
+    ...members.flatMap(({ osImageHash }) => osImageHash ?? []),
+    ...productionImages.map(({ hash }) => hash),
+  ];
+  return {
+    contract: cluster.contract as Address,
+    newestBlock: cluster.block.number,
+    kms: options.kms ?? phalaKmsContracts[cluster.chainId],
+    composeHashes: [...members.map(({ composeHash }) => composeHash), ...options.composeHashes],
+    osImages: [...new Set(osImages)],
+  };
+}
+
+export function examineFiles(
   members: readonly MeasuredMember[],
-  { record, timeoutMs }: AuditOptions,
+  { record, timeoutMs }: Pick<AuditOptions, "record" | "timeoutMs">,
 ): Promise<readonly MeasuredFile[]> {
   const groups = [...Map.groupBy(members, ({ composeHash }) => composeHash)];
   return Promise.all(

@@ -1,7 +1,7 @@
 /**
  * Reads who controls the membership contract, and what it allows.
  *
- * Safety assumes: one of the endpoints is honest.
+ * Safety assumes: fewer than `quorum` endpoints give the same false response.
  */
 import * as Abi from "ox/Abi";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
@@ -13,13 +13,15 @@ import { createViemActions, nullIfLacking } from "../../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../deploy/deployment.ts";
 import { readGuardian } from "../../deploy/guardian.ts";
 import { readAllowlists } from "../../deploy/membership.ts";
-import { findAddedComposeHashes } from "./addedComposeHashes.ts";
+import { type AddedComposeHashes, findAddedComposeHashes } from "./addedComposeHashes.ts";
 import { compareWithKms } from "./compareWithKms.ts";
 import type { ContractFacts, Controller } from "./facts.ts";
 
 export type ContractQuery = {
   readonly contract: Address;
   readonly newestBlock: bigint;
+  /** Events before this block are not searched. */
+  readonly oldestBlock?: bigint;
   /** undefined if the chain's KMS contract is not known. */
   readonly kms: Address | undefined;
   /** Hashes to ask about, besides those in the contract's events. */
@@ -31,21 +33,38 @@ const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 /** The code of an account that delegates to a contract (EIP-7702). Its key still controls it. */
 const delegationPrefix = "0xef0100";
 
-/** @throws ChainError if an endpoint is unreachable, or they disagree */
+/** @throws ChainError if too few endpoints respond or agree */
 export async function readContractFacts(
   endpoints: readonly Endpoint[],
   query: ContractQuery,
+  quorum = endpoints.length,
 ): Promise<ContractFacts> {
-  const searches = await Promise.all(
-    endpoints.map((rpc) => findAddedComposeHashes(rpc, query.contract, query.newestBlock)),
-  );
+  const searches = await searchEvents(endpoints, query, quorum);
   const added = searches.flatMap(({ hashes }) => hashes);
   const composeHashes = [...new Set([...query.composeHashes, ...added])];
-  const facts = await readWithQuorum(endpoints, endpoints.length, {
+  const facts = await readWithQuorum(endpoints, quorum, {
     query: (rpc) => readFromEndpoint(rpc, { ...query, composeHashes }),
     toKey: (result) => JSON.stringify(result),
   });
   return { ...facts, hasAllComposeHashes: searches.every(({ isComplete }) => isComplete) };
+}
+
+/** @returns what the first `quorum` endpoints have found. They need not agree, because each hash is looked up afterwards. */
+async function searchEvents(
+  endpoints: readonly Endpoint[],
+  { contract, newestBlock, oldestBlock }: ContractQuery,
+  quorum: number,
+): Promise<readonly AddedComposeHashes[]> {
+  const searches: AddedComposeHashes[] = [];
+  await readWithQuorum(endpoints, quorum, {
+    async query(rpc) {
+      // A search cannot tell an endpoint that is down from one that refuses every range.
+      await rpc.call("eth_chainId", []);
+      searches.push(await findAddedComposeHashes(rpc, contract, newestBlock, oldestBlock));
+    },
+    toKey: () => "searched",
+  });
+  return [...searches];
 }
 
 async function readFromEndpoint(

@@ -10,6 +10,8 @@ type ValueRule = {
   readonly effect: string;
   /** The value that the remedy names. */
   readonly expected: string;
+  /** Whether the value lists other clusters' keys, which the caller may trust. */
+  readonly namesStandbys?: true;
 };
 
 export const valueRules: Readonly<Record<string, ValueRule>> = {
@@ -53,11 +55,13 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
     effect:
       "whoever has these keys can read private state, so each must be a cluster that you trust",
     expected: "",
+    namesStandbys: true,
   },
   PRIVATE_BACKUP_SIGNERS: {
     safe: /^$/,
     effect: "whoever has these keys can supply the private state of a restore",
     expected: "",
+    namesStandbys: true,
   },
   DOCKER_SOCKET: {
     safe: /^$/,
@@ -88,6 +92,6 @@ export function readSettings(fields: AppComposeFields, values: ClusterValues): S
   };
 }
 
-function splitList(text: string): readonly string[] {
+export function splitList(text: string): readonly string[] {
   return text.split(/[,\n]/).flatMap((entry) => entry.trim() || []);
 }

@@ -12,19 +12,30 @@ import type {
   Topic,
   Warning,
 } from "./facts.ts";
-import { valueRules } from "./settings.ts";
+import { splitList, valueRules } from "./settings.ts";
 import { listNames } from "./summary.ts";
 
 type Members = readonly MeasuredMember[];
 
-export function findWarnings(facts: Facts): readonly Warning[] {
+/** What the caller has reviewed, and trusts. */
+export type Trusted = {
+  /** In lower case. */
+  readonly standbyKeys: readonly string[];
+  /** These need no record of their release, and the contract may allow them before a member runs them. */
+  readonly composeHashes: readonly string[];
+};
+
+export function findWarnings(
+  facts: Facts,
+  trusted: Trusted = { standbyKeys: [], composeHashes: [] },
+): readonly Warning[] {
   const { members, otherMembers, files, contract } = facts;
   const warnings = [
     ...warnIf(otherMembers.length > 0, "members", {
       found: `there is no valid quote of ${otherMembers.join(", ")}, so this covers only the others`,
       remedy: "fix or replace them",
     }),
-    ...files.flatMap(checkFile),
+    ...files.flatMap((file) => checkFile(file, trusted)),
     ...checkPermissions(facts),
     ...checkMemberImages(members),
     ...checkSharedMachines(members),
@@ -33,30 +44,41 @@ export function findWarnings(facts: Facts): readonly Warning[] {
           found: `its owner and its lists are unknown: ${contract.unknown}`,
           remedy: "try again, or use other RPC endpoints",
         })
-      : checkContract(contract, members)),
+      : checkContract(withoutTrustedHashes(contract, trusted), members)),
   ];
   // The two files of an upgrade mostly have the same weaknesses.
   return [...new Map(warnings.map((warning) => [warning.found, warning])).values()];
+}
+
+function withoutTrustedHashes(contract: ContractFacts, trusted: Trusted): ContractFacts {
+  const composeHashes = contract.composeHashes.filter(
+    (hash) => !trusted.composeHashes.includes(hash),
+  );
+  return { ...contract, composeHashes };
 }
 
 function warnIf(isWeak: boolean, topic: Topic, text: Omit<Warning, "topic">): readonly Warning[] {
   return isWeak ? [{ topic, ...text }] : [];
 }
 
-function checkFile({ members, content }: MeasuredFile): readonly Warning[] {
+function checkFile(
+  { composeHash, members, content }: MeasuredFile,
+  trusted: Trusted,
+): readonly Warning[] {
   const file = `the measured file of ${members.join(", ")}`;
   if ("unknown" in content) {
     const found = `${file} is unknown: ${content.unknown}`;
     return [{ topic: "release", found, remedy: "upgrade to the file that `deploy` writes" }];
   }
   const { release, services, settings } = content;
+  const needsNoRecord = "unknown" in release && trusted.composeHashes.includes(composeHash);
   return [
-    ...checkRelease(file, release),
+    ...(needsNoRecord ? [] : checkRelease(file, release)),
     ...warnIf(services.length > 0, "services", {
       found: `no release covers ${services.map(({ name }) => name).join(", ")}, and any service in a CVM may reach the node's keys`,
       remedy: "review their images and settings at /@cluster/app-compose",
     }),
-    ...checkSettings(settings),
+    ...checkSettings(settings, trusted),
   ];
 }
 
@@ -73,13 +95,15 @@ function checkRelease(file: string, release: FileFacts["release"]): readonly War
   });
 }
 
-function checkSettings(settings: Settings): readonly Warning[] {
+function checkSettings(settings: Settings, { standbyKeys }: Trusted): readonly Warning[] {
   const { hasPublicLogs, hasAnchors, rpcQuorum, weakValues } = settings;
+  const areTrusted = (keys = "") =>
+    splitList(keys).every((key) => standbyKeys.includes(key.toLowerCase()));
   return [
-    ...Object.entries(valueRules).flatMap(([name, { effect, expected }]) =>
-      warnIf(name in weakValues, "values", {
+    ...Object.entries(valueRules).flatMap(([name, { effect, expected, namesStandbys }]) =>
+      warnIf(name in weakValues && !(namesStandbys && areTrusted(weakValues[name])), "values", {
         found: `with ${name}=${weakValues[name]}, ${effect}`,
-        remedy: `deploy with ${name}=${expected}`,
+        remedy: `deploy with ${name}=${expected}${namesStandbys ? ", or verify each cluster and pass its key with --standby" : ""}`,
       }),
     ),
     ...warnIf(hasPublicLogs, "values", {

@@ -41,3 +41,15 @@ test.each([
     expect(result.isComplete).toBe(isComplete);
   },
 );
+
+test.each([
+  [999_900n, true],
+  [990_001n, false],
+])(
+  "a search that ends at block %i is complete with ranges of 10 blocks: %s",
+  async (oldestBlock, isComplete) => {
+    const endpoint = createEndpoint({ rangeMax: 10 });
+    const result = await findAddedComposeHashes(endpoint, contract, 1_000_000n, oldestBlock);
+    expect(result).toEqual({ hashes: [word(0xc2)], isComplete });
+  },
+);

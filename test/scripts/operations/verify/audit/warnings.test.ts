@@ -145,3 +145,24 @@ test("permissions that are off are reported even if the measured file is unknown
   const warnings = findWarnings(createFacts({ files: [unknownFile], arePermissionsOn: false }));
   expect(warnings.map(({ topic }) => topic)).toEqual(["release", "permissions"]);
 });
+
+test("a standby is no weakness only if the caller trusts each of its keys", () => {
+  const weakValues = { PRIVATE_BACKUP_RECIPIENTS: "age1a, age1b", PRIVATE_BACKUP_SIGNERS: "5B" };
+  const find = (...standbyKeys: string[]) =>
+    findWarnings(createFacts({ settings: { weakValues } }), { standbyKeys, composeHashes: [] });
+  expect(find()).toHaveLength(2);
+  expect(find("age1a", "5b")).toMatchObject([{ found: expect.stringContaining("RECIPIENTS") }]);
+  expect(find("age1a", "age1b", "5b")).toEqual([]);
+});
+
+test("a trusted compose hash needs no record and no member, but its settings still count", () => {
+  const facts = createFacts({
+    file: { release: { unknown: "the record is empty" } },
+    contract: { composeHashes: ["0xc1", "0xc2"] },
+    settings: { hasAnchors: false },
+  });
+  const find = (...composeHashes: string[]) =>
+    findWarnings(facts, { standbyKeys: [], composeHashes }).map(({ topic }) => topic);
+  expect(find()).toEqual(["release", "anchor", "compose hash"]);
+  expect(find("0xc1", "0xc2")).toEqual(["anchor"]);
+});

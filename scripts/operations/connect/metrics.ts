@@ -1,0 +1,118 @@
+/**
+ * `connect --metrics`: offers each member's metrics at a path of its own, and lists these for Prometheus's HTTP service
+ * discovery.
+ *
+ * Metrics matter most when a member or the cluster is unhealthy. So a member only has to prove that its TLS key belongs
+ * to its enclave, and no quorum has to pass. A path never leads to another member.
+ */
+import { createServer, type IncomingMessage, type Server } from "node:http";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { get } from "../../clusterAccess/request.ts";
+import { PinMismatchError } from "../../clusterAccess/tls.ts";
+import { describeError } from "../../lib/failure.ts";
+import { printError } from "../../lib/terminal.ts";
+import type { MemberVerdict } from "../verify/examine.ts";
+import type { VerifyOptions } from "../verify/options.ts";
+import { formatRefusal, isAccepted, type Report } from "../verify/report.ts";
+import { findEnclavePin } from "../verify/survivors.ts";
+import { listen } from "./tunnel.ts";
+import {
+  chooseReverifyAfterMs,
+  createChangeLog,
+  requirePinnedContract,
+  retryMs,
+} from "./verified.ts";
+import { createVerifier } from "./verifier.ts";
+
+type Target = Pick<MemberVerdict, "wallet" | "endpoint" | "pin">;
+type Response = { readonly status: number; readonly text: string; readonly type?: string };
+
+/** Shorter than Prometheus's default timeout, so that it gets a response. */
+const scrapeTimeoutMs = 8_000;
+
+/** @throws UsageError; Error if the chain cannot be read, or the port is taken */
+export async function serveMetrics(port: number, options: VerifyOptions): Promise<Server> {
+  const verify = createVerifier(options, { isSingleRound: true });
+  const first = await verify();
+  requirePinnedContract(first);
+  if (!isAccepted(first)) printError(formatRefusal(first));
+  const logChange = createChangeLog(first);
+  let targets = selectTargets(first, []);
+  let timer = setTimeout(reverify, chooseReverifyAfterMs(first.verdict)).unref();
+  let isVerifying = false;
+
+  async function reverify(): Promise<void> {
+    if (isVerifying || !server.listening) return;
+    isVerifying = true;
+    clearTimeout(timer);
+    let waitMs = retryMs;
+    try {
+      const report = await verify();
+      logChange(report);
+      targets = selectTargets(report, targets);
+      waitMs = chooseReverifyAfterMs(report.verdict);
+    } catch (error) {
+      printError(`could not re-verify the members: ${describeError(error)}`);
+    }
+    isVerifying = false;
+    timer = setTimeout(reverify, waitMs).unref();
+  }
+
+  async function respond({ url = "", headers }: IncomingMessage): Promise<Response> {
+    const [path] = url.split("?");
+    if (path === "/readyz") return { status: 200, text: "ok\n" };
+    if (path === "/targets") return listTargets(targets, headers.host ?? "");
+    const target = targets.find(({ wallet }) => path === toMetricsPath(wallet));
+    if (target !== undefined) return await scrape(target, reverify);
+    return { status: 404, text: "expected /targets, or one of the paths that it lists\n" };
+  }
+
+  const server = createServer(async (request, response) => {
+    const { status, text, type = "text/plain; version=0.0.4" } = await respond(request);
+    response.writeHead(status, { "content-type": type }).end(text);
+  });
+  await listen(server, port);
+  return server;
+}
+
+/** A member that does not respond keeps its key, so that it is scraped as soon as it is back. */
+function selectTargets({ verdict }: Report, previous: readonly Target[]): readonly Target[] {
+  return verdict.members.map((member) => {
+    const { wallet, endpoint, answers: hasResponded } = member;
+    const known = previous.find((target) => target.wallet === wallet)?.pin ?? null;
+    return { wallet, endpoint, pin: hasResponded ? findEnclavePin(member) : known };
+  });
+}
+
+/** @param address this server's host and port, as Prometheus has reached it */
+function listTargets(targets: readonly Target[], address: string): Response {
+  const groups = targets.map(({ wallet, endpoint }) => ({
+    targets: [address],
+    labels: {
+      __metrics_path__: toMetricsPath(wallet),
+      instance: URL.parse(endpoint)?.host ?? wallet,
+      // Hosts choose the endpoints, so two members may have the same.
+      wallet,
+    },
+  }));
+  return { status: 200, text: JSON.stringify(groups), type: "application/json" };
+}
+
+function toMetricsPath(wallet: string): string {
+  return `/members/${wallet}/metrics`;
+}
+
+async function scrape({ endpoint, pin }: Target, onRestart: () => unknown): Promise<Response> {
+  const fail = (reason: string) => ({
+    status: 502,
+    text: `${printable(`${endpoint}: ${reason}`)}\n`,
+  });
+  if (pin === null) return fail("it has not passed verification with an attested TLS key");
+  try {
+    const { status, text } = await get(new URL("/metrics", endpoint), scrapeTimeoutMs, { pin });
+    return status === 200 ? { status, text } : fail(`status ${status}`);
+  } catch (error) {
+    if (error instanceof PinMismatchError) onRestart();
+    return fail(describeError(error));
+  }
+}

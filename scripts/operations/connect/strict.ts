@@ -1,0 +1,171 @@
+/**
+ * `connect --strict`: the audit of `verify --strict`, repeated with each verification.
+ *
+ * An outage is not a weakness. So this remembers each fact that it has found out, and uses it while the member or the
+ * chain that supplied it is unreachable.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { describeError } from "../../lib/failure.ts";
+import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { printError } from "../../lib/terminal.ts";
+import type { Bytes32 } from "../deploy/deployment.ts";
+import { type AuditSources, buildContractQuery, examineFiles } from "../verify/audit/audit.ts";
+import type {
+  ContractFacts,
+  MeasuredFile,
+  MeasuredMember,
+  Warning,
+} from "../verify/audit/facts.ts";
+import { readContractFacts } from "../verify/audit/readContractFacts.ts";
+import { findWarnings } from "../verify/audit/warnings.ts";
+import { simulatedAudit, toMeasured } from "../verify/auditCluster.ts";
+import type { VerifyOptions } from "../verify/options.ts";
+import type { Report } from "../verify/report.ts";
+import { chooseRpcQuorum } from "./rpcQuorum.ts";
+
+/** @throws ChainError only if it has never read the contract's facts */
+export type StrictCheck = (report: Report) => Promise<StrictVerdict>;
+
+type StrictVerdict = {
+  /** Why the cluster is refused, on several lines; null if it has no weakness. */
+  readonly refusal: string | null;
+  /** False if the contract's facts were due to be read again, and that has not succeeded yet. */
+  readonly isCurrent: boolean;
+};
+
+/** How old the contract's facts may be. Both are a little shorter than the time between two verifications. */
+const factsMsMax = { strong: 240_000, weak: 25_000 };
+/** A slower read goes on in the background, because clients may be waiting for a restarted member. */
+const readWaitMs = 3_000;
+/** Each search for events repeats this many blocks, which an endpoint may have lacked, or the chain replaced. */
+const overlapBlocks = 30n;
+
+export function createStrictCheck(options: VerifyOptions, sources: AuditSources): StrictCheck {
+  const trusted = {
+    standbyKeys: sources.standby ?? [],
+    composeHashes: options.composeHash.map((hash): Bytes32 => `0x${hash}`),
+  };
+  const measured = new Map<string, MeasuredMember>();
+  const contents = new Map<Bytes32, MeasuredFile["content"]>();
+  const readFacts = createFactsReader(options, sources);
+  let isWeak = false;
+  let hasPassed = false;
+
+  /** The contract's members as they last passed verification. */
+  function recallMembers(report: Report): readonly MeasuredMember[] {
+    const { members } = report.verdict;
+    for (const member of members)
+      if (member.passes) measured.set(member.wallet, toMeasured(member, report));
+    return members.flatMap(({ wallet }) => measured.get(wallet) ?? []);
+  }
+
+  /** A file cannot change, because its hash is in the quote. */
+  async function recallFiles(members: readonly MeasuredMember[]): Promise<readonly MeasuredFile[]> {
+    const unknown = members.filter(
+      ({ composeHash }) => !("settings" in Object(contents.get(composeHash))),
+    );
+    for (const file of await examineFiles(unknown, { ...sources, timeoutMs: options.timeoutMs }))
+      contents.set(file.composeHash, file.content);
+    return [...contents].flatMap(([composeHash, content]) => {
+      const names = members.flatMap((each) => (each.composeHash === composeHash ? each.name : []));
+      return names.length === 0 ? [] : { composeHash, members: names, content };
+    });
+  }
+
+  return async (report) => {
+    if (options.root === "dev")
+      return { refusal: formatWeaknesses(simulatedAudit.warnings), isCurrent: true };
+    const members = recallMembers(report);
+    const [files, { facts, isCurrent }] = await Promise.all([
+      recallFiles(members),
+      readFacts(report, members, isWeak ? factsMsMax.weak : factsMsMax.strong),
+    ]);
+    const contract = { ...(hasPassed ? withoutRotation(facts) : facts), hasAllComposeHashes: true };
+    const warnings = findWarnings(
+      { members, otherMembers: [], files, arePermissionsOn: null, contract, anchor: null },
+      trusted,
+    );
+    isWeak = warnings.length > 0;
+    hasPassed ||= !isWeak;
+    return { refusal: isWeak ? formatWeaknesses(warnings) : null, isCurrent };
+  };
+}
+
+/** The KMS decides when its root changes, and a cluster needs days to follow if a timelock owns it. */
+function withoutRotation(facts: ContractFacts): ContractFacts {
+  const kmsRoots = facts.kmsRoots.filter(({ standing }) =>
+    ["foreign", "unknown"].includes(standing),
+  );
+  return { ...facts, kmsRoots };
+}
+
+function formatWeaknesses(warnings: readonly Warning[]): string {
+  const lines = warnings.map(({ topic, found, remedy }) => `  ${topic}: ${found}; ${remedy}`);
+  const hint = warnings.some(({ topic }) => topic === "release")
+    ? [
+        "Without a record of releases, name each file that passes `verify --strict` with --compose-hash.",
+      ]
+    : [];
+  return ["--strict refuses this cluster:", ...lines, ...hint].map(printable).join("\n");
+}
+
+type Reading = {
+  readonly facts: ContractFacts;
+  readonly block: bigint;
+  readonly atMs: number;
+  /** What the members ran at that time. */
+  readonly measurements: string;
+};
+
+/** Reads the contract's facts when they are old, or a member runs something else. Only new blocks are searched again. */
+function createFactsReader(options: VerifyOptions, sources: AuditSources) {
+  let last: Reading | null = null;
+  let reading: Promise<Reading> | null = null;
+
+  async function read({ target, verdict }: Report, members: readonly MeasuredMember[]) {
+    const { cluster } = verdict;
+    const composeHashes = last?.facts.composeHashes ?? [];
+    const query = buildContractQuery({ ...sources, cluster, members, composeHashes });
+    const oldestBlock =
+      last !== null && last.block > overlapBlocks ? last.block - overlapBlocks : 0n;
+    const endpoints = target.endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
+    const quorum = chooseRpcQuorum(options, endpoints.length);
+    const facts = await readContractFacts(endpoints, { ...query, oldestBlock }, quorum);
+    if (!facts.hasAllComposeHashes && last?.facts.hasAllComposeHashes !== false) {
+      printError(
+        "warning: the RPC endpoints limit the search for events, so --strict may miss a compose hash that was allowed earlier; run `verify --strict` with an endpoint that returns all events",
+      );
+    }
+    const measurements = listMeasurements(members);
+    last = { facts, block: cluster.block.number, atMs: performance.now(), measurements };
+    return last;
+  }
+
+  return async (report: Report, members: readonly MeasuredMember[], ageMsMax: number) => {
+    const known = last;
+    if (known !== null) {
+      const isRecent = performance.now() - known.atMs < ageMsMax;
+      const isCurrent = isRecent && known.measurements === listMeasurements(members);
+      if (isCurrent || report.verdict.cluster.isLastView) return { facts: known.facts, isCurrent };
+    }
+    reading ??= read(report, members).finally(() => {
+      reading = null;
+    });
+    if (known === null) return { facts: (await reading).facts, isCurrent: true };
+    const result = await Promise.race([
+      reading.catch(logFailure),
+      pause(readWaitMs, null, { ref: false }),
+    ]);
+    return { facts: (result ?? known).facts, isCurrent: result !== null };
+  };
+}
+
+function listMeasurements(members: readonly MeasuredMember[]): string {
+  return members.map((each) => `${each.composeHash} ${each.osImageHash} ${each.kmsRoot}`).join();
+}
+
+function logFailure(error: unknown): null {
+  printError(`--strict keeps its last result: ${printable(describeError(error))}`);
+  return null;
+}

@@ -1,0 +1,75 @@
+/** `connect` serves its clients while RPC providers fail, in the production shape. */
+import { afterEach, expect, test } from "vitest";
+import { get } from "../../scripts/clusterAccess/request.ts";
+import { leaderPosition, setProvider, useCluster } from "../support/cluster.ts";
+import { startConnect } from "../support/connect.ts";
+import { patienceMs } from "../support/patience.ts";
+import { serveHttp } from "../support/servers.ts";
+
+const cluster = useCluster({ production: true });
+const positions = [0, 1, 2];
+const connect = (args: readonly string[] = [], env = {}) =>
+  startConnect(["--root", "dev", "--data-dir", cluster.layout.dataDir, ...args], { env });
+
+afterEach(async () => {
+  for (const number of [1, 2, 3]) await setProvider(cluster, number, "healthy");
+});
+
+/** @returns how many members serve six new connections */
+async function countReachable(url: string): Promise<number> {
+  const wallets = new Set<string>();
+  for (let count = 0; count < 6; count += 1) {
+    const response = await get(`${url}/status`, patienceMs).catch(() => null);
+    if (response?.status === 200) wallets.add(JSON.parse(response.text).node.wallet);
+  }
+  return wallets.size;
+}
+
+async function restart(position: number): Promise<void> {
+  await cluster.kill(position, "SIGKILL");
+  await cluster.restart(position);
+  await cluster.waitUntilServing(patienceMs);
+}
+
+test.each(["503", "hangs"] as const)(
+  "connect starts, and verifies a restarted member, while the first provider of three fails: %s",
+  async (behaviour) => {
+    await setProvider(cluster, 1, behaviour);
+    const { url } = await connect();
+    await restart(2);
+    await expect.poll(() => countReachable(url)).toBe(3);
+  },
+);
+
+test.each(["503", "hangs"] as const)(
+  "connect follows a rolling restart while all providers fail: %s",
+  async (behaviour) => {
+    const { url, output } = await connect();
+    await expect.poll(() => countReachable(url)).toBe(3);
+    for (const number of [1, 2, 3]) await setProvider(cluster, number, behaviour);
+    for (const position of positions) {
+      await restart(position);
+      await expect.poll(() => countReachable(url)).toBe(3);
+    }
+    expect(output()).toMatch(/Using the last view of the contract for up to \d+ minutes/);
+  },
+  300_000,
+);
+
+test("connect fills in its key, and follows an election that only the members can read", async () => {
+  const key = "a-key-that-is-secret";
+  let isDown = false;
+  const provider = await serveHttp(async (request, response) => {
+    if (isDown || request.url !== `/${key}`) return void response.writeHead(401).end(request.url);
+    const body = Buffer.concat(await request.toArray());
+    const headers = { "content-type": "application/json" };
+    response.end(await (await fetch(cluster.rpcUrl, { method: "POST", headers, body })).text());
+  });
+  const { url, output } = await connect(["--rpc", `${provider}/{key}`], { RPC_KEYS: key });
+  await expect.poll(() => countReachable(url)).toBe(3);
+  isDown = true;
+  await restart(await leaderPosition(cluster));
+  await expect.poll(() => countReachable(url)).toBe(3);
+  expect(output()).toContain("status 401");
+  expect(output()).not.toContain(key);
+});
