@@ -17,6 +17,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
           description: Its machine, its process or its network is down. The others keep serving while they are a majority.
+      - alert: PeerMissing
+        # Every member connects to every other one. This also fires if only the link between two of them is broken.
+        expr: >-
+          dstack_cluster_members - 1 - on (job, instance)
+          (sum by (job, instance) (etcd_network_active_peers) or on (job, instance) 0 * dstack_cluster_members) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Members that {{ $labels.instance }} is not connected to: {{ $value }}"
+          description: Its /members shows which. Restart no other member until all are connected again.
+      - alert: MemberLagging
+        # Members are scraped at different moments, so each is compared with where the cluster was a minute earlier.
+        expr: >-
+          max by (job) (etcd_server_proposals_committed_total offset 1m)
+          - on (job) group_right () etcd_server_proposals_applied_total > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is more than a minute behind the cluster"
+          description: Its disk or its network is too slow, or it is cut off or fetching a snapshot. Its /health and its log say which.
+      - alert: NoTargets
+        # If `connect --metrics` is down when Prometheus starts, there is no target that could fail.
+        expr: absent(up{job="dstack-cluster"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus knows no member of the cluster
+          description: Start `dstack-cluster connect --metrics`, or read its log.
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 1m

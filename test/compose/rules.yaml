@@ -256,3 +256,38 @@ tests:
             exp_annotations:
               summary: The clock of node1 is off by 2m 0s
               description: /health?verbose shows which time source disagrees. Fix the machine's time source before you restart the node.
+  - interval: 15s
+    input_series:
+      # A busy cluster: node2 is scraped a moment before node1, and node3 stands still for five minutes.
+      - { series: 'etcd_server_proposals_committed_total{job="a",instance="node1"}', values: "9000+9000x60" }
+      - { series: 'etcd_server_proposals_applied_total{job="a",instance="node2"}', values: "0+9000x60" }
+      - { series: 'etcd_server_proposals_applied_total{job="a",instance="node3"}', values: "0x19 180000+9000x40" }
+      - { series: 'dstack_cluster_members{job="a",instance="node1"}', values: "3x60" }
+      - { series: 'etcd_network_active_peers{job="a",instance="node1",Remote="2"}', values: "1x60" }
+      - { series: 'etcd_network_active_peers{job="a",instance="node1",Remote="3"}', values: "0x19 1x40" }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: MemberLagging, exp_alerts: [] }
+      - eval_time: 4m
+        alertname: MemberLagging
+        exp_alerts:
+          - exp_labels: { severity: warning, job: a, instance: node3 }
+            exp_annotations:
+              summary: node3 is more than a minute behind the cluster
+              description: Its disk or its network is too slow, or it is cut off or fetching a snapshot. Its /health and its log say which.
+      - { eval_time: 6m, alertname: MemberLagging, exp_alerts: [] }
+      - { eval_time: 45s, alertname: PeerMissing, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: PeerMissing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: a, instance: node1 }
+            exp_annotations:
+              summary: "Members that node1 is not connected to: 1"
+              description: Its /members shows which. Restart no other member until all are connected again.
+      - { eval_time: 6m, alertname: PeerMissing, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: NoTargets
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dstack-cluster }
+            exp_annotations:
+              summary: Prometheus knows no member of the cluster
+              description: Start `dstack-cluster connect --metrics`, or read its log.
