@@ -1,6 +1,5 @@
 /** `connect` serves its clients while RPC providers fail, in the production shape. */
 import { afterEach, expect, test } from "vitest";
-import { get } from "../../scripts/clusterAccess/request.ts";
 import { leaderPosition, setProvider, useCluster } from "../support/cluster.ts";
 import { startConnect } from "../support/connect.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -19,8 +18,9 @@ afterEach(async () => {
 async function countReachable(url: string): Promise<number> {
   const wallets = new Set<string>();
   for (let count = 0; count < 6; count += 1) {
-    const response = await get(`${url}/status`, patienceMs).catch(() => null);
-    if (response?.status === 200) wallets.add(JSON.parse(response.text).node.wallet);
+    const request = { headers: { connection: "close" } };
+    const response = await fetch(`${url}/status`, request).catch(() => null);
+    if (response?.ok) wallets.add(JSON.parse(await response.text()).node.wallet);
   }
   return wallets.size;
 }
