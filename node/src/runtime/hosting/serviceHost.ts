@@ -4,7 +4,7 @@ import { describe } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import type { Host } from "../../framework/command.ts";
 import { concealError } from "../../framework/privateTables.ts";
-import { EtcdError, errors } from "../../stateMachine/etcd/errors.ts";
+import { EtcdError, errors, isDenial } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
 
@@ -71,11 +71,12 @@ export function reportServiceFailure(
   log.error({ service, what, reason: describe(error) }, "a service failed: nothing was written");
 }
 
-/** A full store is not the service's fault, and is logged separately. */
-function isStoreFull(error: unknown): boolean {
+/** Neither a caller without permission nor a full store is the service's fault. A full store is logged separately. */
+function isStoreRefusal(error: unknown): boolean {
   try {
+    if (!(error instanceof EtcdError)) return false;
     // The error for the limit on private keys begins in the same way.
-    return error instanceof EtcdError && error.message.startsWith(errors.noSpace[0]);
+    return isDenial(error) || error.message.startsWith(errors.noSpace[0]);
   } catch {
     // A service may throw an object that throws when it is examined.
     return false;
@@ -107,7 +108,7 @@ export function createServiceHost({
     nowMs: createProcessorClock(),
     runInServiceScope: runWithServiceDeadline,
     onFailure(service, what, error) {
-      if (!isStoreFull(error)) reportServiceFailure({ log, count }, { service, what, error });
+      if (!isStoreRefusal(error)) reportServiceFailure({ log, count }, { service, what, error });
     },
     onDuration(service, what, ms) {
       const command = `${service} ${what}`;

@@ -35,7 +35,11 @@ const rows = service("rows", { rows: table(z.string()) })
   });
 
 /** A leader, and a follower that only applies the log. */
-function createLeaderAndFollower(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFINITY) {
+function createLeaderAndFollower(
+  deadlineMs: () => number,
+  quotaBytes = Number.POSITIVE_INFINITY,
+  rootPassword: string | null = null,
+) {
   const noted: unknown[] = [];
   const host = createServiceHost({
     url: "http://leader.test",
@@ -48,7 +52,7 @@ function createLeaderAndFollower(deadlineMs: () => number, quotaBytes = Number.P
       withDeadline(deadlineMs(), run),
     );
   const handlers = createHandlers([rows], { ...host, runInServiceScope: within });
-  const leader = createStateMachine({ ...storeOptions, handlers, quotaBytes });
+  const leader = createStateMachine({ ...storeOptions, handlers, quotaBytes, rootPassword });
   const follower = createStateMachine(storeOptions);
   let index = 1;
   return {
@@ -87,6 +91,12 @@ test("a full store is not logged or counted as a failure of the service", () => 
   const { carryOut, noted } = createLeaderAndFollower(() => 60_000, 1);
   const outcomes = ["a", "b"].map((row) => carryOut("POST /row", row));
   expect(JSON.stringify(outcomes[1])).toContain("database space exceeded");
+  expect(noted).toEqual([]);
+});
+
+test("a caller without permission is not logged or counted as a failure of the service", () => {
+  const { carryOut, noted } = createLeaderAndFollower(() => 60_000, Number.POSITIVE_INFINITY, "");
+  expect(JSON.stringify(carryOut("POST /row", "a"))).toContain("user name is empty");
   expect(noted).toEqual([]);
 });
 
