@@ -90,7 +90,33 @@ test("--round-trip measures five loads with each round trip", async () => {
   }
 });
 
+test("--production runs every load through sidecars, and names its shape", async () => {
+  const args = ["--seconds", "1", "--warm-up", "1", "--connections", "4"];
+  const { code, output } = await bench("--production", ...args);
+
+  expect(code, output).toBe(0);
+  expect(output).toContain("production shape: attested TLS");
+  const file = /written to (.*\.json)/.exec(output)?.[1] ?? "";
+  const { options, measurements } = JSON.parse(readFileSync(file, "utf8"));
+  rmSync(file);
+  expect(options.production).toBe(true);
+  expect(measurements).toHaveLength(options.loads.length);
+  for (const { workload, perSecond, cpuMicros } of measurements) {
+    expect(perSecond, workload).toBeGreaterThan(0);
+    expect(cpuMicros.sidecars, workload).toBeGreaterThan(0);
+  }
+}, 300_000);
+
+test("--production refuses a comparison with etcd, which has another shape", async () => {
+  const { code, output } = await bench("--production", "--vs-etcd");
+  expect(output).toContain("--production cannot be compared with etcd");
+  expect(code).toBe(2);
+});
+
 test.each([
+  ["--production", "--recovery"],
+  ["--production", "--round-trip", "20"],
+  ["--production", "--scale"],
   ["--overload", "--vs-etcd"],
   ["--overload", "--recovery"],
   ["--recovery", "--failovers", "1"],
