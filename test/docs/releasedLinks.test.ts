@@ -28,6 +28,16 @@ const references = [
   ["docs/services.md", "0.3.0", "## Write it"],
   ["docs/store.md", "0.3.0", "[permissions](access.md)"],
   ["docs/store.md", "0.3.0", "STORE_MEMORY_QUOTA"],
+  ["docs/access.md", "0.4.0", "## Passwords"],
+  ["docs/backup.md", "0.4.0", "BACKUP_S3_URL"],
+  ["docs/deployments.md", "0.4.0", "### Projects in JSON"],
+  ["docs/dstack.md", "0.4.0", "## Step by step"],
+  ["docs/dstack.md", "0.4.0", "## What is checked"],
+  ["docs/governance.md", "0.4.0", "deploy --governed"],
+  ["docs/kms-rotation.md", "0.4.0", "## Rotate the app's key"],
+  ["docs/private-state.md", "0.4.0", "## Backups"],
+  ["docs/private-state.md", "0.4.0", "PRIVATE_BACKUP_RECIPIENTS"],
+  ["docs/troubleshooting.md", "0.4.0", "### A member is permanently lost"],
 ] as const;
 
 test.each(references)("%s, which %s names, leads to %j", (page, _release, fact) => {

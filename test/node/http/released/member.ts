@@ -6,6 +6,7 @@ import {
 } from "../../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
+import { createPrivateSeal } from "../../../../node/src/runtime/backup/privateSeal.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { summaries } from "../../../../node/src/services/load.ts";
 import { aliases, services } from "../../../../node/src/services/registry.ts";
@@ -43,5 +44,10 @@ export async function createMember({ setup, rows }: Recording) {
   const getServiceContext: NodeApi["getServiceContext"] = (definition) =>
     other.at(definition as never, other.cluster.members[0] ?? "", async () => "0x00");
   const options = fixture({ ...nodeSamples, store, getServiceContext, timeMs: () => timeMs });
-  return createApp({ ...options, summaries, listCertificates: () => [] });
+  const secrets = {
+    current: async () => ({ secret: "5e".repeat(32), generation: 0 }),
+    former: async () => [],
+  };
+  const privateSeal = createPrivateSeal({ secrets, recipients: [], signers: [] });
+  return createApp({ ...options, summaries, privateSeal, listCertificates: () => [] });
 }

@@ -3,7 +3,12 @@
  * these samples against the runtime's types, so a field cannot leave a type without leaving its sample too.
  */
 import { hash as toHash } from "../../../../node/src/consensus/state/ids.ts";
-import type { MemberStatus, NodeApi, PeerStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type {
+  MemberStatus,
+  NodeApi,
+  NodeStatus,
+  PeerStatus,
+} from "../../../../node/src/runtime/nodeApi.ts";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import { keyProof, live, proof, receipt, status } from "../fixture.ts";
 
@@ -51,9 +56,27 @@ const collateral = {
 const signatures = [{ slot: 0, wallet: "0x11", signature: "0x55" }] as const;
 const calls = { underWay: 0, allowed: 256 };
 const latency = { count: 1, medianMs: 1, p99Ms: 1 };
+const fullStatus: NodeStatus = {
+  ...status,
+  node: { ...status.node, appEpoch: 0 },
+  anchor: { index: 1 },
+  backup: { ...status.backup, incomplete: null, pruneFailure: null },
+};
+/** The node passes this file on as it is. */
+const appCompose = {
+  manifest_version: 2,
+  name: "",
+  runner: "docker-compose",
+  docker_compose_file: "",
+  kms_enabled: true,
+  gateway_enabled: true,
+  public_logs: false,
+  public_sysinfo: false,
+  public_tcbinfo: true,
+};
 
 export const nodeSamples: Partial<NodeApi> = {
-  status: () => ({ ...status, anchor: { index: 1 } }),
+  status: () => fullStatus,
   members: () => [member],
   peers: () => [peer],
   leaderHeardAgoMs: () => 1,
@@ -66,7 +89,9 @@ export const nodeSamples: Partial<NodeApi> = {
   transactions: () => [{ call: "register", outcome: "mined", hash, endedMs: 1 }],
   live: () => ({
     ...live,
-    status: { ...status, anchor: { index: 1 } },
+    status: fullStatus,
+    contract: live.contract && { ...live.contract, grants: [{ user: wallet, role: "root" }] },
+    failingEffects: [],
     members: [member],
     peers: [peer],
     mandates: [
@@ -97,7 +122,7 @@ export const nodeSamples: Partial<NodeApi> = {
     entries: [
       {
         index: 1,
-        term: 1,
+        term: status.term ?? 0,
         time: 1,
         kind: "command",
         content: {},
@@ -114,6 +139,20 @@ export const nodeSamples: Partial<NodeApi> = {
     proof: { ...keyProof.proof, siblings: [hash], neighbour: { keyHash: hash, recordHash: hash } },
     certified: { ...keyProof.certified, signatures },
   }),
+  filesHealth: () => ({
+    ok: true,
+    damagedValues: 0,
+    missingValues: 0,
+    uncheckedBytes: 0,
+    checkedAgoMs: 1,
+    repairedValues: 0,
+  }),
+  failingEffects: () => [],
+  effects: async () => ({
+    effects: [],
+    wallets: [{ service: "jobs", address: wallet, balance: "0", pending: [] }],
+  }),
+  appCompose: () => JSON.stringify(appCompose),
   dependencyStatuses: async () => [
     { part: "chain", ok: true, since: "", checked: "", affects: "" },
   ],
