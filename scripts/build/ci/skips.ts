@@ -47,6 +47,7 @@ const withoutQuotes: readonly AllowedSkip[] = [
 
 const withoutHistory: readonly AllowedSkip[] = [
   "test/cluster/rollingUpdate.test.ts",
+  "test/cluster/sidecarUpgrade.test.ts",
   "test/node/services/earlierFormats.test.ts",
 ].map((path) => ({ path, reason: "this shallow clone lacks the commits of the releases" }));
 
