@@ -16,6 +16,7 @@
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { EtcdError, type EtcdErrorName } from "../../stateMachine/etcd/errors.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
+import type { Rights } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
 import {
   type Bytes,
@@ -128,18 +129,31 @@ function withdraw(call: Call, claim: Claim): void {
 }
 
 /**
- * Deletes the key of a lock, whichever entry it belongs to now. It reads first, so that a call that was held up at this
- * member does not release a lock that its client has unlocked elsewhere, and taken again.
+ * Deletes the key of a lock, whichever entry it belongs to now. It reads first, so that a call that was held up on its way
+ * to the leader does not release a lock that its client has unlocked elsewhere, and taken again.
  *
  * @returns the revision of the response
  */
 export async function unlock(call: Call, key: Bytes): Promise<number> {
-  const createRevision = await readWithRights(call, "linearizable", (_rights, { data }, at) => {
-    return versionAt(data, key, at.data)?.createRevision ?? 0;
+  const compare = await readWithRights(call, "linearizable", (rights, { data }, revisions) => {
+    // As in etcd, the permission to write is enough, but a comparison needs more.
+    if (!mayRead(rights, key)) return [];
+    const create_revision = versionAt(data, key, revisions.data)?.createRevision ?? 0;
+    return [create(schema.compare, { target: "CREATE", key, create_revision })];
   });
   requireWaiting(call);
-  const { header } = await transactIfHeld(call, { key, createRevision }, deleteOp({ key }));
+  const { header } = await transact(call, { compare, success: [deleteOp({ key })], failure: [] });
   return header?.revision ?? 0;
+}
+
+function mayRead(rights: Rights, key: Bytes): boolean {
+  try {
+    rights.requireRead(singleKey(key));
+    return true;
+  } catch (error) {
+    if (error instanceof EtcdError) return false;
+    throw error;
+  }
 }
 
 function requireWaiting({ signal }: Call): void {

@@ -30,6 +30,7 @@ import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
 import { createKeepAliveForwarder, keepAliveCommand } from "./keepAliveBatches.ts";
 import { createLeaderWait } from "./leaderWait.ts";
 import { createOwnWrites } from "./ownWrites.ts";
+import { createWakeUpDelay } from "./wakeUpDelay.ts";
 
 export type NodeApiOptions = {
   readonly nodeState: NodeState;
@@ -66,13 +67,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     }
     throw error;
   };
-  const forwardKeepAlive = buildKeepAliveForwarder(options);
-  const ownWrites = createOwnWrites();
-  const execute = (request: Request, forwardOptions: ForwardOptions) =>
-    executeOrForward(options, request, forwardOptions).then((result) => {
-      ownWrites.record(request, result);
-      return result;
-    });
+  const writer = createWriter(options);
   const throttle = createThrottle();
   /**
    * An uncommitted read includes all entries that this node holds. After a restart there may be thousands of them, all
@@ -82,13 +77,8 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     throttle(() => queryUncommitted(options, query));
   return {
     store: {
-      executeRequest(request, signal) {
-        if (signal.aborted) return Promise.reject(overloaded("the request expired in the queue"));
-        const { caller, service, command } = request;
-        const fullRequest = { caller, service, command, idempotencyKey: null };
-        const forwardAs = service === keepAliveCommand ? forwardKeepAlive : undefined;
-        return execute(fullRequest, { forward: true, signal, forwardAs }).catch(countFailure);
-      },
+      executeRequest: (request, signal) =>
+        writer.executeRequest(request, signal).catch(countFailure),
       async read(consistency, read, { waitsForLeader } = { waitsForLeader: true }) {
         if (consistency === "uncommitted") {
           return readUncommitted((store, moment, lookup) => read(store, moment, lookup));
@@ -97,14 +87,14 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
         const member = await (waitsForLeader ? catchUp() : catchUpOnce());
         return member.replicated.read(read);
       },
-      waitForOwnWrites: () => ownWrites.waitUntilApplied(requireCaughtUp(nodeState)),
+      waitForOwnWrites: () => writer.ownWrites.waitUntilApplied(requireCaughtUp(nodeState)),
       subscribe: (listener) => requireCaughtUp(nodeState).replicated.subscribe(listener),
       leaseEndMs: (lease) => requireCaughtUp(nodeState).leaseEndMs(lease),
       size: () => requireCaughtUp(nodeState).replicated.size(),
       copy: async () => refuseDuringRestore(requireCaughtUp(nodeState)).replicated.copy(),
     },
     command(request, forward, client) {
-      const attempt = (signal?: CallSignal) => execute(request, { forward, signal });
+      const attempt = (signal?: CallSignal) => writer.execute(request, { forward, signal });
       const kind = request.idempotencyKey === null ? "write" : "repeatable-write";
       return (forward ? waitForLeader({ kind, attempt, client }) : attempt()).catch(countFailure);
     },
@@ -157,6 +147,32 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     appSecret: options.appSecret,
     metrics: options.metrics,
   };
+}
+
+function createWriter(options: NodeApiOptions) {
+  const forwardKeepAlive = buildKeepAliveForwarder(options);
+  const ownWrites = createOwnWrites();
+  const getWakeUpDelay = createWakeUpDelay(options.nowMs);
+
+  function execute(request: Request, forwardOptions: ForwardOptions): Promise<CommandResult> {
+    return executeOrForward(options, request, forwardOptions).then((result) => {
+      ownWrites.record(request, result);
+      return result;
+    });
+  }
+
+  const executeRequest: NodeApi["store"]["executeRequest"] = (request, signal) => {
+    if (signal.aborted) return Promise.reject(overloaded("the request expired in the queue"));
+    const { member } = options.nodeState;
+    const delay = member && getWakeUpDelay(member.runner.replica());
+    if (delay !== null) return delay.then(() => executeRequest(request, signal));
+    const { caller, service, command } = request;
+    const fullRequest = { caller, service, command, idempotencyKey: null };
+    const forwardAs = service === keepAliveCommand ? forwardKeepAlive : undefined;
+    return execute(fullRequest, { forward: true, signal, forwardAs });
+  };
+
+  return { ownWrites, execute, executeRequest };
 }
 
 function createMachineReports(

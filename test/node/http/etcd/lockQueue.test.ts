@@ -141,3 +141,18 @@ test("an Unlock that was frozen does not release the lock that its client has ta
   await abandoned.thaw();
   expect(await list()).toEqual(["1"]);
 });
+
+test("Unlock needs only the permission to write", async () => {
+  const { ask } = client({ store: loneStore({ rootPassword: "" }) }, "root");
+  const key = base64("work/1");
+  await ask("etcdserverpb.Auth/RoleAdd", { name: "breaker" });
+  await ask("etcdserverpb.Auth/RoleGrantPermission", {
+    name: "breaker",
+    perm: { permType: "WRITE", key },
+  });
+  await ask("etcdserverpb.Auth/UserAdd", { name: "anna", options: { no_password: true } });
+  await ask("etcdserverpb.Auth/UserGrantRole", { user: "anna", role: "breaker" });
+  await ask("etcdserverpb.KV/Put", { key });
+  await ask("v3lockpb.Lock/Unlock", { key }, { caller: "anna" });
+  expect(await ask("etcdserverpb.KV/Range", { key })).not.toHaveProperty("kvs");
+});

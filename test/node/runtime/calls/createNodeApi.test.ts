@@ -426,3 +426,25 @@ test("a serializable read waits for the writes that the follower has acknowledge
   calls.onApplied(7);
   expect(await waiting).toHaveProperty("header");
 });
+
+test("after a freeze, a write is dropped if its connection turns out to be closed", async () => {
+  const sent: string[] = [];
+  let replica = followerOfA();
+  const runner = { replica: () => replica } as Member["runner"];
+  const sendRequest: Peers["request"] = async (_to, { kind }) => {
+    sent.push(kind);
+    return committed;
+  };
+  const { store } = createApi(sendRequest, undefined, undefined, undefined, { runner });
+  await store.executeRequest(request, { aborted: false });
+  // The clock stands still here, so the replica's own time goes back instead.
+  replica = { ...replica, awakeMs: replica.awakeMs - 5_000 };
+  const closed = { aborted: false };
+  const [abandoned, awaited] = [closed, { aborted: false }].map((signal) =>
+    store.executeRequest(request, signal),
+  );
+  setImmediate(() => Object.assign(closed, { aborted: true }));
+  await expect(abandoned).rejects.toThrow("expired");
+  expect(await awaited).toMatchObject({ index: 7 });
+  expect(sent).toHaveLength(2);
+});
