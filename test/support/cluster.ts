@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, vi } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { get } from "../../scripts/clusterAccess/request.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { ClusterOptions } from "../../scripts/local/context.ts";
 import type { ProviderBehaviour } from "../../scripts/local/control/messages.ts";
@@ -59,7 +60,9 @@ export async function setProvider(
 export function leaderPosition({ nodes }: Cluster): Promise<number> {
   return vi.waitFor(async () => {
     const requested = nodes.map(({ url }) =>
-      getJson<Status>(`${url}/status`, attemptMs).catch(() => null),
+      get(`${url}/status`, attemptMs)
+        .then(({ text }) => JSON.parse(text) as Status)
+        .catch(() => null),
     );
     const terms = (await Promise.all(requested)).map((status) =>
       status?.role === "leader" ? status.term : -1,

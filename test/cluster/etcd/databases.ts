@@ -56,7 +56,10 @@ export type Members = {
 export function createDatabases(
   { binDir, user }: Programs,
   folder: string,
-  { basePort, members }: { readonly basePort: number; readonly members: Members },
+  {
+    basePort,
+    getMembers,
+  }: { readonly basePort: number; readonly getMembers: (position: number) => Members },
 ): Databases {
   const instances = ["db1", "db2"].map((name, at) => {
     const dir = join(folder, name);
@@ -79,10 +82,10 @@ export function createDatabases(
     return stdout.trim();
   }
 
-  const all = instances.map((instance): Database => {
+  const all = instances.map((instance, position): Database => {
     const configFile = join(instance.dir, "patroni.yml");
     const logFile = join(instance.dir, "patroni.log");
-    writeFileSync(configFile, JSON.stringify(createConfig(instance, binDir, members)));
+    writeFileSync(configFile, JSON.stringify(createConfig(instance, binDir, getMembers(position))));
     let patroni: number | undefined;
     const killProcesses = () => {
       if (patroni !== undefined) signal(-patroni, "SIGKILL");

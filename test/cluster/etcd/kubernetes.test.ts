@@ -2,14 +2,11 @@
  * Kubernetes' API server, controller manager and scheduler, with their state in this cluster. It is skipped unless they
  * are on the PATH: docs/kubernetes.md says where to get them.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { generateKeyPairSync } from "node:crypto";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { request } from "node:https";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
@@ -17,84 +14,28 @@ import { call } from "../../../scripts/lab/bench/gateway.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
 import { runCli } from "../../support/commandLine.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import {
+  callApi,
+  create,
+  isInstalled,
+  kill,
+  list,
+  patience,
+  prepareControlPlane,
+  start,
+  startApiServer,
+  stopControlPlane,
+} from "./controlPlane.ts";
 import { startReplacement } from "./replacement.ts";
 
-const programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
-const isInstalled =
-  programs.every((name) => spawnSync(name, ["--version"]).status === 0) &&
-  spawnSync("kubeadm", ["version"]).status === 0;
-const patience = { timeout: 240_000, interval: 250 };
-const token = "of-the-administrator";
-/** Above the ports of nodes, their links and clones, and below the chain's. */
-const apiPortOffset = 450;
 const podCount = 100;
 const configMapCount = 2_500;
-
-type List = {
-  readonly metadata: { readonly resourceVersion: string };
-  readonly items: readonly object[];
-};
-
-const running = new Map<string, ChildProcess>();
-let folder = "";
-let server = "";
-
-function start(name: (typeof programs)[number], ...args: readonly string[]): void {
-  const log = openSync(join(folder, `${name}.log`), "a");
-  running.set(name, spawn(name, args, { cwd: folder, stdio: ["ignore", log, log] }));
-}
-
-async function kill(name: string): Promise<void> {
-  const child = running.get(name);
-  running.delete(name);
-  if (child?.kill("SIGKILL")) await once(child, "exit");
-}
-
-async function callApi(path: string, body?: object): Promise<{ status: number; body: string }> {
-  const outgoing = request(`${server}${path}`, {
-    method: body === undefined ? "GET" : "POST",
-    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
-    ca: readFileSync(join(folder, "apiserver.crt")),
-  }).end(JSON.stringify(body));
-  const [response] = await once(outgoing, "response");
-  return { status: response.statusCode, body: await text(response) };
-}
-
-async function create(path: string, body: object): Promise<void> {
-  const response = await callApi(path, body);
-  expect(response.status, response.body).toBe(201);
-}
-
-async function list(path: string): Promise<List> {
-  return JSON.parse((await callApi(path)).body) as List;
-}
 
 const scheduled = async (labels = "") =>
   (await list(`/api/v1/pods?fieldSelector=spec.nodeName=machine&labelSelector=${labels}`)).items
     .length;
 const deploy = (name: string, replicas: number) =>
   create("/apis/apps/v1/namespaces/default/deployments", describeDeployment(name, replicas));
-
-async function startApiServer(urls: readonly string[]): Promise<void> {
-  const sinceMs = Date.now();
-  start(
-    "kube-apiserver",
-    `--etcd-servers=${urls.join(",")}`,
-    `--secure-port=${new URL(server).port}`,
-    "--bind-address=127.0.0.1",
-    "--advertise-address=127.0.0.1",
-    "--endpoint-reconciler-type=none",
-    "--cert-dir=.",
-    "--token-auth-file=tokens.csv",
-    "--service-account-key-file=accounts.pem",
-    "--service-account-signing-key-file=accounts.pem",
-    "--service-account-issuer=https://127.0.0.1",
-    "--service-cluster-ip-range=10.0.0.0/24",
-    "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
-  );
-  await expect.poll(async () => (await callApi("/readyz")).status, patience).toBe(200);
-  console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
-}
 
 /** Other checks fail, because there is no container runtime. kubeadm then ends before it pulls or changes anything. */
 async function runPreflight(endpoints: readonly string[]): Promise<string> {
@@ -125,10 +66,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
   const cluster = useCluster();
   const urls = () => cluster.nodes.map(({ url }) => url);
 
-  afterAll(async () => {
-    for (const name of running.keys()) await kill(name);
-    rmSync(folder, { recursive: true, force: true });
-  });
+  afterAll(stopControlPlane);
 
   test("kubeadm accepts the cluster as an external etcd, although it refuses an earlier version", async () => {
     const outdated = createServer((_request, response) => response.end('{"etcdserver": "3.5.13"}'));
@@ -142,9 +80,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
   });
 
   test("Kubernetes schedules pods while the store's leader is killed", async () => {
-    folder = mkdtempSync(join(tmpdir(), "dstack-kubernetes-"));
-    server = `https://127.0.0.1:${Number(new URL(urls()[0] ?? "").port) + apiPortOffset}`;
-    writeCredentials(folder, server);
+    prepareControlPlane(cluster);
     await startApiServer(urls());
     const common = ["--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"];
     start(
@@ -191,7 +127,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
   test("Kubernetes goes on without a restart after its store is restored into a new cluster", async () => {
     const replacement = await startReplacement();
     const { items: pods } = await list("/api/v1/pods");
-    const file = join(folder, "backup");
+    const file = join(temporaryFolder(), "backup");
     await runCli(["backup", file, "--url", urls()[0] ?? ""]);
     await deploy("later", 2);
     await expect.poll(() => scheduled(), patience).toBe(podCount + 2);
@@ -220,19 +156,6 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     expect(lease).toMatchObject({ grantedTTL: "3660" });
   });
 });
-
-function writeCredentials(folder: string, server: string): void {
-  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
-  writeFileSync(join(folder, "accounts.pem"), privateKey.export({ type: "pkcs1", format: "pem" }));
-  writeFileSync(join(folder, "tokens.csv"), `${token},admin,admin,system:masters\n`);
-  const config = {
-    clusters: [{ name: "test", cluster: { server, "certificate-authority": "apiserver.crt" } }],
-    users: [{ name: "test", user: { token } }],
-    contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
-    "current-context": "test",
-  };
-  writeFileSync(join(folder, "kubeconfig"), JSON.stringify(config));
-}
 
 /** No kubelet runs there: pods are scheduled, and stay pending. */
 const machine = {

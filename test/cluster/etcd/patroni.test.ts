@@ -1,24 +1,20 @@
 /** Patroni and PostgreSQL from Debian's packages, which keep their leader's lock in this cluster. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { call } from "../../../scripts/lab/bench/gateway.ts";
 import { startFaultCluster } from "../../scripts/commands/fault/faultCluster.ts";
 import { runScript } from "../../scripts/commands/start/command.ts";
 import { runCli } from "../../support/commandLine.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { createDatabases, type Databases, findPrograms, type Programs } from "./databases.ts";
+import { startDatabases, startLoad, waitUntilReplicated } from "./databaseLoad.ts";
+import { findPrograms } from "./databases.ts";
 import { startReplacement } from "./replacement.ts";
 
 const programs = findPrograms();
 const patience = { timeout: 90_000, interval: 200 };
 const patroni = { username: "patroni", password: "of the databases" };
 const rootLogin = { ETCDCTL_PASSWORD: "of the store" };
-/** Above the ports of nodes, their links and clones, and below the chain's. */
-const databasePorts = 450;
 
 test("a Patroni database fails over and survives a restore, with one primary and no lost writes", {
   timeout: 600_000,
@@ -29,7 +25,8 @@ test("a Patroni database fails over and survives a restore, with one primary and
   const urls = [0, 1, 2].map((position) => `http://127.0.0.1:${basePort + position}`);
   const [url = ""] = urls;
   await enablePermissions(url);
-  const databases = await startDatabases(programs, basePort);
+  const hosts = urls.map((each) => new URL(each).host);
+  const databases = await startDatabases(programs, basePort, () => ({ hosts, ...patroni }));
   const { all, query } = databases;
   await waitUntilReplicated(databases);
   await query("create table orders (number int primary key)");
@@ -114,76 +111,4 @@ async function enablePermissions(url: string): Promise<void> {
   await ask("user/add", { name: "root", password: rootLogin.ETCDCTL_PASSWORD });
   await ask("user/grant", { user: "root", role: "root" });
   await ask("enable", {});
-}
-
-async function startDatabases(found: Programs, basePort: number): Promise<Databases> {
-  const folder = await mkdtemp(join(tmpdir(), "dstack-patroni-"));
-  const hosts = [0, 1, 2].map((position) => `127.0.0.1:${basePort + position}`);
-  const options = { basePort: basePort + databasePorts, members: { hosts, ...patroni } };
-  const databases = createDatabases(found, folder, options);
-  onTestFinished(async ({ task }) => {
-    for (const { name, kill, log } of databases.all) {
-      await kill();
-      if (task.result?.state === "fail") console.error(`${name}:\n${log().slice(-4_000)}`);
-    }
-    await rm(folder, { recursive: true, force: true });
-  });
-  for (const each of databases.all) each.start();
-  return databases;
-}
-
-/** Waits until one of them is the primary, and the other may take over. */
-async function waitUntilReplicated({ all }: Databases): Promise<void> {
-  const standbys = async () => {
-    const canTakeOver = await Promise.all(all.map((each) => each.mayTakeOver()));
-    return canTakeOver.filter(Boolean).length;
-  };
-  await expect.poll(standbys, patience).toBe(1);
-}
-
-/** Writes one order after another, and constantly checks for a second primary. */
-function startLoad({ all }: Databases) {
-  const acknowledged: number[] = [];
-  let twoPrimaries = 0;
-  let isStopping = false;
-
-  async function write(): Promise<void> {
-    let failures = 0;
-    for (let number = 1; !isStopping; number += 1) {
-      try {
-        // After each failure the other database is tried.
-        await all[failures % all.length]?.ask(`insert into orders values (${number})`);
-        acknowledged.push(number);
-        await pause(10);
-      } catch {
-        failures += 1;
-        await pause(50);
-      }
-    }
-  }
-  async function watch(): Promise<void> {
-    const [one, other] = all;
-    while (!isStopping) {
-      // If one says that it is the primary both before and after the other does, both were at the same time.
-      const isTwice = (await one?.isPrimary()) && (await other?.isPrimary());
-      if (isTwice && (await one?.isPrimary())) twoPrimaries += 1;
-      await pause(50);
-    }
-  }
-  const running = [write(), watch()];
-  onTestFinished(() => {
-    isStopping = true;
-  });
-  return {
-    /** Resolves once the database has accepted some more writes. */
-    async more(): Promise<void> {
-      const before = acknowledged.length;
-      await expect.poll(() => acknowledged.length, patience).toBeGreaterThan(before + 20);
-    },
-    async stop() {
-      isStopping = true;
-      await Promise.all(running);
-      return { acknowledged, twoPrimaries };
-    },
-  };
 }

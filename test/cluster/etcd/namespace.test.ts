@@ -1,0 +1,79 @@
+/** Real clients behind `app --namespace`, in the production shape. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { promisify } from "node:util";
+import { Etcd3 } from "etcd3";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { call } from "../../../scripts/lab/bench/gateway.ts";
+import { useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { expectHiddenFromRoot } from "./unchanged/sidecars.ts";
+
+const cluster = useCluster({ production: true });
+let url = "";
+
+beforeAll(async () => {
+  ({ url } = await cluster.startSidecar({ number: 1, app: "shop", roles: [] }));
+});
+
+async function etcdctl(...args: readonly string[]): Promise<string> {
+  const { PATH } = process.env;
+  const env = { PATH, ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: url };
+  const timeouts = ["dial", "command"].map((name) => `--${name}-timeout=${patienceMs}ms`);
+  return (await promisify(execFile)("etcdctl", [...timeouts, ...args], { env })).stdout;
+}
+
+const ask = (path: string, body: object) => call(url, path, body, patienceMs);
+
+test("gRPC and JSON clients with any login share the app's keys, and root finds none", async () => {
+  const etcd = new Etcd3({ hosts: url, auth: { username: "any", password: "thing" } });
+  onTestFinished(() => etcd.close());
+  const seen: string[] = [];
+  const watcher = await etcd.watch().prefix("/").create();
+  watcher.on("put", ({ key }) => seen.push(key.toString()));
+  await etcdctl("--user", "root:wrong", "put", "/first", "1");
+  await ask("kv/put", { key: btoa("/second"), value: btoa("2") });
+  expect(await etcdctl("put", "/second", "3", "--prev-kv")).toBe("OK\n/second\n2\n");
+  expect(await etcd.getAll().strings()).toEqual({ "/first": "1", "/second": "3" });
+  await expect.poll(() => seen).toEqual(["/first", "/second", "/second"]);
+  await expectHiddenFromRoot(cluster);
+});
+
+test("the member list leads gRPC, JSON and the client library back to the sidecar", async () => {
+  const { members } = JSON.parse(await etcdctl("member", "list", "-w", "json"));
+  const listed = Array(3).fill({ clientURLs: [url] });
+  expect(members).toMatchObject(listed);
+  expect(await ask("cluster/member/list", {})).toMatchObject({ members: listed });
+  expect((await fetch(`${url}/members`)).headers.has("x-through-connect")).toBe(true);
+});
+
+/** One connection through the sidecar, and the position of the member that it leads to. */
+async function openConnection() {
+  const socket = connect(Number(new URL(url).port), "127.0.0.1");
+  onTestFinished(() => void socket.destroy());
+  let received = "";
+  socket.on("data", (bytes) => {
+    received += bytes;
+  });
+  socket.write("GET /status HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n");
+  const findName = () => /"node":\{"name":"node(\d)"/.exec(received)?.[1] ?? expect.fail(received);
+  return { socket, position: Number(await vi.waitFor(findName, patienceMs)) - 1 };
+}
+
+test("a deletion that waited at a frozen member does not remove what was written since", async () => {
+  const key = btoa("/lock");
+  const { socket, position } = await openConnection();
+  await cluster.kill(position, "SIGSTOP");
+  const body = JSON.stringify({ key });
+  socket.write(
+    `POST /v3/kv/deleterange HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+  );
+  // The sidecar closes the connections of a member that does not respond.
+  await once(socket, "close");
+  // The member may have been the leader.
+  await expect.poll(() => ask("kv/put", { key })).toHaveProperty("header");
+  await cluster.kill(position, "SIGCONT");
+  await cluster.waitUntilServing(patienceMs);
+  expect(await ask("kv/range", { key })).toHaveProperty("kvs");
+});
