@@ -1,12 +1,14 @@
-/** The folders that serve as the nodes' disks. Each is a separate small file system, if mounting is possible. */
+/** The folders that serve as the nodes' disks. Each is a separate file system, if mounting is possible. */
 import { execFileSync } from "node:child_process";
 import { constants, readdirSync } from "node:fs";
 import { cp, lstat, rm, statfs, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { makeFolder } from "../../node/src/lib/folder.ts";
 
-/** A node keeps a few segments of 16 MiB each, and snapshots. */
-const sizeMiB = 128;
+/** The store grows throughout a run, and a node that has lost data needs room for two copies. Only used space takes memory. */
+const sizeBytes = 4 * 1_024 ** 3;
+/** The free space that is left when a disk is shrunk, before it is filled. */
+const marginBytes = 16 * 1_024 ** 2;
 
 export type SmallDisks = {
   /** Why disks cannot be filled here; `null` if they can. */
@@ -32,12 +34,17 @@ export async function openSmallDisks(folders: readonly string[]): Promise<SmallD
     async fill(number) {
       const folder = folders[number - 1] ?? "";
       const fillerFile = join(folder, "ballast");
-      const { bavail, bsize } = await statfs(folder);
+      const { blocks, bfree, bsize } = await statfs(folder);
+      resize(folder, (blocks - bfree) * bsize + marginBytes);
+      const { bavail } = await statfs(folder);
       // The node writes as well, so the disk may be full even earlier.
       await writeFile(fillerFile, Buffer.alloc(bavail * bsize)).catch((error) => {
         if (error.code !== "ENOSPC") throw error;
       });
-      return () => rm(fillerFile, { force: true });
+      return async () => {
+        await rm(fillerFile, { force: true });
+        resize(folder, sizeBytes);
+      };
     },
     async close(keepIn) {
       try {
@@ -52,11 +59,15 @@ export async function openSmallDisks(folders: readonly string[]): Promise<SmallD
   };
 }
 
+function resize(folder: string, bytes: number): void {
+  execFileSync("mount", ["-o", `remount,size=${bytes}`, folder], { stdio: "pipe" });
+}
+
 function mountAll(folders: readonly string[], mounted: string[]): string | null {
   if (process.platform !== "linux") return "it needs Linux's tmpfs";
   try {
     for (const folder of folders) {
-      const options = `size=${sizeMiB}m`;
+      const options = `size=${sizeBytes}`;
       execFileSync("mount", ["-t", "tmpfs", "-o", options, "tmpfs", folder], { stdio: "pipe" });
       mounted.push(folder);
     }
