@@ -1,11 +1,13 @@
 /** Faults that need the production shape: an RPC provider fails, or root's password changes. */
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { providerName } from "../../../clusterAccess/addresses.ts";
 import { providerCount } from "../../../clusterAccess/ports.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { ProviderBehaviour } from "../../../local/control/messages.ts";
-import { callEtcd } from "../clients/etcd.ts";
+import { callEtcd, txn } from "../clients/etcd.ts";
 import {
   always,
   type Fault,
@@ -66,6 +68,7 @@ const changePassword = {
   request: schema.userPasswordRequest,
   response: schema.headerResponse,
 };
+const readOfApp = { compare: [create(schema.compare, { key: toBytes("chaos/login") })] };
 const changeTimeoutMs = 60_000;
 
 const rootPassword: Fault = {
@@ -77,7 +80,7 @@ const rootPassword: Fault = {
   holdMs: [1_000, 2_500],
   isFeatured: true,
   writesContinue: always,
-  async inject({ testCluster: { nodes }, random }) {
+  async inject({ testCluster: { nodes, sidecars }, random }) {
     const password = `password-${random.integer(0, 2 ** 31)}`;
     nodes[0]?.root?.expectPassword(password);
     const isChanged = await pollUntil(async () => {
@@ -85,7 +88,14 @@ const rootPassword: Fault = {
       return reply.outcome === "ok";
     }, changeTimeoutMs);
     const fault = { affected: [], heal: async () => undefined };
-    return isChanged ? fault : { ...fault, stuck: "root could not change its password" };
+    if (!isChanged) return { ...fault, stuck: "root could not change its password" };
+    // Health checks need no login, so they would pass while the app is locked out.
+    for (const sidecar of sidecars) {
+      const isSignedIn = async () => (await callEtcd(sidecar, txn, readOfApp)).outcome === "ok";
+      if (!(await pollUntil(isSignedIn, changeTimeoutMs)))
+        return { ...fault, stuck: `${sidecar.name} did not sign in again` };
+    }
+    return fault;
   },
 };
 
