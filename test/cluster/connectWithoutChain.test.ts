@@ -1,6 +1,7 @@
 /** `connect` serves its clients while RPC providers fail, in the production shape. */
 import { afterEach, expect, test } from "vitest";
-import { leaderPosition, setProvider, useCluster } from "../support/cluster.ts";
+import { leaderSeenBy } from "../support/clients.ts";
+import { setProvider, useCluster } from "../support/cluster.ts";
 import { startConnect } from "../support/connect.ts";
 import { patienceMs } from "../support/patience.ts";
 import { serveHttp } from "../support/servers.ts";
@@ -68,7 +69,8 @@ test("connect fills in its key, and follows an election that only the members ca
   const { url, output } = await connect(["--rpc", `${provider}/{key}`], { RPC_KEYS: key });
   await expect.poll(() => countReachable(url)).toBe(3);
   isDown = true;
-  await restart(await leaderPosition(cluster));
+  const leader = await leaderSeenBy(url);
+  await restart(cluster.nodes.findIndex((node) => node.url === leader));
   await expect.poll(() => countReachable(url)).toBe(3);
   expect(output()).toContain("status 401");
   expect(output()).not.toContain(key);
