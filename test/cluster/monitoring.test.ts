@@ -58,7 +58,7 @@ async function startPrometheus(connectUrl: string) {
 }
 
 test.skipIf(!hasPrometheus)(
-  "Prometheus sees each member, and alerts while members are dead or behind",
+  "Prometheus sees each member, and alerts while members are dead",
   async () => {
     const query = await startPrometheus((await connect()).url);
     const expectInstances = (expression: string, positions: readonly number[]) =>
