@@ -9,6 +9,7 @@
  */
 import type { Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
@@ -68,9 +69,11 @@ export async function connectAsWorkload(
   return user;
 }
 
-function formatOwnerOptions({ rpc: [rpc], dataDir }: VerifyOptions, contract: string): string {
-  if (rpc === undefined) return formatDataDirOption(createLayout(dataDir));
-  return ` --contract ${contract} --rpc ${shellWord(rpc)} --account OWNER`;
+function formatOwnerOptions({ rpc, dataDir }: VerifyOptions, contract: string): string {
+  if (rpc.length === 0) return formatDataDirOption(createLayout(dataDir));
+  // The owner does not have the sidecar's API keys.
+  const url = rpc.find((candidate) => countKeysNeeded([candidate]) === 0) ?? "URL";
+  return ` --contract ${contract} --rpc ${shellWord(url)} --account OWNER`;
 }
 
 /**
