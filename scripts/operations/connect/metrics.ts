@@ -75,12 +75,15 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   return server;
 }
 
-/** A member that does not respond keeps its key, so that it is scraped as soon as it is back. */
+/** A member keeps its verified key while it supplies no quote, as when its guest agent is down. */
 function selectTargets({ verdict }: Report, previous: readonly Target[]): readonly Target[] {
   return verdict.members.map((member) => {
-    const { wallet, endpoint, answers: hasResponded } = member;
+    const { wallet, endpoint, findings } = member;
+    const isUnjudged = findings.some(
+      ({ check, result }) => result === "failed" && ["attestation", "examination"].includes(check),
+    );
     const known = previous.find((target) => target.wallet === wallet)?.pin ?? null;
-    return { wallet, endpoint, pin: hasResponded ? findEnclavePin(member) : known };
+    return { wallet, endpoint, pin: isUnjudged ? known : findEnclavePin(member) };
   });
 }
 

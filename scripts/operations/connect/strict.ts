@@ -52,19 +52,23 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
   let isWeak = false;
   let hasPassed = false;
 
-  /** The contract's members as they last passed verification. */
+  function hasKnownFile({ composeHash }: MeasuredMember): boolean {
+    const content = contents.get(composeHash);
+    return content !== undefined && "settings" in content;
+  }
+
+  /** The contract's members as they last passed verification, except those that went down before they served their file. */
   function recallMembers(report: Report): readonly MeasuredMember[] {
-    const { members } = report.verdict;
-    for (const member of members)
+    return report.verdict.members.flatMap((member) => {
       if (member.passes) measured.set(member.wallet, toMeasured(member, report));
-    return members.flatMap(({ wallet }) => measured.get(wallet) ?? []);
+      const last = measured.get(member.wallet);
+      return last !== undefined && (member.passes || hasKnownFile(last)) ? last : [];
+    });
   }
 
   /** A file cannot change, because its hash is in the quote. */
   async function recallFiles(members: readonly MeasuredMember[]): Promise<readonly MeasuredFile[]> {
-    const unknown = members.filter(
-      ({ composeHash }) => !("settings" in Object(contents.get(composeHash))),
-    );
+    const unknown = members.filter((member) => !hasKnownFile(member));
     for (const file of await examineFiles(unknown, { ...sources, timeoutMs: options.timeoutMs }))
       contents.set(file.composeHash, file.content);
     return [...contents].flatMap(([composeHash, content]) => {
