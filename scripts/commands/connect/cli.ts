@@ -94,9 +94,9 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
   const verifyOptions = readVerifyOptions(connect);
-  // The host of a CVM could show the sidecar a contract of its own.
+  // The host of a CVM could show the sidecar a contract of its own. Released options only get a warning.
   const plaintextProblem =
-    attest || verifyOptions.strict ? findPlaintextProblem(verifyOptions) : null;
+    namespace || verifyOptions.strict ? findPlaintextProblem(verifyOptions) : null;
   if (plaintextProblem !== null) connect.error(`error: --rpc: ${plaintextProblem}`);
   // A quorum is enough: one member that is down must not cut clients off from the other members.
   return {

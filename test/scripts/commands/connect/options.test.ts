@@ -14,6 +14,7 @@ test.each([
   ["https://a.example https://b.example/x,y https://c.example", 2],
   ["https://a.example/1 https://a.example/2 https://c.example", 3],
   ["http://a.example http://b.example https://c.example", 3],
+  ["http://a.example http://b.example https://c.example --attest", 3],
   ["http://a.example http://b.example https://c.example --rpc-plaintext --attest", 2],
   ["http://127.0.0.1:1 http://127.0.0.1:2 http://127.0.0.1:3 --attest", 2],
 ])("connect with %s needs %i endpoints", (line, quorum) => {
@@ -28,11 +29,12 @@ test("keys stay out of the URLs that messages show, and are ignored without a pl
 });
 
 test.each([
-  ["--attest https://a.example http://b.example", "", "entry 2 is plain http"],
+  ["--attest --namespace https://a.example http://b.example", "", "entry 2 is plain http"],
   ["--strict http://a.example", "", "entry 1 is plain http"],
   ["https://{key}.example", "one", "entry 1 has misplaced braces"],
   ["https://a.example/{key}", "", "one for each {key} in --rpc, 1, got 0"],
   ["https://a.example/{key}", "../x", "expected keys of letters"],
+  ["--namespace", "", "expected --attest with it"],
   ["--metrics --attest", "", "cannot be used with"],
   ["--metrics --own 8080", "", "cannot be used with --metrics"],
   [`--standby ${"5b".repeat(32)}`, "", "no effect without --strict"],
