@@ -2,8 +2,16 @@
 import { spawnSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { parse, stringify } from "yaml";
+import { createLayout } from "../../scripts/clusterAccess/layout.ts";
+import { post } from "../../scripts/clusterAccess/request.ts";
+import { anyKey } from "../../scripts/clusterAccess/tls.ts";
+import { createTransport } from "../../scripts/clusterAccess/transport.ts";
+import {
+  type FaultInjectionHandle,
+  openFaultInjection,
+} from "../../scripts/local/network/faultInjection.ts";
 import { useCluster } from "../support/cluster.ts";
 import { startConnect } from "../support/connect.ts";
 import { temporaryFolder } from "../support/folders.ts";
@@ -12,12 +20,29 @@ import { freePort, startProcess } from "../support/processes.ts";
 
 type Sample = { readonly metric: Record<string, string>; readonly value: [number, string] };
 
-const cluster = useCluster({ production: true });
+let faultInjection: FaultInjectionHandle | undefined;
+afterAll(() => faultInjection?.close());
+const cluster = useCluster(async (dataDir) => {
+  faultInjection = await openFaultInjection(createLayout(dataDir), expect.unreachable);
+  return { production: true, ...faultInjection };
+});
 const hasPrometheus = spawnSync("prometheus", ["--version"]).status === 0;
 const patience = { timeout: 2 * patienceMs, interval: 500 };
 const instance = (position: number) => new URL(cluster.nodes[position]?.url ?? "").host;
 const connect = () =>
   startConnect(["--metrics", "--root", "dev", "--data-dir", cluster.layout.dataDir]);
+
+/** @returns the status of root's write at node1 */
+async function write(): Promise<number> {
+  const url = cluster.nodes[0]?.url;
+  const credentials = { name: "root", password: cluster.rootPassword };
+  const { token } = JSON.parse(
+    (await post(`${url}/v3/auth/authenticate`, credentials, patienceMs)).text,
+  );
+  const request = { method: "POST", headers: { authorization: token }, body: '{"key": "YQ=="}' };
+  const response = await createTransport({ pin: anyKey }).fetch(`${url}/v3/kv/put`, request);
+  return response.status;
+}
 
 /** Uses the manual's configuration and the project's rules, with shorter waits. */
 async function startPrometheus(connectUrl: string) {
@@ -58,7 +83,7 @@ async function startPrometheus(connectUrl: string) {
 }
 
 test.skipIf(!hasPrometheus)(
-  "Prometheus sees each member, and alerts while members are dead",
+  "Prometheus sees each member, and alerts while members are cut off or dead",
   async () => {
     const query = await startPrometheus((await connect()).url);
     const expectInstances = (expression: string, positions: readonly number[]) =>
@@ -67,6 +92,13 @@ test.skipIf(!hasPrometheus)(
     await expectInstances("up == 1", [0, 1, 2]);
     await expect.poll(() => query("etcd_server_is_leader == 1"), patience).toHaveLength(1);
     await expectInstances('ALERTS{alertname=~"PeerMissing|MemberLagging|NoTargets"}', []);
+
+    await cluster.faults.execute({ kind: "partition", numbers: [3], oneWay: false });
+    await expect.poll(write, patience).toBe(200);
+    await expectInstances(firing("MemberLagging"), [2]);
+    await expectInstances(firing("PeerMissing"), [0, 1, 2]);
+    await cluster.faults.execute({ kind: "part-fault", act: "let-go" });
+    await expectInstances('ALERTS{alertname=~"PeerMissing|MemberLagging"}', []);
 
     await cluster.kill(2, "SIGKILL");
     await expectInstances(firing("NodeDown"), [2]);
@@ -91,6 +123,7 @@ test.skipIf(!hasPrometheus)(
     await expectInstances('ALERTS{alertname=~"NodeDown|PeerMissing|MemberLagging"}', []);
 
     const joined = await cluster.join();
+    // A restart makes `connect` read the contract now, and not within five minutes.
     await cluster.kill(2, "SIGKILL");
     await cluster.restart(2);
     await expectInstances("up == 1", [0, 1, 2, joined]);
