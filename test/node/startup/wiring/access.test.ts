@@ -2,9 +2,11 @@
 import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectTcp, createServer } from "node:net";
+import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
+import { livePath } from "../../../../node/src/http/routes/live.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { createAuthority } from "../../../support/authority.ts";
@@ -64,16 +66,21 @@ test("TLS_CERT, TLS_KEY, CLIENT_CA: the node shows its certificate, and only tha
 });
 
 test("CORS_ORIGINS: only the pages of these origins may write", async () => {
-  const node = await createTestBed(simulator).serve({ CORS_ORIGINS: "https://app.example" });
+  const node = await createTestBed(simulator).serve({
+    CORS_ORIGINS: "https://app.example",
+    SERVICES: join(import.meta.dirname, "guestBook.ts"),
+  });
+  // A plain command, the router and etcd's API each check the origin themselves.
   const writes = [
     ["POST /increment", undefined, 403],
+    ["PUT /guests/1", undefined, 403],
     ["POST /v3/kv/put", toPut("k"), 400],
   ] as const;
   for (const [route, body, refusal] of writes) {
     const sendFrom = async (origin: string) =>
       (await node.request(route, body, { headers: { origin } })).status;
-    expect([route, await sendFrom("https://app.example")]).toEqual([route, 200]);
-    expect([route, await sendFrom("https://other.example")]).toEqual([route, refusal]);
+    expect(await sendFrom("https://app.example"), route).toBeLessThan(300);
+    expect(await sendFrom("https://other.example"), route).toBe(refusal);
   }
 });
 
@@ -128,4 +135,39 @@ test("GATEWAY_DOMAIN: clients get no more connections than the gateway has for t
   onTestFinished(() => void first.destroy());
   await once(first, "connect");
   await expect(node.request("GET /status")).rejects.toMatchObject({ code: "ECONNRESET" });
+});
+
+test("a WebSocket's handshake counts towards the rate limit", async () => {
+  const { serve, setClockSpeed } = createTestBed(simulator);
+  const node = await serve({ RATE_LIMIT: "1" });
+  setClockSpeed(0);
+  await node.request("GET /status");
+  const headers = { connection: "upgrade", upgrade: "websocket" };
+  expect((await node.request(`GET ${livePath}`, undefined, { headers })).status).toBe(429);
+});
+
+test("an open connection is closed once its client certificate has expired", async () => {
+  const limits = {
+    ...httpLimits,
+    checkMs: 20,
+    headersMs: 600_000,
+    requestMs: 600_000,
+    keepAliveMs: 600_000,
+  };
+  const startHttp: Adapters["startHttp"] = (options) =>
+    realAdapters.startHttp({ ...options, limits });
+  const authority = await createAuthority();
+  const { serve, stepClock } = createTestBed(simulator);
+  const node = await serve(
+    { TLS: "attested", CLIENT_CA: authority.certificate },
+    { adapters: { startHttp } },
+  );
+  const identity = await authority.issue({ subject: "CN=root", endsInMs: 300_000 });
+  const address = { host: "127.0.0.1", port: node.config.httpPort };
+  const socket = connectTls({ ...address, ...identity, rejectUnauthorized: false });
+  onTestFinished(() => void socket.destroy());
+  socket.on("error", () => undefined).write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
+  await once(socket, "data");
+  stepClock(400_000);
+  await until(() => expect(socket.destroyed).toBe(true));
 });

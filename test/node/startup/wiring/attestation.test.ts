@@ -149,3 +149,21 @@ test("a node does not join if its host may set a variable that decides whom it t
   expect(chain.opened).toEqual([]);
   expect((await node.status()).waitingFor).toContain("lets the host set RPC_URLS");
 });
+
+test("a boot that the contract no longer allows loses its channel at once", async () => {
+  const { chain, serveAll } = createTestBed(simulator, 2);
+  const [first = expect.unreachable()] = await serveAll();
+  const readLinks = async () => (await first.request("GET /peers/stats")).body;
+  await until(async () => expect(await readLinks()).toMatchObject({ connected: 1 }));
+  chain.changeAdmission({ composeHashAllowed: false });
+  await until(async () => expect(await readLinks()).toMatchObject({ connected: 0 }));
+});
+
+test("a node with a wallet's secret keeps its wallet after the KMS has rotated its root", async () => {
+  const variables = { WALLET_SECRET: join(temporaryFolder(), "secret") };
+  const before = await createTestBed(simulator).serve(variables);
+  const rotated = await startOwnSimulator({ args: ["--root-epoch", "1"] });
+  const after = await createTestBed(rotated).start(variables);
+  const wallet = await until(async () => (await after.status()).node.wallet ?? expect.fail());
+  expect(wallet).toBe((await before.status()).node.wallet);
+});

@@ -79,7 +79,7 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
   const chain = {
     /** No endpoint responds. */
     isDown: false,
-    /** The name of each transaction that a node has sent, whether it reverted or not. */
+    /** The name of each transaction that a node has tried to send. */
     sent: [] as string[],
     /** The options with which nodes have opened the chain. */
     opened: [] as ChainOptions[],
@@ -110,8 +110,8 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
   }
 
   function send(name: string, transaction: Call): Promise<void> {
+    chain.sent.push(name);
     return call(() => {
-      chain.sent.push(name);
       const after = transaction(ledger, Date.now());
       if (after === null) throw reverted(name, "StaleMandate()");
       ledger = after;

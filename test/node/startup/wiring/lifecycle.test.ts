@@ -1,8 +1,12 @@
 /** What a node does while it starts and stops. */
 import { readFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { exitInvariant } from "../../../../node/src/runtime/perform.ts";
+import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { createTestBed, until, useSimulator } from "./testBed.ts";
 
 const simulator = await useSimulator();
@@ -43,4 +47,19 @@ test("HEALTH_FILE: the gateway is told to send clients only while the node serve
   await until(() => expect(readHealth()).toBe("healthy"));
   await node.stop();
   expect(readHealth()).toBe("unhealthy");
+});
+
+test("a node halts if its port for peers is in use", async () => {
+  const PEER_PORT = `${await listenLocally(createServer())}`;
+  const { halts } = await createTestBed(simulator).start({ PEER_PORT });
+  await until(() => expect(halts).toMatchObject([{ why: expect.stringContaining(PEER_PORT) }]));
+});
+
+test("a node halts after an internal error of its member", async () => {
+  const openJournal: Adapters["openJournal"] = async (options) =>
+    Object.assign(await realAdapters.openJournal(options), {
+      write: () => Promise.reject(new Error("a bug")),
+    });
+  const { halts } = await createTestBed(simulator).start({}, { adapters: { openJournal } });
+  await until(() => expect(halts[0]).toMatchObject({ exitCode: exitInvariant }));
 });

@@ -1,6 +1,8 @@
 /** Several members in one process: reads, elections, removals and restarts. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { toPut } from "./request.ts";
 import { createTestBed, type TestNode, until, useSimulator } from "./testBed.ts";
 
@@ -53,26 +55,35 @@ test("a linearizable read waits until a lagging member has applied the last writ
   expect((await reading).body).toMatchObject({ kvs: [toPut("k", "new")] });
 });
 
-test("SUSPECT_AFTER_MS: the members vote out a leader that is silent for that long", async () => {
+test("SUSPECT_AFTER_MS, CHAIN_WAIT_MS: a silent leader is voted out, and with `forever` only through the chain", async () => {
   const inboxes = [0, 1, 2].map(createSlowInbox);
-  const { chain, serveAll, setClockSpeed } = createTestBed(simulator, 3);
-  await serveAll(impatient, (nth) => inboxes[nth]?.adapters ?? {});
-  for (const { inbox } of inboxes) inbox.heldSender = chain.ledger().leader;
-  setClockSpeed(50);
-  await until(() => expect(chain.sent).toContain("submitNoConfidence"));
-  expect(chain.ledger().mandate).toBeGreaterThan(1);
-});
-
-test("CHAIN_WAIT_MS: with `forever`, no new leader serves without the chain", async () => {
-  const { chain, serveAll, setClockSpeed } = createTestBed(simulator, 3);
-  const [leader, ...others] = (await serveAll({ CHAIN_WAIT_MS: "forever" })) as Three;
-  const listMandates = () =>
-    Promise.all(others.map(async (node) => (await node.status()).leader?.mandate));
+  const { chain, serveAll, setClockSpeed, stepClock } = createTestBed(simulator, 3);
+  const variables = { ...impatient, CHAIN_WAIT_MS: "forever", HEARTBEAT_MS: "400" };
+  const nodes = await serveAll(variables, (nth) => inboxes[nth]?.adapters ?? {});
+  // Elections without the chain need the newest cluster version, like a restore.
+  for (const { request } of nodes)
+    await until(async () =>
+      expect((await request("POST /@cluster/restore/inspect")).status).toBe(200),
+    );
+  const { leader, mandate } = chain.ledger();
+  const findNewestMandate = async () =>
+    Math.max(
+      ...(await Promise.all(
+        nodes.map(async ({ status }) => (await status()).leader?.mandate ?? 0),
+      )),
+    );
   chain.isDown = true;
-  setClockSpeed(5);
-  // It resigns, and waits two seconds for its successor. That is four times the default wait.
-  await leader.stop();
-  expect(await listMandates()).not.toContain(2);
+  for (const { inbox } of inboxes) inbox.heldSender = leader;
+  const countSubmissions = () => chain.sent.filter((name) => name === "submitNoConfidence").length;
+  // The clock advances in steps that are longer than the default wait, and shorter than the life of a vote.
+  await until(() => {
+    stepClock(1_000);
+    expect(countSubmissions()).toBeGreaterThan(5);
+  }, 60);
+  expect(await findNewestMandate()).toBeLessThanOrEqual(mandate);
+  chain.isDown = false;
+  setClockSpeed(30);
+  await until(() => expect(chain.ledger().mandate).toBeGreaterThan(mandate));
 });
 
 test("REMOVE_AFTER_MS: the others vote to remove a member that is unreachable for that long", async () => {
@@ -89,7 +100,7 @@ test("COLD_START: a cold start waits for all members, unless a majority is enoug
   // Otherwise the leader would hand over.
   for (const node of nodes.slice(1)) await node.stop();
   await until(async () =>
-    expect((await nodes[0]?.request("GET /peers/stats"))?.text).not.toContain('"connected":true'),
+    expect((await nodes[0]?.request("GET /peers/stats"))?.body).toMatchObject({ connected: 0 }),
   );
   await nodes[0]?.stop();
   const restartTwo = (COLD_START: string) =>
@@ -107,7 +118,7 @@ test("COLD_START: a cold start waits for all members, unless a majority is enoug
 });
 
 test("a member restarts without the chain only from a stored view that fits it", async () => {
-  const { chain, start, serve, serveAll } = createTestBed(simulator, 3);
+  const { chain, start, serve, serveAll, stepClock, setClockSpeed } = createTestBed(simulator, 3);
   const nodes = (await serveAll()) as Three;
   await nodes[2].stop();
   chain.isDown = true;
@@ -120,6 +131,32 @@ test("a member restarts without the chain only from a stored view that fits it",
   });
   expect(status.waitingFor).toContain("it belongs to the contract");
   await moved.stop();
-  const restarted = await serve({}, { instance: 2 });
-  expect((await restarted.status()).chain.stored).toBe(true);
+  stepClock(100_000);
+  setClockSpeed(1);
+  const { stored, ageMs } = (await (await serve({}, { instance: 2 })).status()).chain;
+  expect(stored).toBe(true);
+  // A restart must not make the view any younger, or it would defeat MAX_CHAIN_LAG_MS.
+  expect(ageMs).toBeGreaterThanOrEqual(100_000);
+});
+
+test("a leader that stops hands over, and after losing its disk serves no read before it has rejoined", async () => {
+  const { chain, start, serveAll } = createTestBed(simulator, 2);
+  const [leader, follower] = (await serveAll()) as readonly [TestNode, TestNode];
+  await leader.request("POST /increment");
+  const stopping = leader.stop();
+  await until(() => expect(chain.sent).toContain("handOver"));
+  await stopping;
+  await follower.stop();
+  const { inbox, adapters } = createSlowInbox();
+  inbox.heldSender = chain.ledger().leader;
+  const restarted = await start({ DATA_DIR: temporaryFolder() }, { adapters });
+  await until(() => expect(chain.sent).toContain("announceBoot"));
+  expect((await restarted.status()).role).toBe("recovering");
+  expect((await restarted.request("GET /counter?consistency=local")).status).toBe(503);
+  // A cold start puts this boot into the contract, but that does not make it a boot that has lost nothing.
+  await start({}, { instance: 1 });
+  await until(() => expect(chain.ledger().coldMandate).toBeGreaterThan(0));
+  await until(async () => expect((await restarted.status()).mandate).toBe(chain.ledger().mandate));
+  await nextTurn();
+  expect((await restarted.status()).role).toBe("recovering");
 });

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { markDamage, readDamageId } from "../../../../node/src/storage/damageMark.ts";
 import { realDisk } from "../../../../node/src/storage/disk.ts";
+import { readSnapshot } from "../../../../node/src/storage/snapshots.ts";
 import { toPut } from "./request.ts";
 import { createTestBed, linuxTest, type TestNode, until, useSimulator } from "./testBed.ts";
 
@@ -101,4 +102,29 @@ test("STORE_ANONYMOUS_QUOTA, SERVICES: callers without a login can fill only tha
   const sign = (nth: number) => node.request(`PUT /guests/${nth}`);
   expect(await fill(sign)).toBe(409);
   expect((await sign(99)).body).toMatchObject({ code: "anonymous.full" });
+});
+
+test("SNAPSHOT_EVERY: a node writes a snapshot after that many entries, and restarts from it", async () => {
+  const { serve } = createTestBed(simulator);
+  const first = await serve({ SNAPSHOT_EVERY: "100" });
+  await first.request("POST /v3/kv/put", toPut("k", "early"));
+  for (let count = 0; count < 100; count += 1) await first.request("POST /increment");
+  await until(() => expect(readSnapshot(first.config.dataDir)).not.toBeNull());
+  await first.stop();
+  const { body } = await (await serve()).request("POST /v3/kv/range", { key: btoa("k") });
+  expect(body).toMatchObject({ kvs: [toPut("k", "early")] });
+});
+
+test("a lease that is not renewed expires, and its keys with it", async () => {
+  const { serve, setClockSpeed } = createTestBed(simulator);
+  const node = await serve();
+  await node.request("POST /v3/lease/grant", { ID: 7, TTL: 5 });
+  const put = await node.request("POST /v3/kv/put", { ...toPut("k"), lease: 7 });
+  expect(put.status).toBe(200);
+  setClockSpeed(8);
+  await until(async () =>
+    expect((await node.request("POST /v3/kv/range", { key: btoa("k") })).body).not.toHaveProperty(
+      "kvs",
+    ),
+  );
 });

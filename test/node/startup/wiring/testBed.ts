@@ -174,7 +174,10 @@ async function startTestNode(environment: Variables, adapters: Adapters) {
     request,
     status,
     waitUntilHealthy: () =>
-      until(async () => expect(await request("GET /health")).toMatchObject({ status: 200 })),
+      until(async () => {
+        const health = await request("GET /health");
+        expect(health.status, health.text).toBe(200);
+      }),
     /** The node verifies its own proof as it does its peers'. @returns why it refuses it; null if it accepts it */
     waitForOwnVerdict: () =>
       until(async () => {
@@ -185,8 +188,11 @@ async function startTestNode(environment: Variables, adapters: Adapters) {
 }
 
 /** Repeats `check` until it no longer throws. */
-export function until<Result>(check: () => Result | Promise<Result>): Promise<Result> {
-  return vi.waitFor(check, patience);
+export function until<Result>(
+  check: () => Result | Promise<Result>,
+  interval = 20,
+): Promise<Result> {
+  return vi.waitFor(check, { ...patience, interval });
 }
 
 /** @returns the path of a new file */

@@ -13,7 +13,7 @@ const guardingNothing: Readonly<Record<string, readonly VariableName[]>> = {
     "HTTP_PORT",
     "PEER_PORT",
   ],
-  "the pace of the protocol": ["HEARTBEAT_MS", "VOTE_FALLBACK_MS", "SNAPSHOT_EVERY"],
+  "the pace of the protocol": ["HEARTBEAT_MS", "VOTE_FALLBACK_MS"],
   "reports, and the form of responses": ["LOG_LEVEL", "LOG_DIR", "SNAKE_CASE", "SHARED_PORTS_FILE"],
   "where an optional feature finds another system": [
     "BACKUP_S3_STYLE",
