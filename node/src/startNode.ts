@@ -121,11 +121,12 @@ async function stop(
   stopController: AbortController,
   joining: Promise<void>,
 ): Promise<void> {
-  const { member } = nodeState;
   log.info({}, "stopping: no further requests are accepted");
-  await Promise.all([http.close(), member?.stepDown(handOverMsMax)]);
+  await Promise.all([http.close(), nodeState.member?.stepDown(handOverMsMax)]);
   stopController.abort(new Error("the node is stopping"));
   await joining;
+  // The member may have started meanwhile.
+  const { member } = nodeState;
   await member?.stop();
   await member?.peers()?.close();
   signatures.close();

@@ -1,4 +1,5 @@
 /** What a node does while it starts and stops. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -62,4 +63,21 @@ test("a node halts after an internal error of its member", async () => {
     });
   const { halts } = await createTestBed(simulator).start({}, { adapters: { openJournal } });
   await until(() => expect(halts[0]).toMatchObject({ exitCode: exitInvariant }));
+});
+
+test("a node that is stopped while its member starts stops that member too", async () => {
+  const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const openPeers: Adapters["openPeers"] = async (options) => {
+    reached.resolve();
+    await released.promise;
+    return await realAdapters.openPeers(options);
+  };
+  const node = await createTestBed(simulator).start({}, { adapters: { openPeers } });
+  await reached.promise;
+  const stopping = node.stop();
+  released.resolve();
+  await stopping;
+  const server = createServer().listen(node.config.peerPort, "127.0.0.1");
+  await expect(once(server, "listening")).resolves.toEqual([]);
+  server.close();
 });
