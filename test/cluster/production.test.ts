@@ -90,5 +90,6 @@ test("the next start keeps the shape and the password", async () => {
   const { stdout } = await cli("start", "--detach");
   expect(stdout).toContain(`root's password ${started.rootPassword}`);
   expect(stdout).toContain(started.providers[2]);
+  expect(stdout).not.toContain("do not follow");
   await expect.poll(() => signInStatus(started.rootPassword)).toBe(200);
 });

@@ -101,7 +101,8 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     const cluster = await startCluster({ ...clusterOptions, copiesProgram: true }, stopSignal);
     runningCluster = cluster;
     report(`serving    all ${cluster.positions().length} nodes are ready`);
-    if (options.governance) await setUpGovernance(cluster, report);
+    // In the production shape, as after a deployment, only root can make the members follow contracts.
+    if (options.governance && !cluster.production) await setUpGovernance(cluster, report);
     const owner = await readOwner(cluster);
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
