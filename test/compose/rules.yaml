@@ -259,12 +259,24 @@ tests:
   - interval: 15s
     input_series:
       # A busy cluster: node2 is scraped a moment before node1, and node3 stands still for five minutes.
-      - { series: 'etcd_server_proposals_committed_total{job="a",instance="node1"}', values: "9000+9000x60" }
-      - { series: 'etcd_server_proposals_applied_total{job="a",instance="node2"}', values: "0+9000x60" }
-      - { series: 'etcd_server_proposals_applied_total{job="a",instance="node3"}', values: "0x19 180000+9000x40" }
+      - {
+          series: 'etcd_server_proposals_committed_total{job="a",instance="node1"}',
+          values: "9000+9000x60",
+        }
+      - {
+          series: 'etcd_server_proposals_applied_total{job="a",instance="node2"}',
+          values: "0+9000x60",
+        }
+      - {
+          series: 'etcd_server_proposals_applied_total{job="a",instance="node3"}',
+          values: "0x19 180000+9000x40",
+        }
       - { series: 'dstack_cluster_members{job="a",instance="node1"}', values: "3x60" }
       - { series: 'etcd_network_active_peers{job="a",instance="node1",Remote="2"}', values: "1x60" }
-      - { series: 'etcd_network_active_peers{job="a",instance="node1",Remote="3"}', values: "0x19 1x40" }
+      - {
+          series: 'etcd_network_active_peers{job="a",instance="node1",Remote="3"}',
+          values: "0x19 1x40",
+        }
     alert_rule_test:
       - { eval_time: 2m, alertname: MemberLagging, exp_alerts: [] }
       - eval_time: 4m
