@@ -2,7 +2,6 @@
 import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectTcp, createServer } from "node:net";
-import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
@@ -13,6 +12,7 @@ import { createAuthority } from "../../../support/authority.ts";
 import { toPut } from "./request.ts";
 import {
   createTestBed,
+  guestBookPath,
   linuxTest,
   type TestNode,
   until,
@@ -68,7 +68,7 @@ test("TLS_CERT, TLS_KEY, CLIENT_CA: the node shows its certificate, and only tha
 test("CORS_ORIGINS: only the pages of these origins may write", async () => {
   const node = await createTestBed(simulator).serve({
     CORS_ORIGINS: "https://app.example",
-    SERVICES: join(import.meta.dirname, "guestBook.ts"),
+    SERVICES: guestBookPath,
   });
   // A plain command, the router and etcd's API each check the origin themselves.
   const writes = [

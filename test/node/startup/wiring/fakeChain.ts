@@ -23,8 +23,6 @@ import {
 import { coldStart, handOver } from "../../../simulation/contract/mandates.ts";
 import { register } from "../../../simulation/contract/roster.ts";
 
-export type FakeChain = ReturnType<typeof createFakeChain>;
-
 type Listing = Registration & { readonly tokenId: bigint };
 
 const notModelled = () => Promise.reject(unreachable("the fake chain lacks this call"));

@@ -9,10 +9,16 @@ import { temporaryFolder } from "../../../support/folders.ts";
 import { freePort } from "../../../support/processes.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { createRequester, toPut } from "./request.ts";
-import { createTestBed, linuxTest, until, useSimulator, type Variables } from "./testBed.ts";
+import {
+  createTestBed,
+  guestBookPath,
+  linuxTest,
+  until,
+  useSimulator,
+  type Variables,
+} from "./testBed.ts";
 
 const simulator = await useSimulator();
-const SERVICES = join(import.meta.dirname, "guestBook.ts");
 
 /** @returns the socket of a container engine that has four processors, 4 GiB, and nothing else */
 async function serveEngine(): Promise<string> {
@@ -97,7 +103,7 @@ linuxTest(
 );
 
 test("the leader runs a service's timers", async () => {
-  const node = await createTestBed(simulator).serve({ SERVICES });
+  const node = await createTestBed(simulator).serve({ SERVICES: guestBookPath });
   await node.request("POST /bell");
   await until(async () =>
     expect((await node.request("GET /bell")).body).toMatchObject({ hasRung: true }),
@@ -113,7 +119,7 @@ test("not even root can write a guarded table", async () => {
 
 test("the idempotency keys of a service with private tables are not stored as they are", async () => {
   const { commands, adapters } = recordCommands();
-  const node = await createTestBed(simulator).serve({ SERVICES }, { adapters });
+  const node = await createTestBed(simulator).serve({ SERVICES: guestBookPath }, { adapters });
   const send = async (route: string, key: string) =>
     (await node.request(route, undefined, { headers: { "idempotency-key": key } })).status;
   await until(async () => expect(await send("POST /secret", "private-call")).toBeLessThan(300));

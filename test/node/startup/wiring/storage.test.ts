@@ -1,13 +1,19 @@
 /** What a node keeps on its disk, and how much. */
 import { constants, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { markDamage, readDamageId } from "../../../../node/src/storage/damageMark.ts";
 import { realDisk } from "../../../../node/src/storage/disk.ts";
 import { readSnapshot } from "../../../../node/src/storage/snapshots.ts";
 import { toPut } from "./request.ts";
-import { createTestBed, linuxTest, type TestNode, until, useSimulator } from "./testBed.ts";
+import {
+  createTestBed,
+  guestBookPath,
+  linuxTest,
+  type TestNode,
+  until,
+  useSimulator,
+} from "./testBed.ts";
 
 const simulator = await useSimulator();
 const mebibyte = 1_048_576;
@@ -97,7 +103,7 @@ test("STORE_ANONYMOUS_QUOTA, SERVICES: callers without a login can fill only tha
   const node = await createTestBed(simulator).serve({
     STORE_ANONYMOUS_QUOTA: "1MiB",
     ROOT_PASSWORD: "none",
-    SERVICES: join(import.meta.dirname, "guestBook.ts"),
+    SERVICES: guestBookPath,
   });
   const sign = (nth: number) => node.request(`PUT /guests/${nth}`);
   expect(await fill(sign)).toBe(409);

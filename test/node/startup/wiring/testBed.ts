@@ -29,7 +29,6 @@ import { createRequester } from "./request.ts";
 
 export type VariableName = keyof Schema["shape"];
 export type Variables = { readonly [Name in VariableName]?: string };
-export type TestBed = ReturnType<typeof createTestBed>;
 export type TestNode = Awaited<ReturnType<typeof startTestNode>>;
 
 export type StartOptions = {
@@ -40,6 +39,9 @@ export type StartOptions = {
 
 /** Metrics watch the event loop for as long as the process lives, so all nodes share them. A gauge shows the newest node. */
 const metrics = createMetrics();
+
+/** For `SERVICES`. */
+export const guestBookPath = join(import.meta.dirname, "../../../support/services/guestBook.ts");
 
 /** A simulator for all tests of a file. Call it at the top of the file. */
 export async function useSimulator(): Promise<Simulator> {

@@ -1,4 +1,5 @@
-import { service, table, value, z } from "../../../../node/src/framework/service.ts";
+/** Has long rows, a timer and a private value, all for callers without a login. */
+import { service, table, value, z } from "../../../node/src/framework/service.ts";
 
 const open = true;
 
