@@ -12,7 +12,6 @@ import { createAuthority } from "../../../support/authority.ts";
 import { toPut } from "./request.ts";
 import {
   createTestBed,
-  guestBookPath,
   linuxTest,
   type TestNode,
   until,
@@ -66,9 +65,8 @@ test("TLS_CERT, TLS_KEY, CLIENT_CA: the node shows its certificate, and only tha
 });
 
 test("CORS_ORIGINS: only the pages of these origins may write", async () => {
-  const node = await createTestBed(simulator).serve({
+  const node = await createTestBed(simulator).serveGuestBook({
     CORS_ORIGINS: "https://app.example",
-    SERVICES: guestBookPath,
   });
   // A plain command, the router and etcd's API each check the origin themselves.
   const writes = [

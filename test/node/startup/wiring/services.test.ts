@@ -9,14 +9,7 @@ import { temporaryFolder } from "../../../support/folders.ts";
 import { freePort } from "../../../support/processes.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { createRequester, toPut } from "./request.ts";
-import {
-  createTestBed,
-  guestBookPath,
-  linuxTest,
-  until,
-  useSimulator,
-  type Variables,
-} from "./testBed.ts";
+import { createTestBed, linuxTest, until, useSimulator, type Variables } from "./testBed.ts";
 
 const simulator = await useSimulator();
 
@@ -103,7 +96,7 @@ linuxTest(
 );
 
 test("the leader runs a service's timers", async () => {
-  const node = await createTestBed(simulator).serve({ SERVICES: guestBookPath });
+  const node = await createTestBed(simulator).serveGuestBook();
   await node.request("POST /bell");
   await until(async () =>
     expect((await node.request("GET /bell")).body).toMatchObject({ hasRung: true }),
@@ -119,10 +112,10 @@ test("not even root can write a guarded table", async () => {
 
 test("the idempotency keys of a service with private tables are not stored as they are", async () => {
   const { commands, adapters } = recordCommands();
-  const node = await createTestBed(simulator).serve({ SERVICES: guestBookPath }, { adapters });
+  const node = await createTestBed(simulator).serveGuestBook({}, { adapters });
   const send = async (route: string, key: string) =>
     (await node.request(route, undefined, { headers: { "idempotency-key": key } })).status;
-  await until(async () => expect(await send("POST /secret", "private-call")).toBeLessThan(300));
+  expect(await send("POST /secret", "private-call")).toBeLessThan(300);
   await send("POST /increment", "public-call");
   expect(commands.join()).toContain("public-call");
   expect(commands.join()).not.toContain("private-call");

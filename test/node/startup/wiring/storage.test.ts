@@ -6,14 +6,7 @@ import { markDamage, readDamageId } from "../../../../node/src/storage/damageMar
 import { realDisk } from "../../../../node/src/storage/disk.ts";
 import { readSnapshot } from "../../../../node/src/storage/snapshots.ts";
 import { toPut } from "./request.ts";
-import {
-  createTestBed,
-  guestBookPath,
-  linuxTest,
-  type TestNode,
-  until,
-  useSimulator,
-} from "./testBed.ts";
+import { createTestBed, linuxTest, type TestNode, until, useSimulator } from "./testBed.ts";
 
 const simulator = await useSimulator();
 const mebibyte = 1_048_576;
@@ -100,10 +93,9 @@ test("STORE_MEMORY_QUOTA, STORE_DISK_QUOTA: writes beyond either quota are refus
 });
 
 test("STORE_ANONYMOUS_QUOTA, SERVICES: callers without a login can fill only that much of a service's tables", async () => {
-  const node = await createTestBed(simulator).serve({
+  const node = await createTestBed(simulator).serveGuestBook({
     STORE_ANONYMOUS_QUOTA: "1MiB",
     ROOT_PASSWORD: "none",
-    SERVICES: guestBookPath,
   });
   const sign = (nth: number) => node.request(`PUT /guests/${nth}`);
   expect(await fill(sign)).toBe(409);

@@ -40,8 +40,7 @@ export type StartOptions = {
 /** Metrics watch the event loop for as long as the process lives, so all nodes share them. A gauge shows the newest node. */
 const metrics = createMetrics();
 
-/** For `SERVICES`. */
-export const guestBookPath = join(import.meta.dirname, "../../../support/services/guestBook.ts");
+const guestBookPath = join(import.meta.dirname, "../../../support/services/guestBook.ts");
 
 /** A simulator for all tests of a file. Call it at the top of the file. */
 export async function useSimulator(): Promise<Simulator> {
@@ -124,6 +123,14 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
     async serve(...args: Parameters<typeof start>): Promise<TestNode> {
       const node = await start(...args);
       await node.waitUntilHealthy();
+      return node;
+    },
+    /** Like `serve`, with the guest book in `SERVICES`. Resolves once the cluster's version allows its private value. */
+    async serveGuestBook(variables: Variables = {}, options: StartOptions = {}): Promise<TestNode> {
+      const node = await start({ ...variables, SERVICES: guestBookPath }, options);
+      await until(async () =>
+        expect((await node.request("POST /secret")).status).toBeLessThan(300),
+      );
       return node;
     },
     /** Resolves once all members are healthy. The first one leads. */
