@@ -51,6 +51,8 @@ export type Forwarding = {
 
 /** Pause between two checks for a renewed certificate. */
 const renewalEveryMs = 1_000;
+/** How much is read from a client before it has a member. The largest request of etcd's API fits. */
+const keptBytesMax = 4 * 1_024 * 1_024;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
 const http2Preface = "PRI";
 
@@ -187,23 +189,29 @@ function createForwarder(
 ): Server {
   async function forwardClient(client: Socket, firstBytes: Buffer): Promise<void> {
     const isHttp2 = firstBytes.toString("latin1", 0, http2Preface.length) === http2Preface;
+    // Only a socket that is being read notices that its client has given up. That client may have repeated its request
+    // since, so the request must not reach a member late.
+    const received = [firstBytes];
+    function keep(bytes: Buffer): void {
+      received.push(bytes);
+      if (client.bytesRead > keptBytesMax) client.pause();
+    }
+    client.on("data", keep);
     const member = await connect(isHttp2 ? "h2" : "http/1.1", client.localPort ?? 0);
-    if (member === null || client.destroyed) {
+    client.off("data", keep).pause();
+    if (member === null || !client.readable) {
       client.destroy();
       member?.destroy();
       return;
     }
-    client.unshift(firstBytes);
+    client.unshift(Buffer.concat(received));
     pipeSockets(client, member);
     pipeSockets(member, client);
   }
 
   return createServer({ noDelay: true }, (client) => {
     client.on("error", () => client.destroy());
-    client.once("data", (firstBytes) => {
-      client.pause();
-      void forwardClient(client, firstBytes);
-    });
+    client.once("data", (firstBytes) => void forwardClient(client, firstBytes));
   });
 }
 

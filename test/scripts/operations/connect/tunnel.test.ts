@@ -168,3 +168,28 @@ test("the tunnel presents the current client certificate, until it expires", asy
   vi.advanceTimersByTime(endsInMs);
   await ended;
 });
+
+test("a request whose client gives up while the tunnel looks for a member reaches none", async () => {
+  const member = await startMember("a");
+  const [isPreparing, prepared] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const prepare = () => {
+    isPreparing.resolve();
+    return prepared.promise;
+  };
+  const trusted = { members: [member], reverifyAfterMs };
+  const server = await openTunnel(0, trusted, neverCalled, undefined, null, { prepare });
+  onTestFinished(() => void server.close());
+  const [leaving, staying] = [connect(portOf(server), host), connect(portOf(server), host)];
+  onTestFinished(() => void staying.destroy());
+  for (const client of [leaving, staying]) client.write("head ");
+  await isPreparing.promise;
+  staying.write("body");
+  await once(leaving.resume().end("body"), "close");
+  prepared.resolve();
+  let response = "";
+  staying.on("data", (bytes) => {
+    response += bytes;
+  });
+  await expect.poll(() => response).toMatch(/head .*body$/);
+  expect(member.heard()).toBe(response.split("http/1.1").length - 1);
+});
