@@ -85,7 +85,6 @@ export async function openSidecar(
   options: SidecarOptions,
 ): Promise<{ readonly server: Server; readonly user: string }> {
   const { port, agent, report, namespace: hasNamespace = false } = options;
-  const requiredRoles = [...(options.roles ?? []), ...(hasNamespace ? [privateRole] : [])];
   const times = { ...defaultTimes, ...options.times };
   let lastProblem: string | null = null;
 
@@ -116,7 +115,7 @@ export async function openSidecar(
       `Waiting for dstack's socket, or the one that --agent names: ${describeError(error)}`,
   );
   const user = `${appId}/${composeHash}`;
-  const login = createWorkloadLogin(agent, cluster.contract);
+  const login = createWorkloadLogin(agent, cluster.contract, hasNamespace ? [privateRole] : []);
   let { trusted } = cluster;
   let verifiedMs = performance.now();
   let firstAcceptedMs: number | null = null;
@@ -144,7 +143,7 @@ export async function openSidecar(
   /** The leader checks each write against its own view of the contract, so one member's consent is not enough. */
   async function signIn(): Promise<void> {
     if (performance.now() - verifiedMs > trusted.reverifyAfterMs) await reverify(trusted.members);
-    const { isAccepted, errors } = await confirmAtAll(login, trusted.members, requiredRoles);
+    const { isAccepted, errors } = await confirmAtAll(login, trusted.members, options.roles);
     if (isAccepted) firstAcceptedMs ??= performance.now();
     const isOverdue = performance.now() - (firstAcceptedMs ?? 0) > times.agreementMs;
     const isUnanimous = !errors.some((error) => error instanceof NotAllowedError);
@@ -183,7 +182,7 @@ export async function openSidecar(
 async function confirmAtAll(
   login: WorkloadLogin,
   members: readonly Member[],
-  roles: readonly string[],
+  roles: readonly string[] | undefined,
 ) {
   const errors: unknown[] = [];
   for (const member of members) {

@@ -31,8 +31,15 @@ const challengeSchema = z.object({
   caller: z.object({ roles: z.array(z.string()).nullable() }).nullish(),
 });
 
-/** @param agent the guest agent's endpoint; undefined for dstack's default */
-export function createWorkloadLogin(agent: string | undefined, contract: string): WorkloadLogin {
+/**
+ * @param agent the guest agent's endpoint; undefined for dstack's default
+ * @param requiredRoles without these, the workload never counts as signed in
+ */
+export function createWorkloadLogin(
+  agent: string | undefined,
+  contract: string,
+  requiredRoles: readonly string[] = [],
+): WorkloadLogin {
   let identity: Identity | null = null;
   let issuedMs = 0;
   let renewal: Promise<void> | null = null;
@@ -68,7 +75,7 @@ export function createWorkloadLogin(agent: string | undefined, contract: string)
     if (caller === null) throw new Error(`${member.endpoint} does not accept a new certificate`);
     if (caller === undefined) return;
     const known = caller.roles;
-    if (known === null || roles.some((role) => !known.includes(role))) {
+    if (known === null || [...requiredRoles, ...roles].some((role) => !known.includes(role))) {
       throw new NotAllowedError(`${member.endpoint} does not know the workload's roles`);
     }
   }

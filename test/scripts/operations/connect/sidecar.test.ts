@@ -48,11 +48,16 @@ async function startMember(roles = ["root"]) {
 }
 
 /** @param members what verification finds; it may change */
-function startSidecar(members: readonly Member[], times: SidecarOptions["times"] = {}) {
+function startSidecar(
+  members: readonly Member[],
+  times: SidecarOptions["times"] = {},
+  { namespace = false } = {},
+) {
   const reports: string[] = [];
   const trust = () => ({ members: [...members], reverifyAfterMs: never });
   const opened = openSidecar({
     port: 0,
+    namespace,
     agent: simulator.sockets[0],
     verify: async () => {
       if (members.length === 0) throw new Error("no quorum");
@@ -127,6 +132,20 @@ test("a workload that loses its role is told what the owner has to run, and reco
   roles.push("root");
   await expect.poll(log, patience).toContain("signed in again");
   expect(await put()).toBe("stored");
+});
+
+test("a sidecar with a namespace serves only while the app has the role private", async () => {
+  const roles = ["root"];
+  const { member } = await startMember(roles);
+  const { put, log, reports } = startSidecar([member], { checkEveryMs: 10 }, { namespace: true });
+  await expect.poll(log, patience).toContain("needs the role `private`");
+  roles.push("private");
+  // This store has no private state, but the call gets that far.
+  expect(await put()).toContain("private state is not available");
+  reports.length = 0;
+  roles.pop();
+  await expect.poll(log, patience).toContain("needs the role `private`");
+  await expect(put()).rejects.toThrow("fetch failed");
 });
 
 test.each([
