@@ -32,7 +32,8 @@ const scrapeTimeoutMs = 8_000;
 
 /** @throws UsageError; Error if the chain cannot be read, or the port is taken */
 export async function serveMetrics(port: number, options: VerifyOptions): Promise<Server> {
-  const verify = createVerifier(options, { isSingleRound: true });
+  const verifier = createVerifier(options);
+  const verify = () => verifier({ isSufficient: () => true });
   const first = await verify();
   requirePinnedContract(first);
   if (!isAccepted(first)) printError(formatRefusal(first));

@@ -2,6 +2,7 @@
 
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
+import type { Verdict } from "../verify/examine.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
@@ -16,6 +17,8 @@ import { createVerifier } from "./verifier.ts";
 const reverifyAfterMs = 300_000;
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
 export const retryMs = 30_000;
+/** Time until a verification goes on that has ended early. */
+const nextRoundMs = 500;
 export const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass verification */
@@ -72,13 +75,17 @@ export function createMemberVerifier(
     const logChange = createChangeLog(report);
 
     async function reverify(previousMembers: readonly Member[]): Promise<TrustedMembers> {
-      const newReport = await verify();
+      // In a rolling restart, clients need the member that is back, while the next one is still starting.
+      const isSufficient = (verdict: Verdict) => hasNewMember(verdict, previousMembers);
+      const newReport = await verify({ isSufficient });
       logChange(newReport);
       const { refusal, isCurrent } = await checkStrictly(newReport);
       if (refusal !== lastRefusal) printError(refusal ?? "--strict accepts the cluster again.");
       lastRefusal = refusal;
       if (refusal !== null) return { members: [], reverifyAfterMs: retryMs };
       const selected = selectTrusted(newReport, previousMembers);
+      if (isSufficient(newReport.verdict) && newReport.verdict.members.some(mayPassSoon))
+        return { ...selected, reverifyAfterMs: nextRoundMs };
       return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
     }
 
@@ -116,6 +123,12 @@ export function createChangeLog(first: Report): (report: Report) => void {
 
 export function chooseReverifyAfterMs({ members, cluster }: Report["verdict"]): number {
   return members.every(({ passes }) => passes) && !cluster.isLastView ? reverifyAfterMs : retryMs;
+}
+
+function hasNewMember({ members }: Verdict, previousMembers: readonly Member[]): boolean {
+  return members.some(
+    ({ pin }) => pin !== null && !previousMembers.some((known) => known.pin === pin),
+  );
 }
 
 /** @param previousMembers the members trusted until now */

@@ -12,14 +12,13 @@ import { chooseRpcQuorum, findRpcProblem } from "./rpcQuorum.ts";
 /** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
 export function createVerifier(
   options: VerifyOptions,
-  method: Pick<VerifyMethod, "isSingleRound"> = {},
-): () => Promise<Report> {
+): (method?: Pick<VerifyMethod, "isSufficient">) => Promise<Report> {
   const problem = findRpcProblem(options);
   const effect =
     options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";
   if (problem !== null) printError(`warning: --rpc: ${problem}${effect}`);
   const lastView = createLastView(printError);
-  return () =>
+  return (method = {}) =>
     examineCluster(options, {
       ...method,
       openContract({ endpoints, contract }) {

@@ -17,8 +17,8 @@ const retryMs = 500;
 export type VerifyMethod = {
   /** By default, all endpoints must agree. */
   readonly openContract?: (target: VerifyTarget) => Contract;
-  /** Whether to return at once if a member fails a check that it may pass a moment later. */
-  readonly isSingleRound?: boolean;
+  /** Whether to return a round's verdict at once, although a member fails a check that it may pass a moment later. */
+  readonly isSufficient?: (verdict: Verdict) => boolean;
 };
 
 /**
@@ -40,7 +40,8 @@ export async function verifyCluster(
     const isLastRound = performance.now() + retryMs > deadlineMs;
     try {
       const verdict = await verifyOnce(sources, target.nodeUrl, signedCheckpoints);
-      if (isLastRound || method.isSingleRound || !isWorthRetrying(verdict)) return verdict;
+      if (isLastRound || method.isSufficient?.(verdict) || !isWorthRetrying(verdict))
+        return verdict;
     } catch (error) {
       // Endpoints that are a block apart agree a moment later.
       const isDisputed = error instanceof ChainError && error.fault.code === "chain.disputed";

@@ -1,0 +1,58 @@
+/** In a rolling restart, `connect` uses a member as soon as it has passed, whatever the next one does. */
+import { expect, test, vi } from "vitest";
+import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
+import { verifyMembers } from "../../../../scripts/operations/connect/verified.ts";
+import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
+import { failed } from "../../../../scripts/operations/verify/finding.ts";
+import { onChain, records } from "../../commands/verify/samples.ts";
+
+vi.mock("../../../../scripts/operations/verify/examine.ts");
+vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
+  queryMembers: async () => ({ listedMembers: [], unlistedNode: null }),
+}));
+vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
+  openContract: () => ({ address: onChain.contract, read: async () => onChain }),
+}));
+
+/** @param pins null for a member that has restarted, and has not rejoined yet */
+function createVerdict(...pins: readonly (string | null)[]): Verdict {
+  const notNamed = failed("roster", "boot key", { expected: "the old one", actual: "a new one" });
+  const members = records.map(({ slot, id: wallet, endpoint }, position) => {
+    const pin = pins[position] ?? null;
+    const findings = pin === null ? [notNamed] : [];
+    return {
+      slot,
+      wallet,
+      endpoint,
+      pin,
+      findings,
+      answers: true,
+      passes: pin !== null,
+      ownRoot: null,
+    };
+  });
+  const logs = { forks: [], common: null, laggards: [] };
+  const passing = members.filter(({ passes }) => passes).length;
+  return {
+    cluster: onChain,
+    members,
+    given: null,
+    logs,
+    unrecordedLeader: null,
+    passing,
+    quorum: 2,
+  };
+}
+
+test("a member that is back is trusted while the next one rejoins, which is then verified soon", async () => {
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValueOnce(createVerdict("new a", null, "c"))
+    .mockResolvedValue(createVerdict("new a", "new b", "c"));
+  const { root: _root, ...defaults } = localVerifyOptions();
+  const options = { ...defaults, contract: onChain.contract, rpc: ["http://127.0.0.1:1"] };
+  const { trusted, reverify } = await verifyMembers(options);
+  const next = await reverify(trusted.members);
+  expect(next.members.map(({ pin }) => pin)).toEqual(["new a", "b", "c"]);
+  expect(next.reverifyAfterMs).toBeLessThan(1_000);
+});
