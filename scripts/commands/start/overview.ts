@@ -115,10 +115,11 @@ function productionCommands({ production, rootPassword, layout }: Cluster): read
   if (!production) return [];
   const dataDir = formatDataDirOption(layout);
   return [
-    `npx dstack-cluster app bot --role private${dataDir} -- etcdctl endpoint status   # behind a sidecar`,
+    `npx dstack-cluster app bot --namespace${dataDir} -- etcdctl put secret 42   # a private key`,
     `npx dstack-cluster connect --root dev${dataDir}   # then, in another terminal:`,
     `etcdctl --user ${shellWord(`root:${rootPassword ?? "…"}`)} put greeting hello`,
-    `npx dstack-cluster fault provider 2 hangs${dataDir}`,
+    `npx dstack-cluster fault provider 2 hangs${dataDir}   # the app goes on, but verify needs all providers`,
+    `npx dstack-cluster fault heal${dataDir}`,
   ];
 }
 

@@ -28,7 +28,15 @@ import type { TcbState } from "../../../node/src/tee/quote/tcbLevels.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { checkBinding } from "./binding.ts";
 import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
-import { type Finding, failed, type Group, ok, skipped, toFinding } from "./finding.ts";
+import {
+  callerCheckName,
+  type Finding,
+  failed,
+  type Group,
+  ok,
+  skipped,
+  toFinding,
+} from "./finding.ts";
 
 /** The policy for a quote over any text. */
 export type QuotePolicy = Omit<AttestationPolicy, "cluster" | "head" | "blockAt" | "maxAgeMs">;
@@ -190,7 +198,7 @@ async function checkAdmission(
   const expected = composeHashes.join(" or ");
   const isExpected = composeHashes.length === 0 || composeHashes.includes(composeHash ?? "");
   const callerCheck = {
-    name: "compose hash, by caller",
+    name: callerCheckName,
     ok: isExpected,
     expected,
     actual: composeHash ?? "none",

@@ -12,6 +12,9 @@ export const groups = [
 ] as const;
 export type Group = (typeof groups)[number];
 
+/** The check of `--compose-hash`. */
+export const callerCheckName = "compose hash, by caller";
+
 export type Finding = {
   readonly group: Group;
   readonly check: string;

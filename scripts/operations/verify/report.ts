@@ -5,7 +5,7 @@ import { formatCertificateName } from "../../../node/src/tee/quote/certificates.
 import { columns } from "../../lib/columns.ts";
 import type { Audit } from "./audit/facts.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
-import { type Finding, groups } from "./finding.ts";
+import { callerCheckName, type Finding, groups } from "./finding.ts";
 import type { Trust, VerifyTarget } from "./findTarget.ts";
 import type { Fork } from "./logRoot.ts";
 import { findSurvivorPin } from "./survivors.ts";
@@ -276,6 +276,9 @@ function describeFailure({ answers: hasResponded, findings }: MemberVerdict): st
   if (!hasResponded) return "does not respond";
   const failed = findings.filter(({ result }) => result === "failed").map(({ check }) => check);
   if (failed.includes("attestation")) return "shows no attestation";
+  const unnamed = findings.find(({ check }) => check === callerCheckName);
+  if (failed.length === 1 && unnamed?.result === "failed")
+    return `runs the compose hash ${unnamed.actual}, which no --compose-hash names`;
   return `fails at ${failed.join(", ")}`;
 }
 

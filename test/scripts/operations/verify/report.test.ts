@@ -3,7 +3,12 @@ import { mandate } from "../../../../node/src/consensus/state/ids.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import type { MemberVerdict, Verdict } from "../../../../scripts/operations/verify/examine.ts";
-import { failed, ok, skipped } from "../../../../scripts/operations/verify/finding.ts";
+import {
+  callerCheckName,
+  failed,
+  ok,
+  skipped,
+} from "../../../../scripts/operations/verify/finding.ts";
 import {
   formatRefusal,
   formatReport,
@@ -310,4 +315,11 @@ test("a report names a leader that is not recorded yet, and keeps the contract's
   expect(formatReport(report)).toContain("token-1, leader: ");
   expect(formatReport(report)).toContain("The leader token-1 is not recorded on the chain yet.");
   expect(reportToJson(report)).toMatchObject({ leader: addressForSlot(1), unrecordedLeader });
+});
+
+test("a member that only --compose-hash refuses is reported with its hash", () => {
+  const findings = [failed("measurements", callerCheckName, { expected: "ab", actual: "cd" })];
+  const members = passing.map((member) => ({ ...member, passes: false, findings }));
+  const problem = "runs the compose hash cd, which no --compose-hash names";
+  expect(formatRefusal(createReport({ members }))).toContain(problem);
 });
