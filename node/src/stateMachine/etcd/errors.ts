@@ -155,7 +155,7 @@ export const errors = {
   ],
   /** Not in etcd. */
   nearlyPrivate: [
-    "etcdserver: permission denied: the key only resembles a private one, so others could read it: expected it to begin exactly with dstack-cluster/.private/apps/APP_ID/, without a slash in front; or run the sidecar with --namespace, and give the program no prefix",
+    "etcdserver: permission denied: the key only resembles a private one of this app: expected it to begin exactly with dstack-cluster/.private/apps/APP_ID/, without a slash in front; or run the sidecar with --namespace, and give the program no prefix",
     codes.permissionDenied,
   ],
   /** Not in etcd. */

@@ -49,7 +49,7 @@ const opsMax = 128;
 /** Executes the chosen operations, either in the leader's transaction or read-only. */
 export type TxnExecutor = {
   readonly rights: Rights;
-  /** Called for each key that either branch puts, before the caller's permission for it is checked. @throws EtcdError */
+  /** Called for each key that either branch puts, before the caller's permissions are checked. @throws EtcdError */
   readonly checkPutKey: (key: Bytes) => void;
   /** Reads keys for the guards. */
   readonly readPage: (interval: Interval) => KeyPage;
@@ -70,7 +70,8 @@ export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnRespo
   collectWrites(request.success);
   collectWrites(request.failure);
   executor.rights.requireUser();
-  requireRights(executor, request);
+  checkPutKeys(executor, request);
+  requireRights(executor.rights, request);
   checkGuardScanLimit(executor, request);
   const chosen = yield* chooseBranch(executor, request);
   // Check all operations before anything is written. As in etcd, puts are checked first.
@@ -88,6 +89,13 @@ export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnRespo
   return yield* executeBranch(executor, chosen);
 }
 
+function checkPutKeys(executor: TxnExecutor, { success, failure }: TxnRequest): void {
+  for (const { request_put, request_txn } of [...success, ...failure]) {
+    if (request_put !== null) executor.checkPutKey(request_put.key);
+    if (request_txn !== null) checkPutKeys(executor, request_txn);
+  }
+}
+
 /** Counts the keys that a transaction's guards read, including the guards of nested transactions. */
 function checkGuardScanLimit(executor: TxnExecutor, request: TxnRequest): void {
   for (const { key, range_end } of request.compare)
@@ -99,8 +107,7 @@ function checkGuardScanLimit(executor: TxnExecutor, request: TxnRequest): void {
 /**
  * Checks the rights for both branches, including nested ones: which branch is executed reveals what a guard has read.
  */
-function requireRights(executor: TxnExecutor, { compare, success, failure }: TxnRequest): void {
-  const { rights } = executor;
+function requireRights(rights: Rights, { compare, success, failure }: TxnRequest): void {
   for (const { key, range_end } of compare) rights.requireRead(toInterval(key, range_end));
   for (const op of [...success, ...failure]) {
     const { request_range, request_put, request_delete_range, request_txn } = op;
@@ -109,7 +116,6 @@ function requireRights(executor: TxnExecutor, { compare, success, failure }: Txn
     }
     if (request_put !== null) {
       const { key, prev_kv } = request_put;
-      executor.checkPutKey(key);
       rights.requireWrite(singleKey(key));
       if (prev_kv) rights.requireRead(singleKey(key));
     }
@@ -118,7 +124,7 @@ function requireRights(executor: TxnExecutor, { compare, success, failure }: Txn
       rights.requireWrite(toInterval(key, range_end));
       if (prev_kv) rights.requireRead(toInterval(key, range_end));
     }
-    if (request_txn !== null) requireRights(executor, request_txn);
+    if (request_txn !== null) requireRights(rights, request_txn);
   }
 }
 

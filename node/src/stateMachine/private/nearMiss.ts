@@ -4,7 +4,6 @@
  * and delete those that it has stored with an earlier release.
  */
 import type { Bytes } from "../../store/bytes.ts";
-import { isPrivateKey } from "../../store/privateKeys.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import { findAppPrefix } from "../etcd/rights.ts";
 
@@ -13,9 +12,9 @@ const prefixEndPattern = /private[^a-z0-9]{1,8}apps?[^a-z0-9]{1,8}(?:0x)?([0-9a-
 
 /** @throws EtcdError nearlyPrivate */
 export function refuseNearMiss(caller: string | null, key: Bytes): void {
-  if (caller === null || isPrivateKey(key)) return;
+  const prefix = caller === null ? null : findAppPrefix(caller);
+  if (prefix === null || key.startsWith(prefix)) return;
   for (const [, appId = ""] of key.matchAll(prefixEndPattern)) {
-    if (findAppPrefix(caller)?.endsWith(`/${appId.toLowerCase()}/`))
-      throw new EtcdError("nearlyPrivate");
+    if (prefix.endsWith(`/${appId.toLowerCase()}/`)) throw new EtcdError("nearlyPrivate");
   }
 }

@@ -13,6 +13,7 @@ test.each([
   prefix.replace("dstack-cluster/", ""),
   prefix.replaceAll("/", "\\"),
   prefix.toUpperCase(),
+  `${prefix.slice(0, -1)}secret`,
   `/${prefix.replace("apps/", "apps/0x")}`,
 ])("an app cannot put %j, alone or in a transaction", async (key) => {
   const { ask } = createPrivateCluster();
@@ -24,6 +25,8 @@ test.each([
 test("an app gets the reason, even if its roles do not cover the key", async () => {
   const { ask } = createPrivateCluster({ rootPassword: "" });
   await expect(ask("kv/put", put(`/${prefix}a`, "1"), app)).rejects.toThrow(problem);
+  const lock = { name: base64(`/${prefix}a`), lease: "7" };
+  await expect(ask("lock/lock", lock, app)).rejects.toThrow(problem);
 });
 
 test("an app can read and delete such a key that is already stored", async () => {
