@@ -50,9 +50,7 @@ async function startPrometheus(connectUrl: string) {
   const [, example = ""] =
     /```yaml\n(.*?)```/s.exec(await readFile("docs/monitoring.md", "utf8")) ?? [];
   const config = {
-    ...parse(
-      example.replace("http://127.0.0.1:9379", connectUrl).replace("interval: 1m", "interval: 1s"),
-    ),
+    ...parse(example.replace("http://127.0.0.1:9379", connectUrl).replaceAll("15s", "1s")),
     global: { scrape_interval: "2s", evaluation_interval: "1s" },
   };
   const rules = await readFile("compose/monitoring/rules.yaml", "utf8");
@@ -127,6 +125,8 @@ test.skipIf(!hasPrometheus)(
     await cluster.kill(2, "SIGKILL");
     await cluster.restart(2);
     await expectInstances("up == 1", [0, 1, 2, joined]);
+    await cluster.leave(joined);
+    await expectInstances("up", [0, 1, 2]);
   },
   900_000,
 );

@@ -39,14 +39,15 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   if (!isAccepted(first)) printError(formatRefusal(first));
   const logChange = createChangeLog(first);
   let targets = selectTargets(first, []);
-  let timer = setTimeout(reverify, chooseReverifyAfterMs(first.verdict)).unref();
+  let waitMs = chooseReverifyAfterMs(first.verdict);
+  let timer = setTimeout(reverify, waitMs).unref();
   let isVerifying = false;
 
   async function reverify(): Promise<void> {
     if (isVerifying || !server.listening) return;
     isVerifying = true;
     clearTimeout(timer);
-    let waitMs = retryMs;
+    waitMs = retryMs;
     try {
       const report = await verify();
       logChange(report);
@@ -59,12 +60,17 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
     timer = setTimeout(reverify, waitMs).unref();
   }
 
+  /** A member that has stopped may have left the cluster, and must then not cause an alert. */
+  function onScrapeFailed(error: unknown): void {
+    if (error instanceof PinMismatchError || waitMs > retryMs) void reverify();
+  }
+
   async function respond({ url = "", headers }: IncomingMessage): Promise<Response> {
     const [path] = url.split("?");
     if (path === "/readyz") return { status: 200, text: "ok\n" };
     if (path === "/targets") return listTargets(targets, headers.host ?? "");
     const target = targets.find(({ wallet }) => path === toMetricsPath(wallet));
-    if (target !== undefined) return await scrape(target, reverify);
+    if (target !== undefined) return await scrape(target, onScrapeFailed);
     return { status: 404, text: "expected /targets, or one of the paths that it lists\n" };
   }
 
@@ -106,7 +112,10 @@ function toMetricsPath(wallet: string): string {
   return `/members/${wallet}/metrics`;
 }
 
-async function scrape({ endpoint, pin }: Target, onRestart: () => unknown): Promise<Response> {
+async function scrape(
+  { endpoint, pin }: Target,
+  onFailure: (error: unknown) => void,
+): Promise<Response> {
   const fail = (reason: string) => ({
     status: 502,
     text: `${printable(`${endpoint}: ${reason}`)}\n`,
@@ -116,7 +125,7 @@ async function scrape({ endpoint, pin }: Target, onRestart: () => unknown): Prom
     const { status, text } = await get(new URL("/metrics", endpoint), scrapeTimeoutMs, { pin });
     return status === 200 ? { status, text } : fail(`status ${status}`);
   } catch (error) {
-    if (error instanceof PinMismatchError) onRestart();
+    onFailure(error);
     return fail(describeError(error));
   }
 }
