@@ -2,12 +2,13 @@
 
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
-import type { Verdict } from "../verify/examine.ts";
+import type { MemberVerdict, Verdict } from "../verify/examine.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
 import { nameFailures } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
+import { lastViewMsMax } from "./lastView.ts";
 import type { ConnectOptions } from "./options.ts";
 import type { StrictCheck } from "./strict.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
@@ -19,6 +20,8 @@ const reverifyAfterMs = 300_000;
 export const retryMs = 30_000;
 /** Time until a verification goes on that has ended early. */
 const nextRoundMs = 500;
+/** How long a member that cannot make a new quote stays trusted. A host that blocks the chain gains as much time. */
+const withoutQuoteMsMax = lastViewMsMax;
 export const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass verification */
@@ -65,7 +68,7 @@ export function createMemberVerifier(
     const report = await nameFailures(await verify());
     if (needsPinnedContract) requirePinnedContract(report);
     if (!isAccepted(report)) throw new Error(formatRefusal(report));
-    const trusted = selectTrusted(report, []);
+    const trusted = selectTrusted(report, [], []);
     if (trusted.members.length === 0) {
       throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
     }
@@ -73,6 +76,7 @@ export function createMemberVerifier(
     let { refusal: lastRefusal } = await checkStrictly(report);
     if (lastRefusal !== null) throw new Error(lastRefusal);
     const logChange = createChangeLog(report);
+    const selectRecent = createRecentFilter(trusted.members);
 
     async function reverify(previousMembers: readonly Member[]): Promise<TrustedMembers> {
       // In a rolling restart, clients need the member that is back, while the next one is still starting.
@@ -83,7 +87,11 @@ export function createMemberVerifier(
       if (refusal !== lastRefusal) printError(refusal ?? "--strict accepts the cluster again.");
       lastRefusal = refusal;
       if (refusal !== null) return { members: [], reverifyAfterMs: retryMs };
-      const selected = selectTrusted(newReport, previousMembers);
+      const selected = selectTrusted(
+        newReport,
+        previousMembers,
+        selectRecent(newReport, previousMembers),
+      );
       if (isSufficient(newReport.verdict) && newReport.verdict.members.some(mayPassSoon))
         return { ...selected, reverifyAfterMs: nextRoundMs };
       return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
@@ -131,20 +139,48 @@ function hasNewMember({ members }: Verdict, previousMembers: readonly Member[]):
   );
 }
 
-/** @param previousMembers the members trusted until now */
-function selectTrusted({ verdict }: Report, previousMembers: readonly Member[]): TrustedMembers {
-  const { members, logs } = verdict;
+/** @returns a function to call with each report. It selects the members that have passed within `withoutQuoteMsMax`. */
+function createRecentFilter(first: readonly Member[]) {
+  const passedMs = new Map(first.map(({ endpoint }) => [endpoint, performance.now()]));
+  return ({ verdict }: Report, members: readonly Member[]): readonly Member[] => {
+    const nowMs = performance.now();
+    for (const { endpoint, passes } of verdict.members) if (passes) passedMs.set(endpoint, nowMs);
+    return members.filter(
+      ({ endpoint }) => nowMs - (passedMs.get(endpoint) ?? 0) <= withoutQuoteMsMax,
+    );
+  };
+}
+
+/**
+ * @param previousMembers the members trusted until now
+ * @param recentMembers those of them whose last quote is recent
+ */
+function selectTrusted(
+  { verdict }: Report,
+  previousMembers: readonly Member[],
+  recentMembers: readonly Member[],
+): TrustedMembers {
+  const { members, logs, cluster } = verdict;
   const trusted = members.flatMap((member) => {
-    const { endpoint, pin } = member;
+    const { endpoint, pin, wallet } = member;
     if (pin !== null) return [{ endpoint, pin }];
+    const isSame = (known: Member) => known.endpoint === endpoint;
     // While a leader is replaced, members may disagree about it. Their enclaves are still the same.
-    return mayPassSoon(member)
-      ? previousMembers.filter((known) => known.endpoint === endpoint)
-      : [];
+    if (mayPassSoon(member)) return previousMembers.filter(isSame);
+    // A member serves on while its guest agent is down, and its key is still that of the verified enclave.
+    const isRevoked = cluster.members.some(({ id, revoked }) => id === wallet && revoked);
+    return lacksOnlyQuote(member) && !isRevoked ? recentMembers.filter(isSame) : [];
   });
   return {
     members: logs.forks.length === 0 ? trusted : [],
     untrusted: members.filter(({ pin }) => pin === null).map(({ endpoint }) => endpoint),
     reverifyAfterMs: chooseReverifyAfterMs(verdict),
   };
+}
+
+function lacksOnlyQuote({ answers: hasResponded, findings }: MemberVerdict): boolean {
+  const failures = findings.filter(({ result }) => result === "failed");
+  return (
+    hasResponded && failures.length > 0 && failures.every(({ check }) => check === "attestation")
+  );
 }

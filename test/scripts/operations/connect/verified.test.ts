@@ -1,7 +1,8 @@
-/** In a rolling restart, `connect` uses a member as soon as it has passed, whatever the next one does. */
-import { expect, test, vi } from "vitest";
+/** Which members `connect` trusts while some of them fail verification. */
+import { expect, onTestFinished, test, vi } from "vitest";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
 import { verifyMembers } from "../../../../scripts/operations/connect/verified.ts";
+import { missingEvidenceFindings } from "../../../../scripts/operations/verify/evidence.ts";
 import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
 import { failed } from "../../../../scripts/operations/verify/finding.ts";
 import { onChain, records } from "../../commands/verify/samples.ts";
@@ -13,6 +14,9 @@ vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ address: onChain.contract, read: async () => onChain }),
 }));
+
+const { root: _root, ...defaults } = localVerifyOptions();
+const options = { ...defaults, contract: onChain.contract, rpc: ["http://127.0.0.1:1"] };
 
 /** @param pins null for a member that has restarted, and has not rejoined yet */
 function createVerdict(...pins: readonly (string | null)[]): Verdict {
@@ -49,10 +53,26 @@ test("a member that is back is trusted while the next one rejoins, which is then
     .mockResolvedValueOnce(createVerdict("a", "b", "c"))
     .mockResolvedValueOnce(createVerdict("new a", null, "c"))
     .mockResolvedValue(createVerdict("new a", "new b", "c"));
-  const { root: _root, ...defaults } = localVerifyOptions();
-  const options = { ...defaults, contract: onChain.contract, rpc: ["http://127.0.0.1:1"] };
   const { trusted, reverify } = await verifyMembers(options);
   const next = await reverify(trusted.members);
   expect(next.members.map(({ pin }) => pin)).toEqual(["new a", "b", "c"]);
   expect(next.reverifyAfterMs).toBeLessThan(1_000);
+});
+
+test("a member whose guest agent is down stays trusted for an hour, unless it is revoked", async () => {
+  const findings = missingEvidenceFindings("503");
+  const members = createVerdict().members.map((member) => ({ ...member, findings }));
+  const cluster = {
+    ...onChain,
+    members: records.map((record, position) => ({ ...record, revoked: position === 0 })),
+  };
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValue({ ...createVerdict(), members, cluster });
+  const { trusted, reverify } = await verifyMembers(options);
+  const next = await reverify(trusted.members);
+  expect(next.members.map(({ pin }) => pin)).toEqual(["b", "c"]);
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 3_600_001);
+  onTestFinished(() => clock.mockRestore());
+  expect((await reverify(next.members)).members).toEqual([]);
 });
