@@ -160,7 +160,10 @@ async function createContext(
     supervisor,
     record,
     update,
-    nodeEnvironment: { ...nodeEnvironment, ...(root && { ROOT_PASSWORD: root.hash }) },
+    // The caller may change its variables before a node restarts.
+    get nodeEnvironment() {
+      return { ...nodeEnvironment, ...(root && { ROOT_PASSWORD: root.hash }) };
+    },
     rootPassword: root?.password ?? null,
     adaptNode,
     faultInjection,
