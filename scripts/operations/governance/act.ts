@@ -36,7 +36,8 @@ export async function act(
   const { rpc, address } = await resolveGovernance(options, signing.governance);
   const signerOptions = options.rpc === undefined ? localSigner(signer) : signer;
   const isDevelopment = options.rpc === undefined || signerOptions.unlocked !== undefined;
-  if (isDevelopment) await mine(rpc);
+  const requestBlock = async () => (isDevelopment ? await mine(rpc) : undefined);
+  await requestBlock();
   const context = { rpc, addresses: await readGovernanceAddresses(rpc, address) };
   const price = 2n * (await createViemActions(rpc).getGasPrice());
   const activeSigner = await openSigner(signerOptions, { rpc, priceMax: price });
@@ -50,7 +51,7 @@ export async function act(
   if (act.kind === "carry" && act.wait) {
     const proposalId = await resolveProposalId(act.id, context);
     return await executeWhenDue(proposalId, context, {
-      mine: async () => (isDevelopment ? await mine(rpc) : undefined),
+      mine: requestBlock,
       send: (step, isConfirmed) =>
         confirmAndSend(
           rpc,
@@ -60,7 +61,7 @@ export async function act(
         ),
     });
   }
-  const { steps, id } = await planSteps(act, context, activeSigner);
+  const { steps, id } = await planSteps(act, context, activeSigner, requestBlock);
   const about = id === undefined ? {} : { id: String(id) };
   const result = await confirmAndSend(rpc, steps, { signer: activeSigner, price, yes }, about);
   if (id === undefined || result.text !== undefined) return result;
@@ -102,6 +103,7 @@ async function planSteps(
   act: GovernanceAction,
   context: GovernanceContext,
   signer: Signer | null,
+  requestBlock: () => Promise<void>,
 ): Promise<PlannedSteps> {
   const account = signer?.address ?? null;
   if (act.kind === "cast") {
@@ -109,7 +111,7 @@ async function planSteps(
     return { id, steps: [step] };
   }
   if (act.kind === "propose") {
-    const { id, step } = await planProposal(act, context, account);
+    const { id, step } = await planProposal(act, context, account, requestBlock);
     return { id, steps: [step] };
   }
   if (act.kind === "vote") {

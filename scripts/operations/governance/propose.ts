@@ -1,4 +1,5 @@
 /** Checks a proposal against the chain before it is submitted. Otherwise its errors would show only after the vote. */
+import { setTimeout as pause } from "node:timers/promises";
 import * as AbiFunction from "ox/AbiFunction";
 import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
@@ -49,6 +50,7 @@ export async function planProposal(
   request: ProposalOptions,
   context: GovernanceContext,
   account: Address | null,
+  requestBlock: () => Promise<void>,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
   const proposer = chooseProposer(request, account);
   const calls = [
@@ -57,7 +59,7 @@ export async function planProposal(
   ];
   if (calls.length === 0) throw new UsageError("expected NAME=value, or --call: what to propose");
   await simulateCalls(calls, context);
-  await requireVotes(proposer, context);
+  await requireVotes(proposer, context, requestBlock);
 
   const assignments = Object.entries(request.values).map((each) => each.join(" = "));
   const reason = request.why || [...assignments, ...findSignatures(request.call)].join(", ");
@@ -189,19 +191,31 @@ async function simulateCalls(calls: readonly Call[], context: GovernanceContext)
   }
 }
 
+/** A new stake counts from the next second on, so this waits for two of Ethereum's blocks at most. */
+const newStake = { checksMax: 50, pauseMs: 500 };
+
+/** @param requestBlock mines a block on a development chain, whose time stands still otherwise */
 async function requireVotes(
   proposer: Address,
   { rpc, addresses }: GovernanceContext,
+  requestBlock: () => Promise<void>,
 ): Promise<void> {
   const threshold = await readView(rpc, addresses.governor, functions.threshold);
-  const previousSecond = (await readChainTime(rpc)) - 1;
-  if (
-    (await readView(rpc, addresses.governor, functions.votesAt, proposer, previousSecond)) >=
-    threshold
-  )
-    return;
+  async function hasVotes(): Promise<boolean> {
+    const previousSecond = (await readChainTime(rpc)) - 1;
+    return (
+      (await readView(rpc, addresses.governor, functions.votesAt, proposer, previousSecond)) >=
+      threshold
+    );
+  }
+  if (await hasVotes()) return;
   const votes = await readView(rpc, addresses.staking, functions.votes, proposer);
   if (votes >= threshold) {
+    for (let check = 0; check < newStake.checksMax; check += 1) {
+      await pause(newStake.pauseMs);
+      await requestBlock();
+      if (await hasVotes()) return;
+    }
     throw new Error(
       "the stake counts once the chain has a block with a later timestamp: run this again then",
     );

@@ -339,8 +339,8 @@ test("`carry --wait` queues and executes a passed proposal, and reports a defeat
     "--yes",
   ];
   const runOnQuickGovernor = (...args: readonly string[]) => main([...args, ...quickArgs]);
+  // The first proposal may come in the same second, in which the stake does not count yet.
   await runOnQuickGovernor("stake", "200000");
-  await advanceTime(1);
   const propose = async (value: string) =>
     ((await runOnQuickGovernor("propose", value)).document as Proposed).id;
   const [id, unwanted] = [
