@@ -61,6 +61,8 @@ export type Context = {
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** `null` unless it was generated for the production shape. */
   readonly rootPassword: string | null;
+  /** The variable that gives the nodes that password; empty without one. */
+  readonly rootEnvironment: Readonly<Record<string, string>>;
   readonly adaptNode: AdaptNode;
   /** `null` if fault injection is disabled. */
   readonly faultInjection: FaultInjection | null;
@@ -160,10 +162,8 @@ async function createContext(
     supervisor,
     record,
     update,
-    // The caller may change its variables before a node restarts.
-    get nodeEnvironment() {
-      return { ...nodeEnvironment, ...(root && { ROOT_PASSWORD: root.hash }) };
-    },
+    nodeEnvironment,
+    rootEnvironment: root === null ? {} : { ROOT_PASSWORD: root.hash },
     rootPassword: root?.password ?? null,
     adaptNode,
     faultInjection,

@@ -22,7 +22,7 @@ export async function startNode(context: Context, number: number): Promise<void>
   const { basePort, tls, production = false, socketDir, deployment } = context.record();
   if (deployment === null) throw new StartError("a node needs the contract: run the set-up first");
   const { contract } = deployment;
-  const environment = context.nodeEnvironment;
+  const environment = { ...context.nodeEnvironment, ...context.rootEnvironment };
   const options = { number, basePort, tls, production, socketDir, contract, environment };
   const service = nodeService(context.programs, context.layout, options);
   const command = context.adaptNode(number, service.command);
