@@ -8,14 +8,7 @@ import { describeError } from "../../../lib/failure.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { ProviderBehaviour } from "../../../local/control/messages.ts";
 import { callEtcd, txn } from "../clients/etcd.ts";
-import {
-  always,
-  type Fault,
-  type FaultContext,
-  type InjectedFault,
-  never,
-  nodeNumbers,
-} from "./fault.ts";
+import { type Fault, type FaultContext, type InjectedFault, never, nodeNumbers } from "./fault.ts";
 
 const providerFails: Fault = {
   name: "provider-503",
@@ -79,7 +72,8 @@ const rootPassword: Fault = {
   targets: ["all"],
   holdMs: [1_000, 2_500],
   isFeatured: true,
-  writesContinue: always,
+  // All of the app's connections are closed until a new quote has been verified.
+  writesContinue: never,
   async inject({ testCluster: { nodes, sidecars }, random }) {
     const password = `password-${random.integer(0, 2 ** 31)}`;
     nodes[0]?.root?.expectPassword(password);
