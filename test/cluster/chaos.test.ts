@@ -64,7 +64,9 @@ describe.each([
     writeReport(dataDir, { ...done, judgement, seed, nodes, schedule, notes: [] });
     const { findings, unknown } = judgement;
     expect({ findings, unknown }, `kept in ${dataDir}`).toEqual({ findings: [], unknown: [] });
-    expect(listSkippedFaults(done)).toEqual(listUnsupportedFaults(faults, subject));
+    expect(listSkippedFaults(done).toSorted()).toEqual(
+      listUnsupportedFaults(faults, subject).toSorted(),
+    );
     expect(getNames(schedule.map(({ fault }) => fault)).toSorted()).toEqual(
       getNames(faults).toSorted(),
     );
