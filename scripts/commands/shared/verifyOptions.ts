@@ -41,7 +41,7 @@ export function readVerifyOptions(verify: Command): VerifyOptions {
 function readKeys(command: Command, urls: readonly string[]): readonly string[] {
   const keysNeeded = countKeysNeeded(urls);
   if (keysNeeded === 0) return [];
-  // Whoever sets the keys must not be able to choose the host.
+  // The keys are not measured, so a key must not be able to change the host.
   const problem = rpcUrls.safeParse(urls.join()).error?.issues[0]?.message;
   if (problem !== undefined) command.error(`error: --rpc: ${problem}`);
   const { RPC_KEYS: text = "" } = process.env;
