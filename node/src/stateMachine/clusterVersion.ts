@@ -6,7 +6,8 @@
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
  * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
- * 6: one entry may switch to the files that a restore has built, and keys may be private.
+ * 6: one entry may switch to the files that a restore has built, and keys may be private. 7: every stored row has
+ * an owner, and the state records how it is protected.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -15,7 +16,7 @@ import { createLookup } from "./etcd/rights.ts";
 import { encodeRequest } from "./request.ts";
 
 /** The newest version that this program supports. */
-export const newestVersion = 6;
+export const newestVersion = 7;
 /** From this version on, entries name their author. */
 export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
@@ -39,6 +40,8 @@ export const restoreVersion = 5;
 export const stagedRestoreVersion = 6;
 /** From this version on, every member protects private keys, and can apply entries that hide their names. */
 export const privateStateVersion = 6;
+/** From this version on, every leader enforces the owners' shares, and goes by the stored records of protection. */
+export const ownersVersion = 7;
 
 export const versionKey = toBytes("clusterVersion");
 
