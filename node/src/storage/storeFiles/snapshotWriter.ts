@@ -75,6 +75,8 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
     } catch (error) {
       if (!isSystemError(error)) throw error;
       if (resets === resetsBefore) options.onWritten(error);
+      // A member that is not up to date deletes no unknown files, so each attempt would leave one.
+      yield disk.remove(join(directory, name)).catch(() => undefined);
       return null;
     } finally {
       for (const release of releases) release();

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -108,13 +108,14 @@ test.each([
   expect(journal.recovered).toMatchObject({ snapshot: null, damage: { isAccepted: false } });
 });
 
-test("a snapshot that fails on a full disk is reported, and the next snapshot is complete", async () => {
+test("a snapshot that fails on a full disk is reported and leaves no file, and the next snapshot is complete", async () => {
   const disk = faultyDisk(realDisk("none"));
   const member = await openMember({ disk });
   await fill(member, 3);
   disk.fail({ code: "ENOSPC", arrivingBytes: 7, strikes: (path) => path.endsWith(".index") });
   expect(await member.capture()).toBeNull();
   expect(member.journal.health()).toMatchObject({ reason: expect.stringContaining("ENOSPC") });
+  expect(readdirSync(member.directory).filter((name) => name.endsWith(".index"))).toEqual([]);
   disk.heal();
   await member.snapshot();
   expect(member.journal.health()).toEqual({ ok: true });
