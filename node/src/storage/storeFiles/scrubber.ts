@@ -26,8 +26,15 @@ export type Scrubber = {
   run(data: Keyspace): void;
   /** Marks the value files as unchecked. @param suspects files with damage, which are checked first */
   requestCheck(suspects?: readonly OpenValueFile[]): void;
-  /** Call this when the store is replaced by one whose values have just been verified. */
-  markChecked(): void;
+  /** Like `requestCheck`, for values that may never have reached this disk. */
+  requestFetch(isAwaited: Scrubber["isAwaited"], files?: readonly OpenValueFile[]): void;
+  /** Whether this value's absence is no sign of damage. That ends once all files are checked. */
+  isAwaited(version: StoredVersion): boolean;
+  /**
+   * Call this when the store is replaced.
+   * @param missingCount the number of values that did not arrive, if all others have just been verified; otherwise null
+   */
+  reset(missingCount: number | null): void;
   /** Ends the round, because the store is about to be replaced or the node stops. */
   cancel(): void;
   uncheckedBytes(): number;
@@ -68,6 +75,7 @@ export function createScrubber(options: ScrubberOptions): Scrubber {
   const unchecked = new Map<OpenValueFile, number>();
   const listFiles = () => [...retention.inUse()].flatMap((name) => values.find(name) ?? []);
   let running: Steps<void> | null = null;
+  let awaited: Scrubber["isAwaited"][] = [];
   let endedMs = performance.now();
 
   function* checkSlowly(data: Keyspace): Steps<void> {
@@ -80,7 +88,19 @@ export function createScrubber(options: ScrubberOptions): Scrubber {
   function markChecked(): void {
     running = null;
     unchecked.clear();
+    awaited = [];
     endedMs = performance.now();
+  }
+
+  function requestCheck(suspects: readonly OpenValueFile[] = []): void {
+    const isFirst = unchecked.size === 0;
+    if (isFirst) running = null;
+    for (const file of isFirst ? [...suspects, ...listFiles()] : suspects) {
+      if (unchecked.has(file)) continue;
+      // If the current file has been deleted, whatever is appended to it is lost too.
+      values.appender.endFile();
+      unchecked.set(file, file.bytes);
+    }
   }
 
   return {
@@ -99,17 +119,18 @@ export function createScrubber(options: ScrubberOptions): Scrubber {
       }
       runInTurns(steps, onDone, { isWanted: () => running === steps });
     },
-    requestCheck(suspects = []) {
-      const isFirst = unchecked.size === 0;
-      if (isFirst) running = null;
-      for (const file of isFirst ? [...suspects, ...listFiles()] : suspects) {
-        if (unchecked.has(file)) continue;
-        // If the current file has been deleted, whatever is appended to it is lost too.
-        values.appender.endFile();
-        unchecked.set(file, file.bytes);
-      }
+    requestCheck,
+    requestFetch(isAwaited, files) {
+      awaited.push(isAwaited);
+      requestCheck(files);
     },
-    markChecked,
+    isAwaited: (version) => awaited.some((isAwaited) => isAwaited(version)),
+    reset(missingCount) {
+      markChecked();
+      if (missingCount === 0) return;
+      if (missingCount !== null) awaited.push(() => true);
+      requestCheck();
+    },
     cancel() {
       running = null;
     },

@@ -25,7 +25,7 @@ export type StagedFilesOptions = Pick<StagedFiles, "belongsInFile"> & {
   readonly values: Pick<ValueFiles, "open" | "reader">;
   readonly writeValues: WriteValues;
   readonly retention: Pick<Retention, "keep" | "markInUse">;
-  readonly scrubber: Pick<Scrubber, "requestCheck">;
+  readonly scrubber: Pick<Scrubber, "requestFetch">;
   readonly writer: Pick<SnapshotWriter, "requestRewrite">;
 };
 
@@ -69,7 +69,14 @@ export function createStagedFiles(
       const inFiles = batches.filter(({ length }) => length > 0);
       for (const { fileNumber } of inFiles) retention.markInUse(stagedFileName(fileNumber));
       const unverified = inFiles.filter(({ revision }) => !verified.has(revision));
-      if (unverified.length > 0) options.scrubber.requestCheck(unverified.map(open));
+      for (const [file, awaited] of Map.groupBy(unverified, open)) {
+        const isAwaited = (version: StoredVersion) =>
+          version.file === file &&
+          awaited.some(
+            ({ offset, length }) => offset <= version.offset && version.offset < offset + length,
+          );
+        options.scrubber.requestFetch(isAwaited, [file]);
+      }
     },
     async write(batch, bytes) {
       await writeValues(open(batch).content.path, [{ offset: batch.offset, bytes }]);

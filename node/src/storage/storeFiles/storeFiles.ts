@@ -103,14 +103,13 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     values.appender.endFile();
     writer.reset(null);
     retention.keepForSnapshot(snapshot.state, listFiles(manifest));
-    const isVerified = transfer.finish(snapshot.state);
+    const missingCount = transfer.finish(snapshot.state);
     switchStore = () => {
       for (const name of previousFiles) retention.retire(name);
       for (const { name } of manifest?.values ?? []) retention.markInUse(name);
       writer.reset(manifest);
       unavailable.clear();
-      scrubber.markChecked();
-      if (manifest !== null && !isVerified) scrubber.requestCheck();
+      scrubber.reset(manifest === null ? 0 : missingCount);
       // The snapshot may have become durable before it was read.
       deleteUnneeded();
     };
@@ -260,6 +259,7 @@ function createComponents(
     ...options,
     unavailable,
     writeValues,
+    isAwaited: (version): boolean => scrubber.isAwaited(version),
     onDamageFound: (files): void => scrubber.requestCheck(files),
   });
   const values = createValueFiles({ ...options, retention, repair: repairs.repair });

@@ -16,9 +16,9 @@ import type { ValueFiles } from "./valueFiles.ts";
 export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
   /**
    * Call this when a snapshot is about to be read, and its files are kept by other means.
-   * @returns whether it is the fetched snapshot, and all its values are verified
+   * @returns the number of values that did not arrive; null unless it is the fetched snapshot
    */
-  finish(state: Uint8Array): boolean;
+  finish(state: Uint8Array): number | null;
   /** Releases the files of offers that have ended, and the fetched files if no snapshot has been offered for a while. */
   releaseUnneeded(): void;
   /** Keeps the files of the snapshots that this member offers to others, and releases those of earlier offers. */
@@ -109,10 +109,10 @@ export function createTransfer(options: TransferOptions): Transfer {
     fetch,
     readPiece,
     finish(state) {
-      if (fetched?.state !== state) return false;
-      const isVerified = fetched.missing === 0;
+      if (fetched?.state !== state) return null;
+      const { missing } = fetched;
       release();
-      return isVerified;
+      return missing;
     },
     releaseUnneeded() {
       keepOffered();

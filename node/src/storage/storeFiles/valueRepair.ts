@@ -27,6 +27,8 @@ export type ValueRepairOptions = {
   readonly log: Pick<Log, "info" | "warn" | "error">;
   readonly count: Count;
   readonly fetchValues: FetchValues;
+  /** Whether the value may never have reached this disk. It is then fetched without counting as damaged or repaired. */
+  readonly isAwaited: (version: StoredVersion) => boolean;
   /** Called when damage is found. There is often more damage nearby. */
   readonly onDamageFound: (files: readonly OpenValueFile[]) => void;
   /** Values that could not be fetched or written back stay in this set until they are repaired. */
@@ -50,6 +52,8 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
   const shouldLog = createLogLimiter();
   /** The values whose first repair is in progress. */
   const repairing = new Set<StoredVersion>();
+  /** The values in `repairing` and `unavailable` that this disk has never had. */
+  const awaited = new WeakSet<StoredVersion>();
   let repairedCount = 0;
   const isNew = (version: StoredVersion) =>
     isNeeded(version) && !unavailable.has(version) && !repairing.has(version);
@@ -77,10 +81,11 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
     try {
       await writeValues(path, values);
       // A client's read and the background check may repair the same value at once.
-      const repaired = values.filter(({ version }) => !isNew(version));
+      const repaired = values.filter(({ version }) => !isNew(version) && !awaited.has(version));
       for (const { version } of values) {
         unavailable.delete(version);
         repairing.delete(version);
+        awaited.delete(version);
       }
       count("values_repaired_total", undefined, repaired.length);
       repairedCount += repaired.length;
@@ -95,8 +100,10 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
   }
 
   const repair: ValueRepair["repair"] = async (damaged, onValue) => {
-    const newlyDamaged = damaged.filter(isNew);
-    for (const version of newlyDamaged) repairing.add(version);
+    const found = damaged.filter(isNew);
+    for (const version of found) repairing.add(version);
+    for (const version of found.filter(options.isAwaited)) awaited.add(version);
+    const newlyDamaged = found.filter((version) => !awaited.has(version));
     count("values_damaged_total", undefined, newlyDamaged.length);
     if (newlyDamaged.length > 0) options.onDamageFound([...new Set(newlyDamaged.map(getOpenFile))]);
     if (newlyDamaged.length > 0 && shouldLog("damaged")) {
@@ -109,7 +116,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
     for (const batch of splitIntoBatches(damaged, requestBytesMax)) {
       for (const version of await fetchBatch(batch, onValue)) lost.push(version);
     }
-    for (const version of newlyDamaged) repairing.delete(version);
+    for (const version of found) repairing.delete(version);
     const needed = lost.filter(isNeeded);
     for (const version of needed) unavailable.add(version);
     if (needed.length > 0 && shouldLog("lost")) {
@@ -128,7 +135,8 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
     },
     countRepaired: () => repairedCount,
     countDamaged: () =>
-      unavailable.size + [...repairing].filter((version) => !unavailable.has(version)).length,
+      unavailable.size +
+      [...repairing].filter((version) => !unavailable.has(version) && !awaited.has(version)).length,
   };
 }
 

@@ -19,6 +19,7 @@ import {
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
+import type { StoredVersion } from "../../../../node/src/store/storedValues.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import { restoreSource } from "../../../../scripts/operations/backup/restore.ts";
 import type { Item, RestoreSource } from "../../../../scripts/operations/backup/source.ts";
@@ -27,6 +28,7 @@ import { type BackupCluster, createBackupCluster } from "../../../support/backup
 import { createLosableValues } from "../../../support/losableValues.ts";
 import { storeOptions } from "../../../support/storeCommands.ts";
 import { base64 } from "../../http/etcd/client.ts";
+import { flipBit } from "../../storage/sample.ts";
 import { makeValue, run } from "../../storage/storeFiles/member.ts";
 
 const keys = ["a", "b", "c"];
@@ -134,6 +136,21 @@ test("a member that missed the files gets the same state, and fetches its values
   await expect.poll(() => late.files.integrity().uncheckedBytes).toBe(0);
   for (const slot of [0, 1]) next.stagedMembers.stop(slot);
   expect(readValues(late.machine)).toEqual(values);
+});
+
+test("values that a member missed do not count as repaired, but later damage to them does", async () => {
+  const next = createBackupCluster();
+  await next.restore(await backUp());
+  const late = boot(next, 2);
+  late.catchUp();
+  await late.cleanUp();
+  await expect.poll(() => late.files.integrity().uncheckedBytes).toBe(0);
+  expect(late.files.integrity()).toMatchObject({ damagedValues: 0, repairedValues: 0 });
+
+  const version = versionAt(late.machine.store().data, toBytes("a"), Infinity) as StoredVersion;
+  flipBit(listValueFiles(late)[0] ?? "", version.offset + 100);
+  await late.files.readValues([version], () => undefined);
+  await expect.poll(() => late.files.integrity().repairedValues).toBe(1);
 });
 
 test("a restarted member keeps the files before and after it has applied the switch again", async () => {

@@ -132,7 +132,11 @@ test("a value that no reachable member has is reported as missing, and does not 
     .toMatchObject({ missingValues: 1, uncheckedBytes: 0 });
   follower.others.push(third.answer);
   await expectBothValues(follower);
-  expect(follower.files.integrity()).toMatchObject({ damagedValues: 0, missingValues: 0 });
+  expect(follower.files.integrity()).toMatchObject({
+    damagedValues: 0,
+    missingValues: 0,
+    repairedValues: 0,
+  });
 });
 
 test("a missing value that turns up before the next offer is installed with that offer", async () => {
