@@ -20,7 +20,10 @@ export function command(): Command {
       ["status", "shows each member's token, wallet, role, leader and health"],
       ["status --json | jq .nodes[].status.role", "prints each node's role"],
     ],
-    exitMeanings: ["every node serves", "a node is not serving, or no cluster is running"],
+    exitMeanings: [
+      "every node serves",
+      "a node is not serving or has lost values, or no cluster is running",
+    ],
   });
   return withLocalOptions(status);
 }
@@ -31,12 +34,12 @@ export async function main(args: readonly string[]): Promise<Result> {
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
   const observed = await cluster.observe();
-  // Unlike the commands that wait for a node, this one also fails for a daemon that keeps failing.
+  // Unlike the commands that wait for a node, this one also fails for lost values, and for a daemon that keeps failing.
   const observation = {
     ...observed,
     nodes: observed.nodes.map(({ warning, ...node }) => ({
       ...node,
-      trouble: warning ?? node.trouble,
+      trouble: [warning, node.trouble].filter(Boolean).join("; ") || null,
     })),
   };
   const allServe = observation.nodes.every(({ trouble }) => trouble === null);

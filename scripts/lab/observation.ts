@@ -12,7 +12,7 @@ export type ObservedNode = {
   readonly status: NodeStatus | null;
   /** Why the node does not serve; `null`: it serves. */
   readonly trouble: string | null;
-  /** Why the node is unhealthy although it serves. */
+  /** Why the node is unhealthy, apart from whether it serves. */
   readonly warning?: string;
   /** Faults on the node. */
   readonly marks: readonly FaultLabel[];
@@ -38,12 +38,15 @@ export async function observeNode(
   // A caller may pass an earlier observation, whose warning must not be kept.
   const { number, url, process, marks } = node;
   if (process !== "runs") return { number, url, process, marks, status: null, trouble: process };
-  const [status, { problem: trouble, warning }] = await Promise.all([
+  const [status, { problem: trouble, warning: daemonWarning }] = await Promise.all([
     fetchStatus(url).then((firstResult) => firstResult ?? fetchStatus(url, secondTimeoutMs)),
     checkHealth(url).then((firstResult) =>
       firstResult.responded ? firstResult : checkHealth(url, secondTimeoutMs),
     ),
   ]);
+  const loss =
+    status?.missingValues && `lost values: ${status.missingValues}; run \`dstack-cluster doctor\``;
+  const warning = [loss, daemonWarning].filter(Boolean).join("; ");
   return { number, url, process, marks, status, trouble, ...(warning && { warning }) };
 }
 

@@ -21,6 +21,7 @@ const statusSchema = z.object({
     })
     .nullable(),
   commitIndex: z.number().nullable(),
+  missingValues: z.number().optional(),
   waitingFor: z.string().optional(),
 });
 const logSchema = z.object({

@@ -39,3 +39,13 @@ test("commands do not wait for a node whose only problem is a failing daemon", a
   expect(await checkHealth(url)).toBeNull();
   expect(await isNodeHealthy(url)).toBe(false);
 });
+
+test("a node with lost values serves, but has a warning with their number", async () => {
+  const url = await serveHttp((_request, response) => {
+    response.end(JSON.stringify({ ...leaderStatus(1, 2), missingValues: 7 }));
+  });
+  expect(await observeNode({ ...running, url })).toMatchObject({
+    trouble: null,
+    warning: expect.stringContaining("lost values: 7"),
+  });
+});

@@ -68,6 +68,7 @@ function createNodeState(
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
     unrecordedSinceMs: () => 0,
+    files: { integrity: () => ({ missingValues: 0 }) } as Member["files"],
     isCaughtUp: () => replica.status === "normal",
     replicated: {
       appliedIndex: () => replica.commitIndex,
