@@ -5,7 +5,7 @@
  * The last complete frame may be followed by a torn write: a write that was cut short when the process ended or the
  * power failed, and that was never acknowledged. It is removed. Anything else that cannot be read is damage: the data
  * is moved aside, a metric counts it, and the disk is marked as damaged. Only damage to entries that the snapshot has
- * replaced is skipped.
+ * replaced is skipped. A log that ends before the last signed entry is damaged too, however cleanly it ends.
  */
 import { rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -20,6 +20,7 @@ import type { Disk } from "./disk.ts";
 import { withStorageErrors } from "./faults.ts";
 import { segmentHeaderBytes } from "./format.ts";
 import type { StoredEntry } from "./frame.ts";
+import { findLostSignedIndex } from "./lastSignedFile.ts";
 import type { PromiseFile } from "./promises.ts";
 import {
   type Cut,
@@ -80,15 +81,27 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
 
   const stored = snapshotResult === "damaged" ? null : snapshotResult;
   const firstSequence = stored?.firstSegment ?? 1;
-  const { frames, entries, cut } = withStorageErrors(directory, () => {
+  const base = stored?.snapshot.at ?? origin;
+  const {
+    frames,
+    entries,
+    cut: scannedCut,
+  } = withStorageErrors(directory, () => {
     removeLeftovers(directory, firstSequence);
-    const base = stored?.snapshot.at ?? origin;
     const covered = { index: base.index, onSkipped };
     const scan = scanSegments(directory, listSegments(directory), firstSequence, { covered });
     return replay(scan, base, digest);
   });
+  // A marked disk is expected to be short until its member has rejoined, and its mark must keep its id.
+  const shortfall =
+    readDamageId(directory) === null ? describeShortfall(directory, entries.at(-1) ?? base) : null;
+  const cut = scannedCut && { ...scannedCut, isTorn: scannedCut.isTorn && shortfall === null };
   if (cut !== null && !cut.isTorn) {
     await markDamage(disk, directory, `segment ${cut.sequence} at ${cut.at}`);
+  } else if (shortfall !== null) {
+    await markDamage(disk, directory, "last-signed");
+    count("journal_damaged_total");
+    log.error({ reason: shortfall }, "the journal is damaged: its last entries are missing");
   }
   return withStorageErrors(directory, () => {
     const isCopied = cut === null || moveDamageAside(cut, listSegments(directory), options);
@@ -118,10 +131,10 @@ export async function recoverDamageMark(
 }
 
 /**
- * Reads the log without changing anything. The result ends where the data is damaged. A log whose last segments are
- * missing looks like a shorter log, because nothing on the disk refers to them.
+ * Reads the log without changing anything. The result ends where the data is damaged. The loss of a log's end shows
+ * only if it includes the last signed entry.
  *
- * @returns `damage` as `describeDamage` returns it, or else a note that the disk has a damage mark from an earlier recovery
+ * @returns `damage` as `describeDamage` returns it, or else a note that the log is too short, or that the disk has a damage mark from an earlier recovery
  * @throws StorageError
  */
 export function readLog(
@@ -143,9 +156,19 @@ export function readLog(
     return {
       stored,
       entries,
-      damage: describeDamage(directory, snapshotResult === "damaged", cut) ?? earlierDamage,
+      damage:
+        describeDamage(directory, snapshotResult === "damaged", cut) ??
+        describeShortfall(directory, entries.at(-1) ?? base) ??
+        earlierDamage,
     };
   });
+}
+
+/** @returns null unless the log ends before the last signed entry */
+function describeShortfall(directory: string, last: Entry | Position): string | null {
+  const signedIndex = findLostSignedIndex(directory, last);
+  if (signedIndex === null) return null;
+  return `the log in ${directory} ends at entry ${last.index}, but its file last-signed names entry ${signedIndex}`;
 }
 
 /**

@@ -2,10 +2,15 @@ import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Write } from "../../../node/src/consensus/effect.ts";
+import { encodeSignedMark } from "../../../node/src/runtime/backup/lastSignedFile.ts";
+import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import { type Disk, realDisk } from "../../../node/src/storage/disk.ts";
 import type { JournalOptions } from "../../../node/src/storage/journal.ts";
+import { readLog } from "../../../node/src/storage/recovery.ts";
+import { finish } from "../../../node/src/store/steps.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import {
+  entriesAfter,
   firstEntries,
   flipBit,
   listDamagedFiles,
@@ -45,6 +50,25 @@ async function intactDirectory(): Promise<string> {
   return directory;
 }
 
+/** Writes the file `last-signed`. By default the signed entry is as old as all others. */
+function sign(directory: string, index: number, timeMs = entries[0]?.timeMs ?? 0): void {
+  const hash = `0x${"0".repeat(64)}` as const;
+  const checkpoint = { beginning: hash, index, logRoot: hash, stateHash: hash };
+  const steps = encodeSignedMark({
+    index,
+    timeMs,
+    moment: { data: 1, system: 1, compacted: 0 },
+    replaced: [],
+    certified: { chainId: 1, contract: `0x${"0".repeat(40)}`, checkpoint, signatures: [] },
+    genesis: hash,
+    block: 1,
+  });
+  writeFileSync(join(directory, "last-signed"), finish(steps));
+}
+
+const tearLastFrame = (directory: string) =>
+  truncateSync(segment(directory, 4), statSync(segment(directory, 4)).size - 5);
+
 const losses: Record<string, (directory: string) => void> = {
   "a flipped bit in a segment": (directory) => flipBit(segment(directory, 3), 100),
   "a flipped bit in a segment's header": (directory) => flipBit(segment(directory, 4), 20),
@@ -58,6 +82,19 @@ const losses: Record<string, (directory: string) => void> = {
   "a missing first segment": (directory) => rmSync(segment(directory, 2)),
   "a missing segment in the middle": (directory) => rmSync(segment(directory, 3)),
   "a missing snapshot": (directory) => rmSync(join(directory, "snapshot")),
+  "a signed frame that is cut short": (directory) => {
+    sign(directory, 12);
+    tearLastFrame(directory);
+  },
+  "a missing last segment with the signed entry": (directory) => {
+    sign(directory, 10);
+    rmSync(segment(directory, 4));
+  },
+  "the loss of a whole signed log with its snapshot": (directory) => {
+    sign(directory, 2);
+    rmSync(join(directory, "snapshot"));
+    for (const sequence of [2, 3, 4]) rmSync(segment(directory, sequence));
+  },
 };
 
 test.for(Object.entries(losses))(
@@ -75,8 +112,18 @@ test.for(Object.entries(losses))(
 );
 
 const harmless: Record<string, (directory: string) => void> = {
-  "a last frame that is cut short": (directory) =>
-    truncateSync(segment(directory, 4), statSync(segment(directory, 4)).size - 5),
+  "a last frame that is cut short": tearLastFrame,
+  "a torn write just after the signed entry": (directory) => {
+    sign(directory, 11);
+    tearLastFrame(directory);
+  },
+  "a signed entry that the snapshot has replaced": (directory) => sign(directory, 2),
+  "a signed entry that 0.4.0 kept from before a cold start": (directory) => sign(directory, 20, 1),
+  "a flipped bit in the signed index": (directory) => {
+    sign(directory, 12);
+    const path = join(directory, "last-signed");
+    writeFileSync(path, readFileSync(path, "latin1").replace(":12,", ":32,"), "latin1");
+  },
   "a damaged promise that a later one has replaced": (directory) =>
     flipBit(join(directory, "promises"), 34),
 };
@@ -127,4 +174,28 @@ test("an accepted damage id does not cover the same damage after a rejoin", asyn
   flipBit(join(directory, "snapshot"), 100);
   const mark = await restart(directory, [], { acceptedDamageIds: [id] });
   expect(mark).toMatchObject({ isAccepted: false });
+});
+
+const otherEntry = entriesAfter(entries[5] ?? expect.fail(), 1, "b")[0] ?? expect.fail();
+
+test.for<Write>([
+  makeAppendWrite([otherEntry]),
+  { kind: "install", snapshot: snapshotAt(otherEntry) },
+])(
+  "a write of the kind $kind that replaces the signed entry does not mark the disk",
+  async (write) => {
+    const directory = await intactDirectory();
+    sign(directory, 12);
+    await restart(directory, [write]);
+    expect(await restart(directory)).toBeUndefined();
+  },
+);
+
+test("the signed entry still reveals a loss after later entries were replaced, also to a reader", async () => {
+  const directory = await intactDirectory();
+  sign(directory, 10);
+  await restart(directory, [{ kind: "entries", after: 10, entries: [] }]);
+  for (const sequence of [4, 5]) rmSync(segment(directory, sequence));
+  expect(readLog(directory, sha256Chain).damage).toContain("last-signed names entry 10");
+  expect(await restart(directory)).toBeDefined();
 });

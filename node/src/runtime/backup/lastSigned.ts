@@ -5,6 +5,7 @@
  * snapshot with a part of the log or, if the snapshot is newer, again with the replaced versions. So the signatures are
  * saved as they arrive, and the versions that a snapshot lacks are saved before that snapshot.
  */
+import { durableIndex } from "../../consensus/replication/replicate.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { getErrorMessage } from "../../errors.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -72,7 +73,7 @@ export function trackLastSigned(options: LastSignedOptions): LastSigned {
     if (certificate === null || view === undefined) return;
     const { index } = certificate.checkpoint;
     const mark =
-      index > replica().durable.lastIndex ? null : replicated.replacedVersions.takeMark(index);
+      index > durableIndex(replica()) ? null : replicated.replacedVersions.takeMark(index);
     if (mark === null) return;
     signed = {
       ...mark,
@@ -95,7 +96,10 @@ export function trackLastSigned(options: LastSignedOptions): LastSigned {
     const bytes = dropped.reduce((sum, each) => sum + measureReplaced(each), 0);
     const replaced = bytes > savedBytesMax ? [] : dropped;
     await clientWork.runSteps(copyValues(replaced, copiedBytesMax - bytes));
-    await file?.write(await clientWork.runSteps(encodeSignedMark({ ...mark, replaced })));
+    const encoded = await clientWork.runSteps(encodeSignedMark({ ...mark, replaced }));
+    // A cold start may have dropped an earlier boot's mark. Recovery would take a file that names it for a loss.
+    if (mark.index > Math.min(replica().durable.lastIndex, replica().log.last.index)) return;
+    await file?.write(encoded);
     saved = { mark, count: dropped.length };
   }
 

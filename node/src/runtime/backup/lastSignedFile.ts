@@ -68,6 +68,12 @@ export function decodeSignedMark(bytes: Uint8Array): SignedMark | null {
   return input.failed ? null : { ...head, replaced };
 }
 
+/** The entry that the file names. It has the index twice, which reveals damage. @returns null as `decodeSignedMark` does */
+export function decodeSignedEntry(bytes: Uint8Array): Pick<SignedMark, "index" | "timeMs"> | null {
+  const head = parseHead(readText(reader(bytes)));
+  return head !== null && head.index === head.certified.checkpoint.index ? head : null;
+}
+
 /** A damaged value counts as lost, so that the other keys can still be exported. */
 function checkValue(record: Version, valueHash: Bytes): Pick<Replaced, "version" | "valueHash"> {
   if (record.salt === "") return { version: createLostVersion(record, record.value ?? noBytes) };

@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Certificate } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import type { Body, Entry } from "../../../../node/src/consensus/state/entry.ts";
-import { type Hash, noHash } from "../../../../node/src/consensus/state/ids.ts";
-import { boot } from "../../../../node/src/consensus/state/replica.ts";
+import { type Hash, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
+import { boot, type Replica } from "../../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
 import { trackLastSigned } from "../../../../node/src/runtime/backup/lastSigned.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
@@ -24,7 +24,12 @@ import { cluster, recoverCheckpointSigner } from "../../../support/signedCheckpo
 import { storeOptions } from "../../../support/storeCommands.ts";
 import { makeBoot, makeEntries, makeSetup } from "../../consensus/support.ts";
 
-type Disk = { entries: Entry[]; snapshot?: Snapshot; file?: Uint8Array };
+type Disk = {
+  entries: Entry[];
+  snapshot?: Snapshot;
+  file?: Uint8Array;
+  durable?: Replica["durable"];
+};
 
 const ignore = () => undefined;
 const events: CommitEvents = {
@@ -42,8 +47,10 @@ async function startMember(disk: Disk) {
   const files = { values, read: ignore, noteRestored: ignore } as unknown as StoreFiles;
   const replicated = createReplicated({ ...storeOptions, files });
   if (disk.snapshot !== undefined) await replicated.restore(disk.snapshot);
-  const replica = () =>
-    boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries }, 0);
+  const replica = () => ({
+    ...boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries }, 0),
+    ...(disk.durable && { durable: disk.durable }),
+  });
   let certificate: Certificate | null = null;
   const lastSigned = trackLastSigned({
     replicated,
@@ -187,4 +194,34 @@ test("a saved value that is damaged counts as lost, and the other keys are expor
   file.write("S", file.indexOf("signed a"));
   const restarted = await startMember({ ...disk, file });
   expect(await restarted.readSigned()).toEqual({ "data a": null, "data b": "signed b" });
+});
+
+test.for([
+  { lastIndex: 0, state: "lacks it" },
+  { lastIndex: 9, state: "still has a former leader's longer log" },
+])("a signed entry is not saved while the disk $state", async ({ lastIndex }) => {
+  const disk: Disk = {
+    entries: [],
+    durable: { promisedTerm: term(1), lastIndex, lastHash: noHash },
+  };
+  const sign = await (await startMember(disk)).mark();
+  await sign();
+  expect(disk.file).toBeUndefined();
+  delete disk.durable;
+  await sign();
+  expect(disk.file).toBeDefined();
+});
+
+test("a signed entry that a cold start has dropped is not saved again", async () => {
+  const disk: Disk = { entries: [] };
+  const first = await startMember(disk);
+  first.put("system", "a", "old");
+  for (const key of ["b", "c"]) first.put("data", key, "old");
+  await (await first.mark())();
+  disk.entries.length = 0;
+  const second = await startMember(disk);
+  delete disk.file;
+  for (const value of ["old", "new"]) second.put("system", "a", value);
+  await second.takeSnapshot();
+  expect(disk.file).toBeUndefined();
 });

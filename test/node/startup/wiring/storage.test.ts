@@ -1,10 +1,22 @@
 /** What a node keeps on its disk, and how much. */
-import { constants, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import {
+  constants,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  truncateSync,
+} from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { markDamage, readDamageId } from "../../../../node/src/storage/damageMark.ts";
+import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { realDisk } from "../../../../node/src/storage/disk.ts";
+import { findLostSignedIndex } from "../../../../node/src/storage/lastSignedFile.ts";
+import { readLog } from "../../../../node/src/storage/recovery.ts";
 import { readSnapshot } from "../../../../node/src/storage/snapshots.ts";
+import { isManifest } from "../../../../node/src/store/snapshot.ts";
 import { toPut } from "./request.ts";
 import { createTestBed, linuxTest, type TestNode, until, useSimulator } from "./testBed.ts";
 
@@ -124,5 +136,47 @@ test("a lease that is not renewed expires, and its keys with it", async () => {
     expect((await node.request("POST /v3/kv/range", { key: btoa("k") })).body).not.toHaveProperty(
       "kvs",
     ),
+  );
+});
+
+test("a log that is cut before the last signed checkpoint blocks a cold start, until the loss is accepted once", async () => {
+  const { serve, start } = createTestBed(simulator);
+  const first = await serve({ CHECKPOINT_MS: "100" });
+  const { dataDir } = first.config;
+  await first.request("POST /v3/kv/put", toPut("cut here"));
+  for (let count = 0; count < 30; count += 1) await first.request("POST /increment");
+  const { lastIndex } = (await first.request("GET /status")).body as { lastIndex: number };
+  await until(() => expect(findLostSignedIndex(dataDir, { index: lastIndex - 3 })).not.toBeNull());
+  await first.stop();
+  const segment = join(dataDir, "00000001.segment");
+  truncateSync(segment, readFileSync(segment).indexOf("cut here"));
+
+  const refusing = await start();
+  const id = readDamageId(dataDir) ?? expect.unreachable();
+  await until(async () => expect((await refusing.request("GET /health")).text).toContain(id));
+  await refusing.stop();
+  await (await serve({ ACCEPT_DATA_LOSS: id })).stop();
+  await serve();
+  expect(readDamageId(dataDir)).toBeNull();
+});
+
+test("/status counts the values of which no copy is left", async () => {
+  const { serve } = createTestBed(simulator);
+  const first = await serve({ SNAPSHOT_EVERY: "100" });
+  const { dataDir } = first.config;
+  await first.request("POST /v3/kv/put", toPut("k", "x".repeat(1_000)));
+  await until(async () => {
+    await first.request("POST /increment");
+    expect(
+      isManifest(readLog(dataDir, sha256Chain).stored?.snapshot.state ?? new Uint8Array()),
+    ).toBe(true);
+  });
+  expect((await first.request("GET /status")).body).not.toHaveProperty("missingValues");
+  await first.stop();
+  for (const name of readdirSync(dataDir))
+    if (name.endsWith(".values")) truncateSync(join(dataDir, name));
+  const second = await serve();
+  await until(async () =>
+    expect((await second.request("GET /status")).body).toMatchObject({ missingValues: 1 }),
   );
 });
