@@ -74,6 +74,8 @@ export type StateCaptured = {
   readonly kind: "state-captured";
   readonly index: number;
   readonly state: Uint8Array;
+  /** Shortens the tail of the log that is kept from before the snapshot, for a disk with little room. */
+  readonly tailBytesMax?: number;
 };
 /** The outcome of `fetch-files` for exactly this state. */
 export type FilesFetched = {

@@ -62,6 +62,7 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     leaseTimes,
     files: memberFiles.files,
     areDisksFull: memberFiles.diskSpace.areFull,
+    readSpareDiskBytes: memberFiles.diskSpace.spareBytes,
     onWritesApplied: forwardedWrites.onWritesApplied,
     contractRoles: createContractRoleLookup(chainView, now),
     gatheredBytesMax: setup.retainedBytesMax,

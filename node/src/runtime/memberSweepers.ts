@@ -1,6 +1,8 @@
 /** A member's periodic work that no other part refers to. */
+
 import type { BootKey } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
+import type { Request } from "../stateMachine/request.ts";
 import { createPermitMonitor } from "./contract/permitMonitor.ts";
 import { createWalletMonitor } from "./contract/walletMonitor.ts";
 import { createReclaimer } from "./hosting/reclaimer.ts";
@@ -13,7 +15,9 @@ import {
   isTooLargeToConvert,
   shouldHoldConversion,
 } from "./state/clusterVersion.ts";
+import { createCompactor } from "./state/compactor.ts";
 import { createElectionRules } from "./state/electionRules.ts";
+import type { MemberFiles } from "./state/memberFiles.ts";
 import { createSuspicionTimeout } from "./state/suspicionTimeout.ts";
 
 const now = () => performance.now();
@@ -38,6 +42,22 @@ export function createInputSweepers(
     createWalletMonitor(chain, runner),
     createPermitMonitor(chain, runner),
   ];
+}
+
+/** Frees the history that takes too much space. */
+export function createHistorySweepers(
+  options: MemberOptions,
+  core: MemberCore,
+  { diskSpace }: MemberFiles,
+): readonly Sweeper[] {
+  const { replicated } = core;
+  const shared = {
+    replicated,
+    nowMs: now,
+    executeRequest: (request: Request) => commit(core, request),
+  };
+  const quota = { ...options, readSpareDiskBytes: diskSpace.spareBytes };
+  return [diskSpace, createCompactor({ ...shared, quota })];
 }
 
 /** Shows the peer channel that the main thread is responsive. */

@@ -9,6 +9,7 @@ import {
   scheduleClaimService,
   updateScheduleClaim,
 } from "./backup/scheduleClaim.ts";
+import { compactHistory, compactHistoryService } from "./compactHistory.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome } from "./handlerTypes.ts";
@@ -22,6 +23,7 @@ import type { Transaction } from "./transaction.ts";
 const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
+  [compactHistoryService]: compactHistory,
   [recordBackupService]: recordBackup,
   [incompleteBackupService]: recordIncompleteBackup,
   [scheduleClaimService]: updateScheduleClaim,

@@ -20,6 +20,8 @@ export type Quota = {
   readonly anonymousQuotaBytes?: number | undefined;
   /** Whether too few members have free disk space, for whatever reason. */
   readonly areDisksFull?: () => boolean;
+  /** How much free disk space a majority has beyond its reserve; unlimited if not given. */
+  readonly readSpareDiskBytes?: () => number;
 };
 
 /** `liveBytes` counts only live keys, without replaced versions and deletions. */
@@ -36,11 +38,12 @@ export type ShareUsage = Omit<Usage, "totalBytes">;
 const historyRevisions = 100_000;
 /** Older revisions are compacted after this many new revisions. */
 const compactEvery = 10_000;
-/**
- * When the disks are full, history in files is compacted only if it exceeds this size. No single put can replace this
- * many bytes.
- */
+/** However full the disks are, this much history stays, so that watches keep working. */
 const reclaimedBytesMin = entryBytesMax;
+/** The history's share of the spare disk space. It is small, because several members may share one disk. */
+const historyShareOfSpare = 1 / 4;
+/** Less history than this is not worth a revision, which leaves some history itself. */
+const revisionWorthBytes = 4_096;
 const unlimited = Number.POSITIVE_INFINITY;
 
 /** Until snapshots are manifests, each snapshot contains all values, so values in files count as memory too. */
@@ -67,7 +70,7 @@ export function measureDisk({ data }: Store, { diskQuotaBytes = unlimited }: Quo
 
 /** Whether puts of clients' keys are refused. */
 export function isFull(store: Store, quota: Quota): boolean {
-  if (quota.areDisksFull?.() === true && !needsNextRevision(store)) return true;
+  if (quota.areDisksFull?.() === true) return true;
   return isExceeded(measureMemory(store, quota)) || isExceeded(measureDisk(store, quota));
 }
 
@@ -109,32 +112,42 @@ export function isExceeded({ liveBytes, quotaBytes }: Usage): boolean {
 }
 
 /**
- * Whether a put must be allowed although the disks are full. Values that the newest revision has deleted cannot be
- * compacted until another revision follows, so if they fill the disks, one more put is needed. That put cannot itself
- * replace more than `reclaimedBytesMin` bytes, so the exception does not apply to the put after it.
+ * Whether space is short, and all remaining history is what the newest revision has deleted or overwritten. That cannot be
+ * compacted until another revision follows.
  */
-function needsNextRevision(store: Store): boolean {
-  const { historyFileBytes, revision } = store.data;
+export function needsNextRevision(store: Store, quota: Quota): boolean {
   return (
-    historyFileBytes > reclaimedBytesMin && store.compacted === revision && isCompactionDone(store)
+    store.compacted === store.data.revision &&
+    measureHistory(store) > revisionWorthBytes &&
+    shouldShortenHistory(store, quota)
   );
 }
 
 /**
- * The revision up to which the history is compacted. Old revisions are compacted at intervals. When the store is nearly
- * full and much of it is history, half of the retained revisions are compacted.
+ * The revision up to which the history is compacted. Old revisions are compacted at intervals. When the history takes
+ * too much of a quota or of the disks, half of the retained revisions are compacted.
  */
 export function findCompaction(store: Store, quota: Quota, compacted: number): number {
-  const { revision, historyFileBytes } = store.data;
+  const { revision } = store.data;
   const retained = revision - Math.max(compacted, firstRevision);
   // During a restore the revision jumps, and services still need to read what the backup has replaced.
   if (retained > historyRevisions + compactEvery && !isRestoring(createLookup(store, unlimited)))
     return revision - historyRevisions;
-  const shouldCompact =
+  return shouldShortenHistory(store, quota) ? revision - Math.floor(retained / 2) : compacted;
+}
+
+function shouldShortenHistory(store: Store, quota: Quota): boolean {
+  const spareBytes = quota.readSpareDiskBytes?.() ?? unlimited;
+  const isTooLong =
     isNearlyFull(measureMemory(store, quota)) ||
     isNearlyFull(measureDisk(store, quota)) ||
-    (historyFileBytes > reclaimedBytesMin && quota.areDisksFull?.() === true);
-  return shouldCompact && isCompactionDone(store) ? revision - Math.floor(retained / 2) : compacted;
+    measureHistory(store) > Math.max(reclaimedBytesMin, spareBytes * historyShareOfSpare);
+  return isTooLong && isCompactionDone(store);
+}
+
+/** The history in memory is on the disk too, in the index. */
+function measureHistory({ data }: Store): number {
+  return data.historyFileBytes + data.historyBytes;
 }
 
 function isNearlyFull({ totalBytes, liveBytes, quotaBytes }: Usage): boolean {

@@ -48,15 +48,12 @@ test("overwrites never fill the disk quota, as their history is compacted", asyn
   expect(member.machine.store().data.fileBytes).toBeLessThan(100_000);
 });
 
-test("with full disks, deleted values are compacted although puts are refused", async () => {
-  let areFull = false;
-  const member = await openMember({ quota: { areDisksFull: () => areFull } });
-  for (let at = 0; at < 9; at += 1) await member.put(`k${at}`, makeValue("v", 1_000_000));
-  areFull = true;
-  expect(await fill(member)).toBe(0);
-  await member.transact({ success: [makeDelete("k", { range_end: toBytes("l") })] });
-  let accepted = 0;
-  for (let attempt = 0; attempt < 10; attempt += 1) accepted += await fill(member);
-  expect(accepted).toBe(1);
-  expect(member.machine.store().data.fileBytes).toBe(10_016);
+test("the history takes at most about a quarter of the spare disk space", async () => {
+  const member = await openMember({ quota: { readSpareDiskBytes: () => 40_000_000 } });
+  const sizes: number[] = [];
+  for (let count = 0; count < 12; count += 1) {
+    await member.put("k", makeValue("v", 1_000_000));
+    sizes.push(Math.round(member.machine.store().data.historyFileBytes / 1e6));
+  }
+  expect(Math.max(...sizes)).toBe(9);
 });

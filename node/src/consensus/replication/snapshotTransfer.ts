@@ -46,14 +46,15 @@ const transferTimeouts = 30;
  * The runtime captured the state at `index`. The snapshot replaces the entries up to that index. The same state may be
  * captured again, so that the snapshot references different files.
  */
-export function onStateCaptured(replica: Replica, { index, state }: StateCaptured): Step {
+export function onStateCaptured(replica: Replica, input: StateCaptured): Step {
+  const { index, state } = input;
   const { log, snapshot, commitIndex } = replica;
   const at = positionAt(log, index);
   if (at === null || index > commitIndex || index < (snapshot?.at.index ?? 1)) return stay(replica);
   const membership = closedMembership(dropReplacedRosters(membershipAt(replica, index), index));
   const compacted = compact(
     log,
-    Math.min(retainedAfter(replica, index), oldestNeededIndex(replica, index)),
+    Math.min(retainedAfter(replica, input), oldestNeededIndex(replica, index)),
   );
   const [tree, base] = [frontierAt(replica, index), frontierAt(replica, compacted.before.index)];
   if (tree === null || base === null) return stay(replica);
@@ -72,12 +73,15 @@ export function onStateCaptured(replica: Replica, { index, state }: StateCapture
   );
 }
 
-function retainedAfter({ log, setup }: Replica, index: number): number {
+function retainedAfter(
+  { log, setup }: Replica,
+  { index, tailBytesMax = Number.POSITIVE_INFINITY }: StateCaptured,
+): number {
   let after = index;
   let bytes = 0;
   while (after > Math.max(log.before.index, index - setup.retainedEntries)) {
     bytes += entryAt(log, after)?.bytes.length ?? 0;
-    if (bytes > retainedBytesLimit(setup)) break;
+    if (bytes > Math.min(tailBytesMax, retainedBytesLimit(setup))) break;
     after -= 1;
   }
   return after;

@@ -7,56 +7,76 @@
  * space.
  */
 import type { Boot } from "../../consensus/state/ids.ts";
+import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Log } from "../ports.ts";
+import type { DiskRoom } from "./storeFiles.ts";
 
 export type DiskSpaceMonitorOptions = {
   /** The other members of the roster. */
   readonly listOtherMembers: () => readonly Boot[];
-  readonly hasLocalFreeSpace: () => Promise<boolean>;
-  readonly hasFreeSpace: (member: Boot) => Promise<boolean | null>;
+  readonly measureOwnRoom: () => Promise<DiskRoom>;
+  readonly measureRoom: (member: Boot) => Promise<DiskRoom | null>;
   readonly nowMs: () => number;
   readonly log: Pick<Log, "info" | "error">;
 };
 
 export type DiskSpaceMonitor = {
-  /**
-   * The result may be slightly stale. Checks are triggered by calls to this method, so an idle cluster runs no checks.
-   */
+  /** The result may be slightly stale. Calls to this method make the checks frequent. */
   areFull(): boolean;
-  sweep(): void;
+  /** Whether writes must slow down until history and garbage are freed. */
+  areReclaiming(): boolean;
+  /** How much free space a majority has beyond its reserve; infinite if that is not known. */
+  spareBytes(): number;
+  sweep(serving: Pick<ServingLeader, "isSelf"> | null): void;
 };
 
 const checkEveryMs = 500;
+/** Other programs may fill the disks of an idle cluster, so its leader still checks at this interval. */
+const idleCheckEveryMs = 5_000;
+const unknownRoom: DiskRoom = { level: "free", spareBytes: Number.POSITIVE_INFINITY };
+const ranks = { full: 0, reclaiming: 1, free: 2 } as const;
 
 export function createDiskSpaceMonitor(options: DiskSpaceMonitorOptions): DiskSpaceMonitor {
   const { nowMs, log } = options;
-  let areFull = false;
-  let isRequested = false;
-  let nextCheckMs = Number.NEGATIVE_INFINITY;
+  /** A majority has at least this much room. */
+  let room = unknownRoom;
+  let [isRequested, isChecking] = [false, false];
+  let checkedMs = Number.NEGATIVE_INFINITY;
 
   async function check(): Promise<void> {
     const responses = await Promise.all([
-      options.hasLocalFreeSpace(),
-      ...options.listOtherMembers().map(options.hasFreeSpace),
+      options.measureOwnRoom(),
+      ...options.listOtherMembers().map(options.measureRoom),
     ]);
-    const full = responses.filter((hasFreeSpace) => hasFreeSpace === false).length;
-    const wereFull = areFull;
-    areFull = 2 * full >= responses.length;
-    nextCheckMs = nowMs() + checkEveryMs;
-    if (areFull === wereFull) return;
-    if (!areFull) log.info({}, "enough disks have free space again");
+    const rooms = responses
+      .filter((response) => response !== null)
+      .sort((a, b) => ranks[a.level] - ranks[b.level] || a.spareBytes - b.spareBytes);
+    const wereFull = room.level === "full";
+    room = rooms[Math.ceil(responses.length / 2) - 1] ?? unknownRoom;
+    [checkedMs, isChecking] = [nowMs(), false];
+    if ((room.level === "full") === wereFull) return;
+    const full = rooms.filter(({ level }) => level === "full").length;
+    if (wereFull) log.info({}, "enough disks have free space again");
     else log.error({ full }, "too many disks are nearly full: delete keys, or enlarge the disks");
   }
 
   return {
     areFull() {
       isRequested = true;
-      return areFull;
+      return room.level === "full";
     },
-    sweep() {
-      if (!(isRequested || areFull) || nowMs() < nextCheckMs) return;
-      isRequested = false;
-      nextCheckMs = Number.POSITIVE_INFINITY;
+    areReclaiming: () => room.level === "reclaiming",
+    spareBytes: () => room.spareBytes,
+    sweep(serving) {
+      const isFrequent = isRequested || room.level !== "free";
+      if (isChecking || nowMs() - checkedMs < (isFrequent ? checkEveryMs : idleCheckEveryMs))
+        return;
+      if (!isFrequent && serving?.isSelf !== true) {
+        // If this member leads later, it must not compact by an old figure.
+        room = unknownRoom;
+        return;
+      }
+      [isRequested, isChecking] = [false, true];
       void check();
     },
   };

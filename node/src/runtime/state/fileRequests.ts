@@ -4,7 +4,8 @@
  *
  * 1. a piece of a file: name, offset (6), length (4), hash. The response is 1 and the bytes, or 0.
  * 2. values: for each its key and mod revision (6). The response has salt ‖ value for each, or an empty text.
- * 3. whether the disk has free space. The response is 1 or 0.
+ * 3. whether the disk has free space. The response is 1 or 0, then 1 if space is being reclaimed or else 0, and the
+ *    spare bytes (6). Releases up to 0.4.0 send and read only the first byte.
  * 4. which batches of a restore are verified on the disk. The response has their revisions (6 each).
  *
  * Texts follow their length (4).
@@ -29,7 +30,7 @@ import { StoredVersion } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import type { Peers } from "../ports.ts";
 import { limitPieces } from "./pieceWindow.ts";
-import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
+import type { DiskRoom, FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 
 /** A service name whose messages the node handles itself. */
 export const filesService = "dstack-cluster-files";
@@ -41,6 +42,7 @@ const pieceMsMax = 10_000;
 /** A client may wait for the value, and the next member must be asked in time. */
 const valuesMsMax = 2_000;
 const freeSpaceMsMax = 1_000;
+const spareBytesMax = 2 ** 48 - 1;
 
 /** @throws Error if the request is malformed */
 export async function handleFileRequest(
@@ -49,7 +51,7 @@ export async function handleFileRequest(
 ): Promise<Uint8Array> {
   const input = reader(payload);
   const kind = readNumber(input, 1);
-  if (kind === kinds.freeSpace) return Uint8Array.of((await files.hasFreeSpace()) ? 1 : 0);
+  if (kind === kinds.freeSpace) return encodeRoom(await files.measureRoom());
   if (kind === kinds.verifiedBatches) return encodeRevisions(files.staged.verified());
   if (kind === kinds.values) return encodeValues(readRequestedVersions(input, data), files);
   const name = readText(input);
@@ -57,6 +59,20 @@ export async function handleFileRequest(
   if (kind !== kinds.piece || !isFullyRead(input)) throw new Error("expected a request for files");
   const piece = await files.readPiece({ name, offset, length, hash });
   return piece === null ? Uint8Array.of(0) : Buffer.concat([Uint8Array.of(1), piece]);
+}
+
+function encodeRoom({ level, spareBytes }: DiskRoom): Uint8Array {
+  const output = writer();
+  writeNumber(output, Number(level === "free"), 1);
+  writeNumber(output, Number(level === "reclaiming"), 1);
+  writeNumber(output, Math.min(Math.floor(spareBytes), spareBytesMax), 6);
+  return writtenSoFar(output);
+}
+
+function decodeRoom(body: Uint8Array): DiskRoom {
+  if (body[0] !== 1) return { level: body[1] === 1 ? "reclaiming" : "full", spareBytes: 0 };
+  const spareBytes = body.length === 1 ? spareBytesMax : readNumber(reader(body.subarray(2)), 6);
+  return { level: "free", spareBytes };
 }
 
 function encodeRevisions(revisions: Iterable<number>): Uint8Array {
@@ -95,7 +111,7 @@ export type FileClient = {
   fetchPieceFrom(member: Boot): FetchPiece;
   readonly fetchValues: FetchValues;
   /** @returns null if the member does not respond */
-  hasFreeSpace(member: Boot): Promise<boolean | null>;
+  measureRoom(member: Boot): Promise<DiskRoom | null>;
   /** @returns null if the member does not respond */
   listVerifiedBatches(member: Boot): Promise<ReadonlySet<number> | null>;
 };
@@ -160,9 +176,9 @@ export function createFileClient(
         input && new Set(Array.from({ length: input.bytes.length / 6 }, () => readNumber(input, 6)))
       );
     },
-    async hasFreeSpace(member) {
+    async measureRoom(member) {
       const body = await send(member, beginRequest("freeSpace"), freeSpaceMsMax);
-      return body === null ? null : body[0] === 1;
+      return body === null ? null : decodeRoom(body);
     },
   };
 }

@@ -61,8 +61,8 @@ export function openMemberFiles(
     }),
     diskSpace: createDiskSpaceMonitor({
       listOtherMembers: () => listOtherMembers(replica()),
-      hasLocalFreeSpace: files.hasFreeSpace,
-      hasFreeSpace: client.hasFreeSpace,
+      measureOwnRoom: files.measureRoom,
+      measureRoom: client.measureRoom,
       nowMs: () => performance.now(),
       log,
     }),

@@ -119,8 +119,18 @@ export type StoreFiles = {
   ): Promise<unknown>;
   /** Whether the disk has room for more keys, beyond a reserve for the log, the index and cleaning. */
   hasFreeSpace(): Promise<boolean>;
+  measureRoom(): Promise<DiskRoom>;
+  /** As of the last measurement. */
+  spareBytes(): number;
   usage(): FileUsage;
   integrity(): FileIntegrity;
+};
+
+export type DiskRoom = {
+  /** `reclaiming`: the disk is below its reserve, but only until history and garbage are freed. */
+  readonly level: "free" | "reclaiming" | "full";
+  /** The free space beyond the reserve. */
+  readonly spareBytes: number;
 };
 
 export type FileUsage = {

@@ -4,7 +4,8 @@
  * once that is durable the old files are deleted.
  *
  * A round begins when the files are 1.5 times as large as the live values, and moves at most a fifth of the live
- * values. So the files stay below twice the size of the live values.
+ * values. So the files stay below twice the size of the live values. When the disk is short of space, a round begins
+ * sooner, and also takes files with little garbage.
  */
 import { findVersion, type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
@@ -17,10 +18,32 @@ const wasteBytesMin = 16_777_216;
 const batchBytes = 1_048_576;
 const liveShareMax = 2 / 3;
 const movedShareMax = 1 / 5;
+/** Even on a full disk, a round copies at most 19 bytes for each byte that it frees. */
+const urgentLiveShareMax = 0.95;
 
-export function isCleaningDue(files: readonly OpenValueFile[], { fileBytes }: Keyspace): boolean {
-  const allBytes = files.reduce((sum, file) => sum + sizeOnDisk(file), 0);
-  return allBytes - fileBytes > wasteBytesMin && fileBytes < allBytes * liveShareMax;
+/**
+ * @param spareBytes the disk's free space beyond its reserve
+ * @param scatteredBytes the garbage that the last round could not free
+ */
+export function isCleaningDue(
+  files: readonly OpenValueFile[],
+  data: Keyspace,
+  spareBytes: number,
+  scatteredBytes: number,
+): boolean {
+  const wasteBytes = measureWaste(files, data);
+  if (isUrgent(wasteBytes, spareBytes) && isUrgent(wasteBytes - scatteredBytes, 0)) return true;
+  return (
+    wasteBytes > wasteBytesMin && data.fileBytes < (data.fileBytes + wasteBytes) * liveShareMax
+  );
+}
+
+export function measureWaste(files: readonly OpenValueFile[], { fileBytes }: Keyspace): number {
+  return files.reduce((sum, file) => sum + sizeOnDisk(file), 0) - fileBytes;
+}
+
+function isUrgent(wasteBytes: number, spareBytes: number): boolean {
+  return wasteBytes > Math.max(wasteBytesMin, spareBytes) / 4;
 }
 
 export type CleaningOptions = {
@@ -29,16 +52,20 @@ export type CleaningOptions = {
   readonly files: readonly OpenValueFile[];
   /** The free disk space that moved values may use. */
   readonly availableBytes: number;
+  readonly spareBytes: number;
 };
 
 /** @returns the files that the keyspace no longer refers to */
 export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValueFile[]> {
-  const { values, files, availableBytes } = options;
+  const { values, files, availableBytes, spareBytes } = options;
+  const shareMax = isUrgent(measureWaste(files, data), spareBytes)
+    ? urgentLiveShareMax
+    : liveShareMax;
   values.appender.endFile();
   const byFile = yield* groupByFile(data);
   const candidates = files
     .map((file) => ({ file, ...(byFile.get(file) ?? { versions: [], bytes: 0 }) }))
-    .filter(({ file, bytes }) => bytes < sizeOnDisk(file) * liveShareMax)
+    .filter(({ file, bytes }) => bytes < sizeOnDisk(file) * shareMax)
     .sort((a, b) => a.bytes / sizeOnDisk(a.file) - b.bytes / sizeOnDisk(b.file));
   byFile.clear();
   const emptied: OpenValueFile[] = [];

@@ -22,9 +22,7 @@ export async function readDiskSpace(directory: string): Promise<DiskSpace> {
   return { freeBytes: Number.POSITIVE_INFINITY, capacityBytes: Number.POSITIVE_INFINITY };
 }
 
-/**
- * Whether the disk has the reserve and room for a second index. Both are needed to delete keys and free their files.
- */
-export function hasRoom({ freeBytes, capacityBytes }: DiskSpace, indexBytes: number): boolean {
-  return freeBytes >= Math.min(reserveBytesMax, capacityBytes * reserveShareMax) + indexBytes;
+/** Deleting keys and freeing their files needs this much space, and room for a second index. */
+export function measureReserve({ capacityBytes }: DiskSpace): number {
+  return Math.min(reserveBytesMax, capacityBytes * reserveShareMax);
 }

@@ -7,7 +7,7 @@ import { runInTurns } from "../../runtime/lib/runInTurns.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
-import { clean, isCleaningDue, isRetained } from "./cleaning.ts";
+import { clean, isCleaningDue, isRetained, measureWaste } from "./cleaning.ts";
 import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
@@ -24,6 +24,8 @@ export type MaintenanceOptions = {
   /** The values that could not be repaired. */
   readonly unavailable: Set<StoredVersion>;
   readonly readFreeBytes: () => Promise<number>;
+  /** The free space beyond the reserve. */
+  readonly spareBytes: () => number;
   readonly onCleaned: () => void;
 };
 
@@ -33,6 +35,7 @@ const retriedBytesMax = 1_048_576;
 export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const { values, retention, unavailable } = options;
   const tasks = new Map<string, Steps<void>>();
+  let scatteredBytes = 0;
   const listFiles = () => [...retention.inUse()].flatMap((name) => values.find(name) ?? []);
   const sleep = (ms: number) => pause(ms, undefined, { ref: false });
 
@@ -44,8 +47,11 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
 
   function* cleanOnce(data: Keyspace): Steps<void> {
     const availableBytes = (yield* waitFor(options.readFreeBytes())) / 2;
-    const emptied = yield* clean(data, { values, files: listFiles(), availableBytes });
+    const spareBytes = options.spareBytes();
+    const wasteBytes = measureWaste(listFiles(), data);
+    const emptied = yield* clean(data, { values, files: listFiles(), availableBytes, spareBytes });
     for (const { name } of emptied) retention.retire(name);
+    scatteredBytes = emptied.length > 0 ? 0 : wasteBytes;
     if (emptied.length > 0) options.onCleaned();
     else yield sleep(retryMs);
   }
@@ -65,8 +71,12 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   return {
     run(data, mayClean) {
       if (unavailable.size > 0) start("retry", retryUnavailable(data));
-      if (mayClean && isCleaningDue(listFiles(), data)) start("clean", cleanOnce(data));
+      if (mayClean && isCleaningDue(listFiles(), data, options.spareBytes(), scatteredBytes))
+        start("clean", cleanOnce(data));
     },
-    cancel: () => tasks.clear(),
+    cancel() {
+      tasks.clear();
+      scatteredBytes = 0;
+    },
   };
 }

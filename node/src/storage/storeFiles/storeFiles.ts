@@ -19,7 +19,8 @@ import { isSystemError, StorageError } from "../faults.ts";
 import { readSnapshot, snapshotPath } from "../snapshots.ts";
 import type { WriteRetrier } from "../writeRetrier.ts";
 import { FileReader, listDataFiles } from "./dataFile.ts";
-import { hasRoom, readDiskSpace } from "./diskSpace.ts";
+import { trackDiskRoom } from "./diskRoom.ts";
+import { readDiskSpace } from "./diskSpace.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { countIndexBytes, isSealed, listFiles, parseManifest } from "./manifest.ts";
 import { readIndex } from "./readIndex.ts";
@@ -140,17 +141,17 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     wantsSnapshot: writer.isRewriteDue,
     read,
     noteRestored: () => switchStore(),
-    maintain({ data }) {
+    maintain(store) {
       if (phase === "starting") {
         phase = "running";
         deleteUnneeded();
       }
       transfer.releaseUnneeded();
-      // Until snapshots are manifests, files emptied by cleaning can be deleted at once.
-      const mayClean = !writer.isRewriteDue() || writer.lastManifest() === null;
       if (phase !== "running") return;
-      maintenance.run(data, mayClean);
-      scrubber.run(data);
+      // Until snapshots are manifests, files emptied by cleaning can be deleted at once.
+      maintenance.run(store.data, !writer.isRewriteDue() || writer.lastManifest() === null);
+      scrubber.run(store.data);
+      components.room.maintain(store);
     },
     checkOnly: createEarlyCheck(components, () => phase === "closed"),
     ...createPeerMethods(components),
@@ -216,18 +217,14 @@ function createPeerMethods({
 
 function createReports(
   directory: string,
-  { retention, writer, scrubber, repairs, unavailable }: Components,
-): Pick<StoreFiles, "hasFreeSpace" | "usage" | "integrity"> {
-  const measureIndexBytes = () => countIndexBytes(writer.lastManifest()?.index ?? []);
-  const measureFile = (name: string) => new FileReader(directory, name).readSize();
+  { room, scrubber, repairs, unavailable }: Components,
+): Pick<StoreFiles, "hasFreeSpace" | "measureRoom" | "spareBytes" | "usage" | "integrity"> {
   return {
-    async hasFreeSpace() {
-      const isEnough = hasRoom(await readDiskSpace(directory), measureIndexBytes());
-      if (!isEnough) retention.clients.shrinkTo(0);
-      return isEnough;
-    },
+    hasFreeSpace: async () => (await room.measure()).level === "free",
+    measureRoom: room.measure,
+    spareBytes: room.spareBytes,
     usage: () => ({
-      bytes: listFilesOrNone(directory).reduce((sum, name) => sum + measureFile(name), 0),
+      bytes: measureFiles(directory),
       unavailableValues: unavailable.size,
     }),
     integrity: () => ({
@@ -265,9 +262,17 @@ function createComponents(
   const values = createValueFiles({ ...options, retention, repair: repairs.repair });
   const shared = { ...options, values, writeValues, retention };
   const writer = createSnapshotWriter({ ...shared, onWritten: retrier.createReporter() });
+  const room = trackDiskRoom({
+    directory,
+    measureIndexBytes: () => countIndexBytes(writer.lastManifest()?.index ?? []),
+    measureValueBytes: () => measureFiles(directory, ".values"),
+    onBelowReserve: () => retention.clients.shrinkTo(0),
+    requestRewrite: writer.requestRewrite,
+  });
   const maintenance = createMaintenance({
     ...shared,
     unavailable,
+    spareBytes: room.spareBytes,
     readFreeBytes: async () => (await readDiskSpace(directory)).freeBytes,
     onCleaned() {
       writer.requestRewrite();
@@ -301,6 +306,7 @@ function createComponents(
   const onWritten = retrier.createReporter();
   const transfer = createTransfer({ ...shared, waitForRemovals: removed, onWritten, onDamaged });
   return {
+    room,
     retention,
     values,
     writeValues,
@@ -311,6 +317,12 @@ function createComponents(
     transfer,
     unavailable,
   };
+}
+
+function measureFiles(directory: string, suffix = ""): number {
+  return listFilesOrNone(directory)
+    .filter((name) => name.endsWith(suffix))
+    .reduce((sum, name) => sum + new FileReader(directory, name).readSize(), 0);
 }
 
 function isSnapshotReadable(directory: string): boolean {

@@ -72,7 +72,7 @@ const roomAgeMsMax = 10_000;
 export type Limits = {
   readonly quotaBytes: number;
   readonly diskQuotaBytes: number;
-  readonly listDisks: () => readonly { readonly nearlyFullMs: number }[];
+  readonly listDisks: () => readonly { readonly nearlyFullMs: number; readonly smallMs: number }[];
 };
 
 export class Oracle {
@@ -138,11 +138,12 @@ export class Oracle {
     const call = number === null ? undefined : this.#calls[number];
     if (call !== undefined && !isRepeatable(call)) this.#execute(call, committed);
     if (expiredLease !== null) this.#expire(expiredLease);
+    if (committed.freesHistory && committed.changesKeys) model.revision += 1;
     if (compactsTo > model.compacted) {
       const { quotaBytes, diskQuotaBytes } = this.#limits;
       if (
         Math.min(quotaBytes, diskQuotaBytes) === Number.POSITIVE_INFINITY &&
-        !this.#areDisksFull()
+        !this.#areDisksSmall()
       ) {
         throw new Violation("history stays until it is compacted", `entry ${index} compacts it`);
       }
@@ -206,6 +207,13 @@ export class Oracle {
     const disks = this.#limits.listDisks();
     const full = disks.filter(({ nearlyFullMs }) => nowMs() - nearlyFullMs < roomAgeMsMax);
     return 2 * full.length >= disks.length;
+  }
+
+  /** Whether history may be compacted to keep the disks from filling. An idle leader checks them every five seconds. */
+  #areDisksSmall(): boolean {
+    const disks = this.#limits.listDisks();
+    const small = disks.filter(({ smallMs }) => nowMs() - smallMs < roomAgeMsMax + 5_000);
+    return 2 * small.length >= disks.length;
   }
 
   #requireFull(call: Call): void {

@@ -24,6 +24,8 @@ export type Committed = {
   readonly expiredLease: number | null;
   /** 0 if it compacts nothing. An entry compacts at most to the revision before its own changes. */
   readonly compactsTo: number;
+  /** Whether the leader has proposed it to free history. It may add a revision without any event. */
+  readonly freesHistory: boolean;
 };
 
 /** @returns a function to call with each member when it starts */
@@ -80,6 +82,7 @@ function describeEntry({ index, body }: Entry, request: Request | null): Committ
     expiredLease: isExpiry
       ? Number(decode(leaseRevokeRequest, Buffer.from(request.command, "latin1")).ID)
       : null,
+    freesHistory: request?.service === "compact-history",
     compactsTo: writes.findLast((write) => write.kind === "compact")?.revision ?? 0,
   };
 }

@@ -43,6 +43,8 @@ export class VirtualDisk {
   foreignBytes = 0;
   /** When its process last found it nearly full. */
   nearlyFullMs = Number.NEGATIVE_INFINITY;
+  /** When its member last saw that its capacity is limited. */
+  smallMs = Number.NEGATIVE_INFINITY;
   /** The share of reads of the store's files that fail with EIO. */
   readFailureShare = 0;
   hasFailedReads = false;

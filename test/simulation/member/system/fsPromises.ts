@@ -23,6 +23,7 @@ export async function statfs() {
   const own = disk();
   const capacityBytes = Math.max(1, Math.min(own.capacityBytes, 2 ** 40));
   if (own.isNearlyFull()) own.nearlyFullMs = nowMs();
+  if (Number.isFinite(own.capacityBytes)) own.smallMs = nowMs();
   const bavail = Math.max(0, capacityBytes - own.usedBytes());
   return { bsize: 1, blocks: capacityBytes + own.foreignBytes, bavail };
 }
