@@ -4,12 +4,19 @@ import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import type { Configuration } from "../../scripts/contracts/membershipCreation.ts";
 import { membership as release030 } from "./builds/90b2704d.ts";
+import { membership as release040 } from "./builds/0082f1d0.ts";
 import { membership as release020 } from "./builds/4838b3b4.ts";
 import { membership as d8055840 } from "./builds/d8055840.ts";
 import { membership as e48c7c7e } from "./builds/e48c7c7e.ts";
 
 /** Files are named for the releases' commits. The first is older than version 1, and counts terms. */
-const builds = { d8055840, e48c7c7e, "4838b3b4": release020, "90b2704d": release030 } as const;
+const builds = {
+  d8055840,
+  e48c7c7e,
+  "4838b3b4": release020,
+  "90b2704d": release030,
+  "0082f1d0": release040,
+} as const;
 export type Release = keyof typeof builds;
 
 const creationWithMinting = AbiConstructor.from([
@@ -24,7 +31,7 @@ const creation = AbiConstructor.from([
 
 export function releasedCreation(release: Release, configuration: Configuration): `0x${string}` {
   const bytecode = Hex.fromBytes(inflateRawSync(Buffer.from(builds[release], "base64")));
-  if (release === "4838b3b4" || release === "90b2704d") {
+  if (release !== "d8055840" && release !== "e48c7c7e") {
     return AbiConstructor.encode(creation, { bytecode, args: [configuration] });
   }
   const withMinting = { ...configuration, maxNodes: 20n, mintPrice: 0n };

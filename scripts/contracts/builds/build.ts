@@ -16,6 +16,7 @@ import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
 import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
 import { release as release030 } from "./90b2704d.ts";
+import { release as release040 } from "./0082f1d0.ts";
 import { release as release020 } from "./4838b3b4.ts";
 import { release as release010 } from "./e48c7c7e.ts";
 
@@ -81,9 +82,9 @@ export const currentBuild: Build = {
 };
 
 /**
- * The builds of the releases that changed the contracts, oldest first. Each file is named after the release's commit.
+ * The builds of the releases, oldest first. Each file is named after the release's commit.
  */
-const released: readonly PackedBuild[] = [release010, release020, release030];
+const released: readonly PackedBuild[] = [release010, release020, release030, release040];
 
 /**
  * @param getCreation returns the contract's address and creation data for a given build
