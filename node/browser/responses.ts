@@ -18,6 +18,7 @@ import type { deployments } from "../src/services/deployments/index.ts";
 import type { governance } from "../src/services/governance/index.ts";
 import type { jobs } from "../src/services/jobs/index.ts";
 import type { workers } from "../src/services/workers/index.ts";
+import type { GrantRecord } from "../src/stateMachine/private/grants.ts";
 import type { OwnerUsage } from "../src/stateMachine/private/owners.ts";
 
 type Result<Service extends Declared, Route extends RoutesOf<Service>> = ResultOf<
@@ -32,6 +33,11 @@ export type Status = NodeStatus;
 export type Link = PeerLink;
 export type Mandate = Report["mandates"][number];
 export type Grant = NonNullable<Report["contract"]>["grants"][number];
+export type PrivateGrants = GrantRecord & {
+  readonly contract: string | null;
+  /** As `appId/composeHash`. */
+  readonly present: readonly string[];
+};
 export type PrivateOwner = OwnerUsage;
 export type Measurements = Extract<Member["attested"], { readonly composeHash: unknown }>;
 

@@ -17,6 +17,7 @@ import {
 } from "./etcd.js";
 import { count, errorMessage, pluralize, truncate } from "./format.js";
 import { keyView } from "./key.js";
+import { privateGrants } from "./privateGrants.js";
 import { privateState } from "./privateState.js";
 import { serialize } from "./serialize.js";
 import { onSession } from "./session.js";
@@ -33,14 +34,16 @@ export function store() {
   const open = keyView({ onChange: list.load });
   const title = h("h1", { class: "plain" }, "Store");
   const owners = privateState();
+  const grants = privateGrants();
   const split = h("div", { class: "split" }, list.element, open.element);
-  const element = h("div", {}, title, split, owners.element);
+  const element = h("div", {}, title, split, owners.element, grants.element);
   onSession(owners.load);
   return {
     element,
     async open(key) {
       void list.load();
       void owners.load();
+      void grants.load();
       await open.show(key === "" ? null : fromPercent(key));
       // In a narrow window the open key is shown above the list.
       if (key !== "") open.focus();

@@ -64,7 +64,7 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     areDisksFull: memberFiles.diskSpace.areFull,
     readSpareDiskBytes: memberFiles.diskSpace.spareBytes,
     onWritesApplied: forwardedWrites.onWritesApplied,
-    contractRoles: createContractRoleLookup(chainView, now),
+    contractRoles: createContractRoleLookup(options.chain.contract, chainView, now),
     gatheredBytesMax: setup.retainedBytesMax,
     handlers: createHandlers(services, { ...host, servedMsInLast }, options.aliases),
     guarded: listKeysWithOption("guarded", services),

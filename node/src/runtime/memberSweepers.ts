@@ -3,6 +3,7 @@
 import type { BootKey } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import type { Request } from "../stateMachine/request.ts";
+import { createGrantRecorder } from "./contract/grantRecorder.ts";
 import { createPermitMonitor } from "./contract/permitMonitor.ts";
 import { createWalletMonitor } from "./contract/walletMonitor.ts";
 import { createReclaimer } from "./hosting/reclaimer.ts";
@@ -90,6 +91,20 @@ export function createMemberReclaimer(options: MemberOptions, core: MemberCore):
     executeRequest: (request) => commit(core, request),
   });
   return { sweep: (serving) => void reclaimer.sweep(serving) };
+}
+
+export function createMemberGrantRecorder(
+  { chain }: MemberOptions,
+  core: MemberCore,
+  chainView: Member["chainView"],
+): Sweeper {
+  return createGrantRecorder({
+    contract: chain.contract,
+    chainView,
+    read: core.replicated.read,
+    nowMs: now,
+    propose: (request) => proposeAndForget(core, request),
+  });
 }
 
 function actsAsLeader({ leadership }: Replica): boolean {

@@ -15,6 +15,7 @@ import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
+import { recordGrants, recordGrantsService } from "./private/grants.ts";
 import { privateLimitService, setLimit } from "./private/setLimit.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import { shareHandlers } from "./shares.ts";
@@ -29,6 +30,7 @@ const builtInHandlers: Handlers = {
   [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
   [privateLimitService]: setLimit,
+  [recordGrantsService]: recordGrants,
   ...shareHandlers,
   ...storeHandlers,
   ...authHandlers,

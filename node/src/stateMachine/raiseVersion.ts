@@ -1,15 +1,17 @@
 /** The command that raises the cluster version. */
 import { toBytes } from "../store/bytes.ts";
 import { privateStateKey } from "../store/privateKeys.ts";
-import { readClusterVersion, versionKey } from "./clusterVersion.ts";
+import { ownersVersion, readClusterVersion, versionKey } from "./clusterVersion.ts";
 import type { Outcome } from "./handlerTypes.ts";
 import { canEnablePrivateState } from "./private/enable.ts";
+import { prepareGrantRecord } from "./private/grants.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** @param command the new version, as decimal text */
 export function raiseVersion(transaction: Transaction, command: string): Outcome {
   const version = readClusterVersion(transaction.store);
   if (Number(command) > version) transaction.put("system", versionKey, toBytes(command));
+  if (version < ownersVersion && Number(command) >= ownersVersion) prepareGrantRecord(transaction);
   if (canEnablePrivateState(transaction.store))
     transaction.put("system", privateStateKey, toBytes("1"));
   return { kind: "applied", result: "" };

@@ -55,6 +55,7 @@ const files = {
   "parts.css": new URL("../../console/parts.css", import.meta.url),
   "permissions.js": new URL("../../console/permissions.js", import.meta.url),
   "placement.js": new URL("../../console/placement.js", import.meta.url),
+  "privateGrants.js": new URL("../../console/privateGrants.js", import.meta.url),
   "privateState.js": new URL("../../console/privateState.js", import.meta.url),
   "proposal.js": new URL("../../console/proposal.js", import.meta.url),
   "routes.js": new URL("../../console/routes.js", import.meta.url),

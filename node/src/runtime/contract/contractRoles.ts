@@ -1,5 +1,6 @@
 /** Roles that the membership contract gives to users of the store, as this node reads it. */
-import { rootRole } from "../../stateMachine/etcd/rights.ts";
+import { type Lookup, privateRole, rootRole } from "../../stateMachine/etcd/rights.ts";
+import { isGrantHonoured } from "../../stateMachine/private/grants.ts";
 import type { ContractStatus } from "./contractStatus.ts";
 
 /**
@@ -10,17 +11,21 @@ const viewMsMax = 3_600_000;
 
 /**
  * The contract's owner has the root role, and gives roles to workloads. These roles are valid only while the contract
- * lists them.
+ * lists them. The role `private` also needs its record in the store.
  */
 export function createContractRoleLookup(
+  contract: string,
   chainView: ContractStatus["chainView"],
   nowMs: () => number,
-): (name: string) => readonly string[] {
-  return (name) => {
+): (name: string, stored: Lookup) => readonly string[] {
+  return (name, stored) => {
     const latest = chainView();
     if (latest === null || nowMs() - latest.readAtMs > viewMsMax) return [];
     const { owner, workloads } = latest.view;
     if (name === owner) return [rootRole];
-    return workloads.filter(({ user }) => user === name).map(({ role }) => role);
+    return workloads
+      .filter(({ user }) => user === name)
+      .map(({ role }) => role)
+      .filter((role) => role !== privateRole || isGrantHonoured(stored, contract, name));
   };
 }

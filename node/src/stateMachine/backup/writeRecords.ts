@@ -7,6 +7,7 @@ import type { Steps } from "../../store/steps.ts";
 import { spaces } from "../../store/writes.ts";
 import { authRecordKey, userPrefix } from "../etcd/rights.ts";
 import { internalPrefix } from "../etcd/visibleKeys.ts";
+import { grantPrefix, grantsStartKey } from "../private/grants.ts";
 import type { Transaction } from "../transaction.ts";
 import type { RestoreProgress } from "./progress.ts";
 
@@ -14,6 +15,7 @@ import type { RestoreProgress } from "./progress.ts";
 const skippedPrefixes = [
   ...["clusterVersion", "memberFormats", "compaction", "alarm/", "backup/", "restore/"],
   privateStateKey,
+  grantsStartKey,
   // The holder of a backup must not be able to make tokens.
   "auth/secret",
   // Without these, every lease gets its full TTL, in which its holder can find the new cluster.
@@ -53,8 +55,13 @@ export function* writeRecords(
   return renumbered;
 }
 
-export function isRestored(key: Bytes, { origin, keptUsers }: RestoreProgress): boolean {
+export function isRestored(
+  key: Bytes,
+  { origin, keptUsers, hasPrivateState }: RestoreProgress,
+): boolean {
   if (skippedPrefixes.some((prefix) => key.startsWith(prefix))) return false;
+  // Only a backup with private state is signed by its members, and only then do its grants matter.
+  if (key.startsWith(grantPrefix)) return hasPrivateState === true;
   // Under another contract, each service has another wallet, whose nonces begin at 0.
   if (key.startsWith("service/nonce/")) return origin.isSameContract;
   // A transaction for the old chain would never be mined. Those for other chains end in the chain's id.

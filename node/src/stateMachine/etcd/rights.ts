@@ -87,7 +87,7 @@ export type ExternalAuth = {
    * The roles that the contract grants, in this node's current view. Names are in the form that `normalizeName`
    * returns.
    */
-  readonly contractRoles?: (name: string) => readonly string[];
+  readonly contractRoles?: (name: string, stored: Lookup) => readonly string[];
 };
 
 /** Reads permissions from the store, together with those set outside of it. */
@@ -97,7 +97,10 @@ export function withExternalAuth(
 ): Lookup {
   return (key) => {
     if (key.startsWith(contractRolesPrefix)) {
-      const roles = contractRoles(parseJson(key.slice(contractRolesPrefix.length)) as string);
+      const roles = contractRoles(
+        parseJson(key.slice(contractRolesPrefix.length)) as string,
+        lookup,
+      );
       return roles.length === 0 ? null : toBytes(asciiJson(roles));
     }
     const stored = lookup(key);

@@ -157,8 +157,8 @@ test("clients can neither read nor write until a restore is finished", async () 
   await expect(next.ask("auth/role/add", { name: "r" })).rejects.toThrow(
     "a restore is in progress",
   );
-  // The key, the cluster version, and the mark that private state is enabled.
-  expect(await next.restore(file)).toMatchObject({ resumedAt: 3, wasFinished: false });
+  // The key, the cluster version, the start of the record of grants, and the mark that private state is enabled.
+  expect(await next.restore(file)).toMatchObject({ resumedAt: 4, wasFinished: false });
   expect(await read()).toMatchObject({ kvs: [{ value: base64("1") }] });
   await expect(next.ask("kv/range", { key: base64("a"), revision: "2" })).rejects.toThrow(
     "compacted",

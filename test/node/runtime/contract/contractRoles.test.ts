@@ -14,10 +14,12 @@ const hourMs = 3_600_000;
 test("the contract's owner has the root role, unless the contract could not be read for an hour", () => {
   let nowMs = 5;
   let known: { view: ChainView; readAtMs: number } | null = null;
-  const lookUpRoles = createContractRoleLookup(
+  const lookUp = createContractRoleLookup(
+    `0x${"c1".repeat(20)}`,
     () => known,
     () => nowMs,
   );
+  const lookUpRoles = (name: string) => lookUp(name, () => null);
   expect(lookUpRoles(owner)).toEqual([]);
   known = { view: { owner, workloads } as unknown as ChainView, readAtMs: 5 };
   expect(lookUpRoles(owner)).toEqual(["root"]);
