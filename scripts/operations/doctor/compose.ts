@@ -23,7 +23,7 @@ export async function checkCompose(
   const containers = await findContainers(project);
   const logsHint = (service: string) => `see \`docker compose logs ${service}\``;
   const rpc = openChain(timeoutMs);
-  const contract = readContract().then((address) => checkLocalContract(rpc, address));
+  const contract = readContract().then((address) => checkLocalContract(rpc, address, timeoutMs));
   const members = containers.nodes.map(({ number, environment }) => ({
     name: nodeName(number),
     member: { endpoint: environment.get("ENDPOINT") ?? "" },

@@ -17,6 +17,7 @@ import { describeAccounts } from "./contract.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
+import { checkGrants } from "./grants.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
 import { checkSpeed } from "./speed.ts";
@@ -48,7 +49,11 @@ export async function checkLocalCluster(
             "run `doctor` again once the cluster has started",
           ),
         ]
-      : catchAsFailure(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
+      : catchAsFailure(
+          checkLocalContract(rpc, contract, timeoutMs),
+          "contract",
+          `see ${layout.log("chain")}`,
+        ),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`)),
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
@@ -64,6 +69,7 @@ export async function checkLocalCluster(
 export async function checkLocalContract(
   rpc: Endpoint,
   contract: string,
+  timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
   const address = contract as Address;
   const cluster = await openContract([rpc], contract).read();
@@ -83,6 +89,7 @@ export async function checkLocalContract(
   return [
     healthy("contract", `${contract} lists ${cluster.members.length} members, ${accounts}`),
     ...wallets.filter(({ result }) => result === "ill"),
+    ...(await checkGrants({ endpoints: [rpc], cluster, members: cluster.members, timeoutMs })),
   ];
 }
 

@@ -25,6 +25,7 @@ import { checkChainAccess } from "./chainAccess.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
+import { checkGrants } from "./grants.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 
@@ -84,13 +85,14 @@ export async function checkMembers(
     const measured = reported.map((each) => ({ ...each, endpoint, kmsRoot: kmsRoot ?? "" }));
     return { diagnoses, measured };
   });
-  const [results, chainAccess, speed, files, effects, standby] = await Promise.all([
+  const [results, chainAccess, speed, files, effects, standby, grants] = await Promise.all([
     Promise.all(checks),
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
     checkEffects(namedMembers, timeoutMs),
     checkStandby(namedMembers, timeoutMs),
+    checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),
   ]);
   const measured = results.flatMap((result) => result.measured);
   const otherMembers = namedMembers.flatMap(({ name }, index) =>
@@ -107,6 +109,7 @@ export async function checkMembers(
     ...files,
     ...effects,
     ...standby,
+    ...grants,
     ...weaknesses,
   ];
 }

@@ -3,6 +3,8 @@ import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { type AuditSources, audit } from "./audit/audit.ts";
 import type { Audit, MeasuredMember } from "./audit/facts.ts";
 import type { MemberVerdict } from "./examine.ts";
+import { findGrantWarnings } from "./grants/describeGrants.ts";
+import { listPrivateGrants } from "./grants/listPrivateGrants.ts";
 import type { VerifyOptions } from "./options.ts";
 import { isAccepted, memberName, type Report } from "./report.ts";
 import { examineCluster, withMemberNames } from "./verifyTarget.ts";
@@ -28,22 +30,31 @@ export async function auditCluster(options: VerifyOptions, sources: AuditSources
   const report = await withMemberNames(await examineCluster(options));
   if (!isAccepted(report)) return report;
   const { root, timeoutMs, strict: isStrict = false } = options;
-  if (root === "dev") return { ...report, audit: simulatedAudit, isStrict };
   const { cluster, members } = report.verdict;
+  const endpoints = report.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs));
+  const passing = members.filter(({ passes }) => passes);
+  const privateGrants = await listPrivateGrants({
+    endpoints,
+    cluster,
+    members: passing,
+    timeoutMs,
+  });
+  if (root === "dev") return { ...report, audit: simulatedAudit, privateGrants, isStrict };
   const result = await audit({
     record: sources.record,
     kms: sources.kms,
     standby: sources.standby,
-    endpoints: report.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs)),
+    endpoints,
     cluster,
-    members: members.filter(({ passes }) => passes).map((member) => toMeasured(member, report)),
+    members: passing.map((member) => toMeasured(member, report)),
     otherMembers: members.flatMap(({ passes, wallet }) =>
       passes ? [] : memberName(wallet, report),
     ),
     composeHashes: [],
     timeoutMs,
   });
-  return { ...report, audit: result, isStrict };
+  const warnings = [...result.warnings, ...findGrantWarnings(privateGrants)];
+  return { ...report, audit: { ...result, warnings }, privateGrants, isStrict };
 }
 
 /** Takes the measurements from the checks that the member has passed. */

@@ -7,6 +7,8 @@ import type { Audit } from "./audit/facts.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
 import { callerCheckName, type Finding, groups } from "./finding.ts";
 import type { Trust, VerifyTarget } from "./findTarget.ts";
+import { formatGrants } from "./grants/describeGrants.ts";
+import type { PrivateGrants } from "./grants/listPrivateGrants.ts";
 import type { Fork } from "./logRoot.ts";
 import { findSurvivorPin } from "./survivors.ts";
 
@@ -21,6 +23,8 @@ export type Report = {
   readonly isVerbose: boolean;
   /** Absent if the cluster was only verified, or has failed verification. */
   readonly audit?: Audit;
+  /** Present together with `audit`. */
+  readonly privateGrants?: PrivateGrants;
   /** Whether the caller refuses a cluster with a warning. */
   readonly isStrict?: boolean;
 };
@@ -53,6 +57,7 @@ export function formatReport(report: Report): string {
     ...(given === null ? [] : formatGivenNode(given, report)),
     ...logs.forks.flatMap((fork) => ["", ...formatFork(fork)]),
     "",
+    ...(report.privateGrants === undefined ? [] : [...formatGrants(report.privateGrants), ""]),
     ...(report.audit === undefined ? [] : [...formatAudit(report.audit), ""]),
     ...formatHints(report),
     // Scripts read the verdict from the last line.
@@ -323,6 +328,7 @@ export function reportToJson(report: Report): object {
     commonCheckpoint: logs.common,
     behind: logs.laggards,
     forks: logs.forks,
+    privateGrants: report.privateGrants ?? null,
     facts: report.audit?.facts ?? null,
     warnings: report.audit?.warnings ?? null,
   };

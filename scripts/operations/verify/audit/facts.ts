@@ -26,6 +26,7 @@ export type Topic =
   | "guardian"
   | "RPC"
   | "permissions"
+  | "private grants"
   | "values"
   | "backups"
   | "anchor";

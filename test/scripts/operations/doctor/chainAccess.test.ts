@@ -61,13 +61,15 @@ test("the local doctor shows the guardian and an empty wallet, and a rotation na
   const endpoint = await serveHttp((_, response) => response.destroy());
   await (await world.chain(0)).register(1n, { ...testRegistration(0, instanceId), endpoint });
 
-  expect(await checkLocalContract(rpc, contract)).toMatchObject([
+  expect(await checkLocalContract(rpc, contract, patienceMs)).toMatchObject([
     { found: expect.stringContaining(`owner ${owner}, guardian ${guardian}`) },
+    { check: "private grants" },
   ]);
   await anvil.rpc("anvil_setBalance", [wallet.address, "0x0"]);
-  expect(await checkLocalContract(rpc, contract)).toMatchObject([
+  expect(await checkLocalContract(rpc, contract, patienceMs)).toMatchObject([
     { check: "contract" },
     { check: "node1: gas", result: "ill" },
+    { check: "private grants" },
   ]);
   expect((await readRotation(rpc, contract)).members).toMatchObject([
     { name: "node1", problem: expect.stringContaining("does not report") },

@@ -1,0 +1,23 @@
+/** Lists the present and past grants of the role `private`, as `verify` does. */
+import {
+  describeCoverage,
+  describeGrant,
+  findGrantWarnings,
+} from "../verify/grants/describeGrants.ts";
+import { type GrantSources, listPrivateGrants } from "../verify/grants/listPrivateGrants.ts";
+import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
+
+const check = "private grants";
+
+export async function checkGrants(sources: GrantSources): Promise<readonly Diagnosis[]> {
+  const list = await listPrivateGrants(sources);
+  const [warning] = findGrantWarnings(list);
+  return [
+    ...list.apps.flatMap(({ appId, grants }) =>
+      grants.map((grant) => healthy(check, `app ${appId}, ${describeGrant(grant)}`)),
+    ),
+    warning === undefined
+      ? healthy(check, describeCoverage(list))
+      : doubtful(check, warning.found, warning.remedy),
+  ];
+}

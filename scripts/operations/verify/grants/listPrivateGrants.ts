@@ -1,0 +1,117 @@
+/**
+ * Lists the present and past grants of the role `private`, for `verify` and `doctor`.
+ *
+ * The contract has the present grants. Past grants come from the chain's events and from the members' record, and the list
+ * is complete if either of these is.
+ */
+import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import type { Unknown } from "../audit/facts.ts";
+import type { ClusterOnChain } from "../contract.ts";
+import { type FetchedRecord, fetchGrantRecord, type RecordSource } from "./fetchGrantRecord.ts";
+import { findGrantEvents, type GrantEvents } from "./grantEvents.ts";
+
+/** `verify --json` prints this type. */
+export type PrivateGrants = {
+  readonly apps: readonly { readonly appId: string; readonly grants: readonly Grant[] }[];
+  /** Whether every grant that could have read this cluster's private state is listed. */
+  readonly isComplete: boolean;
+  /** Whether each endpoint has returned all events since the contract's creation. */
+  readonly hasAllEvents: boolean;
+  /** Why the list may be incomplete. */
+  readonly gaps: readonly string[];
+};
+
+export type Grant = {
+  readonly composeHash: string;
+  /** `restored`: it was made under another contract, and came with a backup. */
+  readonly standing: "present" | "removed" | "restored";
+  readonly contract: string;
+  /** The earliest block in which it is known to have existed. */
+  readonly block: number;
+};
+
+export type GrantSources = {
+  readonly endpoints: readonly Endpoint[];
+  readonly cluster: Pick<ClusterOnChain, "contract" | "workloads"> & {
+    readonly block: Pick<ClusterOnChain["block"], "number">;
+    readonly view: Pick<ClusterOnChain["view"], "coldMandate">;
+  };
+  readonly members: readonly RecordSource[];
+  readonly timeoutMs: number;
+};
+
+type Sighting = Omit<Grant, "standing"> & { readonly appId: string };
+
+const noEvents: GrantEvents = { items: [], isComplete: false };
+
+/** Does not throw. A source that fails makes the list incomplete. */
+export async function listPrivateGrants(sources: GrantSources): Promise<PrivateGrants> {
+  const { endpoints, cluster, members, timeoutMs } = sources;
+  const { contract, block } = cluster;
+  const fetched = await fetchGrantRecord(members, timeoutMs);
+  const record = "unknown" in fetched ? null : fetched;
+  const searches = await Promise.all(
+    endpoints.map((rpc) =>
+      findGrantEvents(rpc, contract, block.number, record?.upgrade?.block).catch(() => noEvents),
+    ),
+  );
+  const events = searches.flatMap(({ items }) => items.map((item) => ({ ...item, contract })));
+  const hasAllEvents = searches.every(({ isComplete }) => isComplete);
+  const gaps = [
+    ...(hasAllEvents ? [] : findRecordGaps(fetched, cluster)),
+    ...(record?.isRestored
+      ? ["private state came from a backup, and the earlier cluster may have had further grants"]
+      : []),
+  ];
+  const apps = groupByApp([...events, ...(record?.grants ?? [])], cluster);
+  return { apps, isComplete: gaps.length === 0, hasAllEvents, gaps };
+}
+
+function findRecordGaps(
+  record: FetchedRecord | Unknown,
+  { view }: GrantSources["cluster"],
+): readonly string[] {
+  if ("unknown" in record) return [`the members' record cannot be read (${record.unknown})`];
+  const { isKept, upgrade, mayBeAltered } = record;
+  const gaps = [
+    !isKept && "the members keep no record until all of them are upgraded",
+    upgrade !== null && `the members' record began only with an upgrade, at block ${upgrade.block}`,
+    mayBeAltered && "the members' record did not come over attested TLS",
+    view.coldMandate > 0 &&
+      `the cold start in mandate ${view.coldMandate} may have rolled the members' record back`,
+  ];
+  return gaps.filter((gap) => gap !== false);
+}
+
+function groupByApp(
+  sightings: readonly Sighting[],
+  cluster: GrantSources["cluster"],
+): PrivateGrants["apps"] {
+  const newestBlock = Number(cluster.block.number);
+  const present = cluster.workloads.flatMap(({ user, role }) => {
+    const [appId = "", composeHash = ""] = user.split("/");
+    return role === privateRole
+      ? { contract: cluster.contract, appId, composeHash, block: newestBlock }
+      : [];
+  });
+  const toKey = ({ contract, appId, composeHash }: Sighting) =>
+    `${contract}/${appId}/${composeHash}`;
+  const presentKeys = new Set(present.map(toKey));
+
+  function toGrant(sighting: Sighting): Grant {
+    const { composeHash, contract, block } = sighting;
+    if (contract !== cluster.contract)
+      return { composeHash, standing: "restored", contract, block };
+    // The members may have recorded a grant after the contract was read.
+    const isPresent = presentKeys.has(toKey(sighting)) || block > newestBlock;
+    return { composeHash, standing: isPresent ? "present" : "removed", contract, block };
+  }
+
+  const oldestFirst = [...sightings, ...present].sort((a, b) => a.block - b.block);
+  const earliest = [...Map.groupBy(oldestFirst, toKey).values()].flatMap((all) => all.slice(0, 1));
+  return [...Map.groupBy(earliest, ({ appId }) => appId)].map(([appId, group]) => ({
+    appId,
+    grants: group.map(toGrant),
+  }));
+}

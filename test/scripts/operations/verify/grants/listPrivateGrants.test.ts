@@ -1,0 +1,163 @@
+/** A real chain behind a provider that allows ten blocks in a query, and a server in place of a member. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { createRpcEndpoint, type Endpoint } from "../../../../../node/src/chain/endpoints/rpc.ts";
+import { mandate } from "../../../../../node/src/consensus/state/ids.ts";
+import { withinPlan } from "../../../../../scripts/local/network/providers.ts";
+import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
+import { planRoleChange } from "../../../../../scripts/operations/deploy/workloadRoles.ts";
+import {
+  type ClusterOnChain,
+  openContract,
+} from "../../../../../scripts/operations/verify/contract.ts";
+import { findGrantWarnings } from "../../../../../scripts/operations/verify/grants/describeGrants.ts";
+import { listPrivateGrants } from "../../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
+import { type Anvil, startAnvil } from "../../../../support/anvil.ts";
+import { deployMembership, transact } from "../../../../support/membership.ts";
+import { patienceMs } from "../../../../support/patience.ts";
+import { type RpcProxy, startRpcProxy, type Tamper } from "../../../../support/rpcProxy.ts";
+
+const appId = "a1".repeat(20);
+const [oldHash, newHash] = ["c0".repeat(32), "c1".repeat(32)];
+const both = [
+  {
+    appId,
+    grants: [
+      { composeHash: oldHash, standing: "removed" },
+      { composeHash: newHash, standing: "present" },
+    ],
+  },
+];
+const blocksPerYear = 15_768_000n;
+let anvil: Anvil;
+let proxy: RpcProxy;
+let rpc: Endpoint;
+let cluster: ClusterOnChain;
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const [owner = "0x"] = await anvil.rpc<readonly Address[]>("eth_accounts");
+  const settings = { kmsRoot: `0x${"11".repeat(20)}`, appId: "22".repeat(20), genesisSize: 3 };
+  const own = (await deployMembership(anvil, settings)).contract;
+  const other = (await deployMembership(anvil, settings)).contract;
+  for (const [contract, user, role] of [
+    [own, `${appId}/${oldHash}`, "private"],
+    [own, `${appId}/${oldHash}`, null],
+    [own, `${appId}/${newHash}`, "private"],
+    [own, `${"00".repeat(20)}/${"00".repeat(32)}`, `drop:all:apps/${appId}:1`],
+    [other, `${"a2".repeat(20)}/${oldHash}`, "private"],
+  ] as const) {
+    for (const { to, data } of await planRoleChange(rpc, {
+      contract: contract as Address,
+      owner,
+      user,
+      role,
+    }))
+      await transact(anvil, { from: owner, to, data });
+  }
+  cluster = await openContract([rpc], own).read();
+  proxy = await startRpcProxy(anvil.url);
+  const gate = withinPlan({ callsPerSecond: 1_000_000, logBlocksMax: 10 }, async () => 0) as Tamper;
+  // The blocks of the year that follows are empty.
+  proxy.tamper((call, forward) =>
+    gate(call, async () => {
+      const [{ fromBlock }] = call.params as [{ fromBlock: string }];
+      return BigInt(fromBlock) > cluster.block.number
+        ? '{"jsonrpc":"2.0","id":1,"result":[]}'
+        : forward();
+    }),
+  );
+});
+afterAll(() => Promise.all([proxy?.stop(), anvil?.stop()]));
+
+/** @param change to a complete and empty record; null for a member without the route */
+async function serveRecord(change: object | null): Promise<string> {
+  const record = { isKept: true, upgrade: null, isRestored: false, grants: [], ...change };
+  const server = createServer((_, response) =>
+    response.writeHead(change === null ? 404 : 200).end(JSON.stringify(record)),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+async function listWithAllEvents(change: object | null) {
+  const members = [{ endpoint: await serveRecord(change) }];
+  return listPrivateGrants({ endpoints: [rpc], cluster, members, timeoutMs: patienceMs });
+}
+
+async function listAfterYear(
+  change: object | null,
+  { coldMandate = 0, ...tls }: { coldMandate?: number; pin?: string | null } = {},
+) {
+  return listPrivateGrants({
+    endpoints: [createRpcEndpoint(proxy.url, 0, patienceMs)],
+    cluster: {
+      ...cluster,
+      block: { number: blocksPerYear },
+      view: { coldMandate: mandate(coldMandate) },
+    },
+    members: [{ endpoint: await serveRecord(change), ...tls }],
+    timeoutMs: patienceMs,
+  });
+}
+
+test("the events alone give a complete list, without other roles and other clusters", async () => {
+  expect(await listWithAllEvents(null)).toMatchObject({
+    apps: both,
+    isComplete: true,
+    hasAllEvents: true,
+  });
+});
+
+test("the record alone gives a complete list, after a bounded number of queries", async () => {
+  const before = proxy.calls.length;
+  const grants = [{ contract: cluster.contract, appId, composeHash: oldHash, timeMs: 1, block: 5 }];
+  const list = await listAfterYear({ grants });
+  expect(list).toMatchObject({ apps: both, isComplete: true, hasAllEvents: false });
+  expect(findGrantWarnings(list)).toEqual([]);
+  expect(proxy.calls.length - before).toBe(50);
+});
+
+test("the blocks before an upgrade are searched too", async () => {
+  const list = await listAfterYear({ upgrade: { timeMs: 1, block: Number(cluster.block.number) } });
+  expect(list).toMatchObject({
+    apps: both,
+    isComplete: false,
+    gaps: [expect.stringContaining("upgrade")],
+  });
+});
+
+test.for([
+  ["0.4.0 and earlier", null, {}],
+  ["until all of them are upgraded", { isKept: false }, {}],
+  ["invalid response", { grants: [{}] }, {}],
+  ["attested TLS", {}, { pin: null }],
+  ["cold start in mandate 4", {}, { coldMandate: 4 }],
+] as const)(
+  "an incomplete list has the present grants, and a warning: %s",
+  async ([reason, change, more]) => {
+    const list = await listAfterYear(change, more);
+    expect(list).toMatchObject({
+      apps: [{ grants: [{ composeHash: newHash }] }],
+      isComplete: false,
+    });
+    expect(findGrantWarnings(list)).toMatchObject([{ found: expect.stringContaining(reason) }]);
+  },
+);
+
+test("a restored grant names its contract, and makes the list incomplete without a warning", async () => {
+  const contract = `0x${"e0".repeat(20)}`;
+  const grants = [{ contract, appId, composeHash: newHash, timeMs: 1, block: 0 }];
+  const list = await listWithAllEvents({ isRestored: true, grants });
+  expect(list.apps[0]?.grants[0]).toEqual({
+    contract,
+    composeHash: newHash,
+    standing: "restored",
+    block: 0,
+  });
+  expect([list.isComplete, findGrantWarnings(list)]).toEqual([false, []]);
+});
