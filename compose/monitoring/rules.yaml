@@ -181,6 +181,13 @@ groups:
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
           description: Above the quota, writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
+      - alert: ShareNearlyFull
+        expr: max by (owner) (dstack_cluster_store_share_bytes / clamp_min(dstack_cluster_store_share_quota_bytes, 1)) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.owner }} has used {{ $value | humanizePercentage }} of its share of the store"
+          description: At its share, only this owner's writes are refused. The command dstack-cluster shares shows what it stores, and raises the share.
       - alert: AnonymousShareFull
         expr: dstack_cluster_store_anonymous_bytes / dstack_cluster_store_anonymous_quota_bytes > 0.7 and etcd_server_is_leader == 1
         for: 5m

@@ -18,8 +18,8 @@ import type { deployments } from "../src/services/deployments/index.ts";
 import type { governance } from "../src/services/governance/index.ts";
 import type { jobs } from "../src/services/jobs/index.ts";
 import type { workers } from "../src/services/workers/index.ts";
+import type { ShareReport } from "../src/stateMachine/owners/report.ts";
 import type { GrantRecord } from "../src/stateMachine/private/grants.ts";
-import type { OwnerUsage } from "../src/stateMachine/private/owners.ts";
 
 type Result<Service extends Declared, Route extends RoutesOf<Service>> = ResultOf<
   CallsOf<Service>[Route]
@@ -38,7 +38,7 @@ export type PrivateGrants = GrantRecord & {
   /** As `appId/composeHash`. */
   readonly present: readonly string[];
 };
-export type PrivateOwner = OwnerUsage;
+export type PrivateOwner = ShareReport;
 export type Measurements = Extract<Member["attested"], { readonly composeHash: unknown }>;
 
 export type Effects = EffectsReport;

@@ -188,6 +188,25 @@ tests:
               description: Its disk is slow, or keeps failing. Do not restart or remove any other member until the check has finished.
   - interval: 1m
     input_series:
+      - {
+          series: 'dstack_cluster_store_share_bytes{instance="node1",owner="services/orders"}',
+          values: "60x4 90x4",
+        }
+      - {
+          series: 'dstack_cluster_store_share_quota_bytes{instance="node1",owner="services/orders"}',
+          values: "100x9",
+        }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: ShareNearlyFull, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: ShareNearlyFull
+        exp_alerts:
+          - exp_labels: { severity: warning, owner: services/orders }
+            exp_annotations:
+              summary: "services/orders has used 90% of its share of the store"
+              description: At its share, only this owner's writes are refused. The command dstack-cluster shares shows what it stores, and raises the share.
+  - interval: 1m
+    input_series:
       - { series: 'dstack_cluster_store_anonymous_bytes{instance="node1"}', values: "60x9 75x9" }
       - { series: 'dstack_cluster_store_anonymous_quota_bytes{instance="node1"}', values: "100x19" }
       - { series: 'etcd_server_is_leader{instance="node1"}', values: "1x19" }

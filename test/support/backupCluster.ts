@@ -10,11 +10,8 @@ import { buffer } from "node:stream/consumers";
 import { expect } from "vitest";
 import { hash, mandate, term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
-import {
-  createHandlers,
-  listKeysWithOption,
-  listPrivateServices,
-} from "../../node/src/framework/command.ts";
+import { createHandlers, type Host, listKeysWithOption } from "../../node/src/framework/command.ts";
+import { declareProtection } from "../../node/src/framework/protection.ts";
 import { createApp } from "../../node/src/http/app.ts";
 import { paths } from "../../node/src/http/etcd/gateway.ts";
 import { createBackups } from "../../node/src/runtime/backup/backups.ts";
@@ -35,6 +32,7 @@ import {
   type ExternalAuth,
   withExternalAuth,
 } from "../../node/src/stateMachine/etcd/rights.ts";
+import { listCallKeys, runQueuedService } from "../../node/src/stateMachine/private/queuedCalls.ts";
 import type { Quota } from "../../node/src/stateMachine/quota.ts";
 import type { RequestOrBytes } from "../../node/src/stateMachine/request.ts";
 import {
@@ -72,6 +70,9 @@ export type BackupClusterOptions = ExternalAuth &
     readonly values?: ValueWriter;
     /** The cluster version. */
     readonly version?: number;
+    /** The members start with these entries, as after a restart. */
+    readonly log?: readonly CommandEntry[];
+    readonly listOtherMembers?: Host["listOtherMembers"];
     readonly allowsRestore?: boolean;
     readonly recipients?: readonly string[];
     /** The secrets derive from the first. The others are those from before rotations. */
@@ -195,8 +196,8 @@ export async function toFile(content: Uint8Array | string): Promise<string> {
 
 function createMembers(options: BackupClusterOptions) {
   const { services = [] } = options;
-  const log: CommandEntry[] = [];
-  const clock = { nowMs: 0, term: 1 };
+  const log = [...(options.log ?? [])];
+  const clock = { nowMs: 0, term: (log.at(-1)?.term ?? 0) + 1 };
   const dueRequests: Uint8Array[] = [];
   const read = <Value>(reader: StoreReader<Value>): Value => {
     const [store, moment] = [leader.store(), leader.committed()];
@@ -216,10 +217,11 @@ function createMembers(options: BackupClusterOptions) {
     ...storeOptions,
     ...options,
     leaseTimes,
-    handlers: createHandlers(services, loneHost),
+    handlers: createHandlers(services, { ...loneHost, ...options }),
     guarded: listKeysWithOption("guarded", services),
     automaticKeys: listKeysWithOption("automatic", services),
-    privateServices: listPrivateServices(services),
+    protection: declareProtection(services),
+    queuesCalls: true,
   });
   const follower: StateMachine = createStateMachine({
     ...storeOptions,
@@ -227,7 +229,23 @@ function createMembers(options: BackupClusterOptions) {
   });
   let losesNextEntry = false;
 
+  /** Runs a queued call at once, as the leader does. */
   function commit(request: RequestOrBytes) {
+    const outcome = commitEntry(request);
+    if (outcome.queuedAs === undefined) return outcome;
+    const ran = runQueued().at(-1) ?? expect.fail("expected an outcome");
+    if (ran.kind === "applied") return ran;
+    throw new CallError(ran.fault, "refused");
+  }
+
+  function runQueued() {
+    const origin = { caller: null, idempotencyKey: null, service: runQueuedService };
+    return services
+      .flatMap(({ name }) => listCallKeys(leader.store().system, name))
+      .map((command) => commitEntry({ ...origin, command }).ranCall?.outcome);
+  }
+
+  function commitEntry(request: RequestOrBytes) {
     const position = { index: log.length + 1, term: term(clock.term), timeMs: 1_000 };
     const proposed = leader.propose(request, position);
     if (proposed.payload === null) throw new CallError(proposed.fault, "refused");
@@ -243,7 +261,8 @@ function createMembers(options: BackupClusterOptions) {
     throw new CallError(outcome.fault, "refused");
   }
 
-  commit(encodeRaiseVersion(options.version ?? newestVersion));
+  for (const entry of log) for (const machine of [leader, follower]) machine.apply(entry);
+  if (log.length === 0) commit(encodeRaiseVersion(options.version ?? newestVersion));
   return {
     leader,
     follower,
@@ -253,6 +272,8 @@ function createMembers(options: BackupClusterOptions) {
     log,
     read,
     commit,
+    commitEntry,
+    runQueued,
     /** The leader executes the next request, but another term begins before it is committed. */
     loseNextEntry() {
       losesNextEntry = true;

@@ -14,14 +14,14 @@ import { liveTable } from "./table.js";
 /** @type {Columns<PrivateOwner>} */
 export const privateColumns = {
   Owner: ({ owner }) => owner,
-  Keys: ({ keys }) => count(keys),
-  Size: (owner) => bytes(owner.bytes),
+  Keys: ({ groups }) => count(groups.privateKeys?.rowCount ?? 0),
+  Size: ({ usedBytes }) => bytes(usedBytes),
   Limit: describeLimit,
 };
 
 export function privateState() {
   const title = "Private state";
-  const table = liveTable({ title, columns: privateColumns, getKey: ({ prefix }) => prefix });
+  const table = liveTable({ title, columns: privateColumns, getKey: ({ owner }) => owner });
   const note = h("p", { class: "quiet" });
   setText(
     note,
@@ -39,16 +39,15 @@ export function privateState() {
 async function fetchOwners() {
   if (userName() === null && (await arePermissionsOn())) return [];
   /** @type {{ owners: PrivateOwner[] }} */
-  const { owners } = await get("@cluster/private");
-  return owners;
+  const { owners } = await get("@cluster/shares");
+  return owners.filter(({ owner, groups }) => owner.startsWith("apps/") || groups.privateKeys);
 }
 
 /**
  * @param {PrivateOwner} owner
  * @returns {Cell}
  */
-function describeLimit({ bytes: used, limit }) {
-  if (limit === null) return { text: "none" };
+function describeLimit({ usedBytes: used, shareBytes: limit }) {
   if (used >= limit) return { text: `${bytes(limit)}, full`, tone: "bad", share: 100 };
   const share = Math.floor((100 * used) / limit);
   const tone = used / limit >= nearlyFullShare ? "warn" : undefined;

@@ -1,16 +1,106 @@
-/** Decides which part of the quota a command's writes count against, and refuses the command if they do not fit. */
+/**
+ * Decides whether a service's command has room in the store.
+ *
+ * A public service's command runs first, and is refused if its writes do not fit. For a private service, that refusal would
+ * show what the command was going to write, and let the operator keep a failed attempt from being counted. So its commands are
+ * refused before they run, or not at all.
+ */
 import {
   type Charges,
   computeCharges,
   measureAnonymousShare,
 } from "../stateMachine/anonymousShare.ts";
+import { EtcdError } from "../stateMachine/etcd/errors.ts";
+import { readAccount } from "../stateMachine/owners/ledger.ts";
+import { findOwner, isTenant, type Owner, type Tenant } from "../stateMachine/owners/rowKinds.ts";
+import {
+  ceilingFactor,
+  createShareError,
+  measureCeiling,
+  measureShare,
+  requireRoom,
+  requireWithinShare,
+} from "../stateMachine/owners/shares.ts";
+import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
+import { memorySize, versionBytes } from "../store/keyspace.ts";
 import type { Budget } from "./declarations.ts";
-import type { DraftWrite } from "./draft.ts";
+import { type DraftWrite, listFinalWrites } from "./draft.ts";
 import { TemporaryRefusal } from "./refusal.ts";
 
 /** How much of the anonymous share may be in use after a command. */
 const usedFractionMax = { share: 0.75, reserve: 1 } as const;
+
+/**
+ * @param isFinishing the command completes work that cannot be taken back
+ * @throws EtcdError noSpace
+ */
+export function requireRoomForWrites(
+  transaction: Transaction,
+  writes: readonly DraftWrite[],
+  { tenant, isFinishing }: { readonly tenant: Tenant; readonly isFinishing: boolean },
+): void {
+  for (const [owner, { addedBytes, putsKeys }] of measureGrowth(transaction, writes)) {
+    // A service that wakes another one by a timer must not stop when that one has reached its share.
+    if (isTenant(owner) && (isFinishing || (owner !== tenant && !putsKeys))) {
+      const bytes = readAccount(transaction.store, owner).bytes + addedBytes;
+      if (addedBytes > 0 && bytes > measureCeiling(transaction, owner))
+        throw createShareError(transaction, owner);
+    } else (putsKeys ? requireRoom : requireWithinShare)(transaction, owner, () => addedBytes);
+  }
+}
+
+function measureGrowth({ get, lookup }: Transaction, writes: readonly DraftWrite[]) {
+  const growthByOwner = new Map<Owner, { addedBytes: number; putsKeys: boolean }>();
+  for (const write of listFinalWrites(writes)) {
+    const { space, key, value } = write;
+    const previous = get(space, key);
+    const owner = findOwner(space, previous ?? write, lookup);
+    const growth = growthByOwner.get(owner) ?? { addedBytes: 0, putsKeys: false };
+    if (previous !== null) growth.addedBytes -= memorySize(previous);
+    if (value !== null) growth.addedBytes += versionBytes + key.length + value.length;
+    growth.putsKeys ||= space === "data" && value !== null;
+    growthByOwner.set(owner, growth);
+  }
+  return growthByOwner;
+}
+
+/**
+ * The check for a private service. It depends only on the state before the command.
+ *
+ * @returns `Admission.bytesMax`
+ * @throws EtcdError noSpace; TemporaryRefusal anonymous.full
+ */
+export function requireRoomToRun(
+  transaction: Transaction,
+  tenant: Tenant,
+  { mayFreeSpace, isAnonymous }: { readonly mayFreeSpace: boolean; readonly isAnonymous: boolean },
+): number {
+  const { liveBytes, quotaBytes } = measureShare(transaction, tenant);
+  const bytesMax = mayFreeSpace ? measureCeiling(transaction, tenant) : quotaBytes;
+  if (liveBytes >= bytesMax) throw createShareError(transaction, tenant);
+  if (mayFreeSpace) return bytesMax;
+  if (transaction.quota.areDisksFull?.() === true) throw new EtcdError("noSpace");
+  if (isAnonymous) requireAnonymousRoom(transaction, "share", null);
+  return bytesMax * ceilingFactor;
+}
+
+/**
+ * Many small calls may be admitted together, and each may write much. This makes the rest of them wait.
+ * @throws TemporaryRefusal share.full
+ */
+export function requireRoomForQueued(
+  transaction: Transaction,
+  tenant: Tenant,
+  { bytesMax }: Admission,
+): void {
+  const { bytes, groups } = readAccount(transaction.store, tenant);
+  const usedBytes = bytes - (groups.calls?.bytes ?? 0);
+  if (bytesMax === null || usedBytes < bytesMax) return;
+  if (usedBytes < measureShare(transaction, tenant).quotaBytes) return;
+  const detail = `${tenant} is far beyond its share, so its calls wait: ask root to raise the share`;
+  throw new TemporaryRefusal(409, "share.full", { detail });
+}
 
 /** @throws TemporaryRefusal anonymous.full, unless `mayRefuse` is false */
 export function chargeWrites(
@@ -19,12 +109,23 @@ export function chargeWrites(
   { budget, mayRefuse }: { readonly budget: Budget; readonly mayRefuse: boolean },
 ): Charges["amounts"] {
   const { amounts, addedBytes } = computeCharges(transaction, writes, budget !== "store");
-  if (budget === "store" || addedBytes <= 0 || !mayRefuse) return amounts;
-  const { liveBytes, quotaBytes } = measureAnonymousShare(transaction.store, transaction.quota);
+  if (budget !== "store" && addedBytes > 0 && mayRefuse)
+    requireAnonymousRoom(transaction, budget, addedBytes);
+  return amounts;
+}
+
+/** @param addedBytes null if the command has not run yet */
+function requireAnonymousRoom(
+  { store, quota }: Transaction,
+  budget: keyof typeof usedFractionMax,
+  addedBytes: number | null,
+): void {
+  const { liveBytes, quotaBytes } = measureAnonymousShare(store, quota);
   const bytesMax = Math.floor(quotaBytes * usedFractionMax[budget]);
-  if (liveBytes + addedBytes <= bytesMax) return amounts;
+  if (liveBytes + (addedBytes ?? 1) <= bytesMax) return;
+  const need = addedBytes === null ? "may store more" : `would store ${addedBytes}`;
   const detail =
-    `this would store ${addedBytes} bytes, and callers without a login have used ${liveBytes} of the ${bytesMax} that are open to this call: ` +
+    `this ${need} bytes, and callers without a login have used ${liveBytes} of the ${bytesMax} that are open to this call: ` +
     "sign in, try again later, or ask the operator to free their share of the store";
   throw new TemporaryRefusal(409, "anonymous.full", { detail });
 }

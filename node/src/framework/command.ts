@@ -14,12 +14,21 @@
 import { z } from "zod";
 import { isCharged, writeCharges } from "../stateMachine/anonymousShare.ts";
 import type { AdaptInput, AdaptResult } from "../stateMachine/backup/progress.ts";
+import { ownersVersion, readClusterVersion } from "../stateMachine/clusterVersion.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import type { Handler, Handlers, Outcome } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
+import { readDropRecord } from "../stateMachine/owners/dropRecord.ts";
+import type { Tenant } from "../stateMachine/owners/rowKinds.ts";
+import { type Admission, listCallKeys } from "../stateMachine/private/queuedCalls.ts";
 import { requireMemory } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
-import { isAnonymous, readSequence, type Transaction } from "../stateMachine/transaction.ts";
+import {
+  isAnonymous,
+  readSequence,
+  recordProtection,
+  type Transaction,
+} from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
@@ -29,14 +38,24 @@ import {
   parseInputAllowingSnakeCase,
 } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
-import { chargeWrites } from "./charging.ts";
+import {
+  chargeWrites,
+  requireRoomForQueued,
+  requireRoomForWrites,
+  requireRoomToRun,
+} from "./charging.ts";
 import { createCommandContext } from "./context.ts";
 import type { Budget, Cluster } from "./declarations.ts";
-import { createDraft, type Draft, type DraftWrite } from "./draft.ts";
+import { createDraft, type Draft, type DraftWrite, listFinalWrites } from "./draft.ts";
 import { type Duty, dutyKey, findDraftDuty } from "./duties.ts";
 import { type CheckedRequest, type OtherMember, requireReadable } from "./formatCheck.ts";
 import { giveUpAsRoot } from "./giveUp.ts";
-import { concealError, hasPrivateFields, requirePrivateState } from "./privateTables.ts";
+import {
+  concealError,
+  hasPrivateFields,
+  requirePrivateCode,
+  requirePrivateState,
+} from "./privateTables.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
 import { type ReclaimRound, runReclaimRound } from "./reclaim.ts";
 import {
@@ -46,6 +65,7 @@ import {
   isTemporaryRefusal,
   type Refusal,
   refuse,
+  TemporaryRefusal,
 } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
 import { fillRouteParams } from "./route.ts";
@@ -137,13 +157,6 @@ export function listKeysWithOption(
   );
 }
 
-/** The services with private tables, by their names in requests. */
-export function listPrivateServices(
-  services: readonly Pick<AnyService, "name" | "fields">[],
-): ReadonlySet<string> {
-  return new Set(services.filter(hasPrivateFields).map(handlerName));
-}
-
 /** All keys that services read. */
 export function listServiceKeys(
   services: readonly Pick<AnyService, "name" | "fields">[],
@@ -183,10 +196,22 @@ export function readResult(result: string): Result {
   return { status: Number(result.slice(0, 3)), body: fromUtf8(result.slice(3)) ?? "" };
 }
 
+/** A loaded service at the leader. */
+type Hosted = {
+  readonly service: AnyService;
+  readonly tenant: Tenant;
+  readonly host: Host;
+  readonly findCommand: FindCommand;
+  /** Why the oldest queued call could not run. New calls get this refusal, instead of waiting behind it. */
+  blockedBy: Refusal | null;
+};
+
 function createHandler(service: AnyService, host: Host, findCommand: FindCommand): Handler {
-  return (transaction, text, isRepeated) => {
+  const tenant: Tenant = `services/${service.name}`;
+  const hosted: Hosted = { service, tenant, host, findCommand, blockedBy: null };
+  return (transaction, text, stage) => {
     const command = JSON.parse(fromUtf8(text) ?? "") as Command;
-    if (isRepeated) {
+    if (stage === "repeat") {
       // Only calls have an idempotency key, so this is a call.
       const [, route, , , body] = command as Extract<Command, readonly ["call", ...unknown[]]>;
       requireCallPermission(
@@ -196,70 +221,135 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       );
       return { kind: "applied", result: "" };
     }
-    const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
+    const [kind] = command;
+    const description = kind === "call" ? command[1] : `a ${kind}`;
     const startMs = host.nowMs();
-    const buffer = createDraft(transaction, service.name);
-    const { draft, writes, end } = buffer;
-    let chosenBudget: Budget | null = null;
-    const chargeTo = (budget: Budget): void => {
-      chosenBudget = budget;
-    };
-    const context = createCommandContext(
-      service,
-      { draft, position: transaction.position, sequence: readSequence(transaction), chargeTo },
-      host,
-    );
+    const isQueued = typeof stage === "object";
     try {
-      requirePrivateState(service, transaction.lookup);
-      const response = host.runInServiceScope(service, () =>
-        executeCommand(service, findCommand, { transaction, draft, writes, context }, command),
-      );
-      const others = host.listOtherMembers?.() ?? [];
-      if (others.length > 0) {
-        requireReadable(others, {
-          request: toCheckedRequest(service, findCommand, command),
-          writes,
-          readStored: (key) => transaction.get("data", key)?.value ?? null,
-        });
+      requireRunnable(hosted, transaction);
+      if (isQueued) {
+        hosted.blockedBy = null;
+        requireRoomForQueued(transaction, tenant, stage);
       }
-      applyWithinQuota(transaction, command, buffer, chosenBudget);
-      const result = toUtf8(response);
-      if (result.length > entryBytesMax) throw new EtcdError("responseTooLarge");
-      return { kind: "applied", result };
+      const admission = isQueued ? stage : admit(hosted, transaction, command);
+      if (stage === "admit" && hasOutsideInput(command))
+        return { kind: "applied", result: "", admission };
+      return { kind: "applied", result: run(hosted, transaction, command, admission) };
     } catch (error) {
+      if (isQueued && isTemporaryRefusal(error)) {
+        hosted.blockedBy = error;
+        return { kind: "applied", result: error.message, isTemporary: true };
+      }
       if (isRefusal(error)) return toRefusalOutcome(error, command);
       const concealed = concealError(service, error);
       host.onFailure(service.name, description, concealed);
       throw concealed;
     } finally {
-      end();
       host.onDuration(service.name, description, host.nowMs() - startMs);
     }
   };
 }
 
-/** @throws TemporaryRefusal anonymous.full; EtcdError noSpace */
-function applyWithinQuota(
+/** Every other command continues work that is already committed, and is repeated until it succeeds. */
+function hasOutsideInput([kind]: Command): boolean {
+  return kind === "call" || kind === "report";
+}
+
+/** @throws TemporaryRefusal */
+function requireRunnable({ service, tenant }: Hosted, { lookup, protection }: Transaction): void {
+  requirePrivateState(service, lookup);
+  requirePrivateCode(service, protection);
+  if (readDropRecord(lookup, tenant).unfinished === null) return;
+  const detail = `the data of ${tenant} are being dropped: ask root to repeat the drop`;
+  throw new TemporaryRefusal(503, "drop.unfinished", { detail });
+}
+
+/** The checks before a command runs. For a private service, they include all that the operator can make fail. */
+function admit(hosted: Hosted, transaction: Transaction, command: Command): Admission {
+  const { service, tenant, findCommand, blockedBy } = hosted;
+  const { store, rights } = transaction;
+  const call = command[0] === "call" ? findCommand(command[1], command[4]).call : null;
+  if (call !== null) requireCallPermission(rights, service, call);
+  const user = call === null ? null : findUser(transaction);
+  const isAnonymous = hasAnonymousCause(transaction, command);
+  if (!hasPrivateFields(service) || command[0] === "restored" || command[0] === "reclaim")
+    return { user, isAnonymous, bytesMax: null };
+  const request = toCheckedRequest(service, findCommand, command);
+  requireReadable(hosted.host.listOtherMembers?.() ?? [], {
+    request: request && { ...request, isDryRun: true },
+    writes: [],
+    readStored: () => null,
+    // A member of an earlier release protects only the services that it runs.
+    privateService: readClusterVersion(store) < ownersVersion ? service.name : undefined,
+  });
+  const isNewWork = hasOutsideInput(command);
+  if (blockedBy !== null && isNewWork && listCallKeys(store.system, service.name).length > 0)
+    throw blockedBy;
+  const mayFreeSpace = !isNewWork || (call?.options.freesSpace ?? call?.method === "DELETE");
+  const bytesMax = requireRoomToRun(transaction, tenant, { mayFreeSpace, isAnonymous });
+  return { user, isAnonymous, bytesMax };
+}
+
+/** @returns the response */
+function run(
+  hosted: Hosted,
   transaction: Transaction,
   command: Command,
-  { writes, write, writeBeyondQuota }: ReturnType<typeof createDraft>,
-  chosenBudget: Budget | null,
-): void {
-  const [kind] = command;
-  const defaultBudget = kind === "call" ? "share" : "reserve";
-  const budget = hasAnonymousCause(transaction, command)
-    ? (chosenBudget ?? defaultBudget)
-    : "store";
-  // An effect has already happened. If its result were refused, it would happen again.
-  const charges = chargeWrites(transaction, writes, { budget, mayRefuse: kind !== "effect" });
-  if (kind === "reclaim") writeBeyondQuota();
-  else write();
-  // Rows are checked as they are put, but timers and effects are internal keys.
-  if (kind === "call" && writes.some(({ space, value }) => space === "system" && value !== null)) {
-    const deletesRows = writes.some(({ space, value }) => space === "data" && value === null);
-    if (!deletesRows) requireMemory(transaction);
+  { user, isAnonymous }: Admission,
+): string {
+  const { service, host, findCommand } = hosted;
+  const buffer = createDraft(transaction, service.name);
+  const { draft, writes } = buffer;
+  let budget: Budget = command[0] === "call" ? "share" : "reserve";
+  const chargeTo = (chosen: Budget): void => {
+    budget = chosen;
+  };
+  const context = createCommandContext(
+    service,
+    { draft, position: transaction.position, sequence: readSequence(transaction), chargeTo },
+    host,
+  );
+  try {
+    const response = host.runInServiceScope(service, () =>
+      executeCommand(service, findCommand, { transaction, user, draft, writes, context }, command),
+    );
+    const others = host.listOtherMembers?.() ?? [];
+    if (others.length > 0) {
+      requireReadable(others, {
+        request: toCheckedRequest(service, findCommand, command),
+        writes,
+        readStored: (key) => transaction.get("data", key)?.value ?? null,
+      });
+    }
+    applyWithinQuota(hosted, transaction, command, buffer, isAnonymous ? budget : "store");
+    const result = toUtf8(response);
+    if (result.length > entryBytesMax) throw new EtcdError("responseTooLarge");
+    return result;
+  } finally {
+    buffer.end();
   }
+}
+
+/** @throws TemporaryRefusal anonymous.full; EtcdError noSpace */
+function applyWithinQuota(
+  { service, tenant }: Hosted,
+  transaction: Transaction,
+  [kind]: Command,
+  { writes, write }: ReturnType<typeof createDraft>,
+  budget: Budget,
+): void {
+  const isPublic = !hasPrivateFields(service);
+  // An effect has already happened. If its result were refused, it would happen again.
+  const isFinishing = kind === "effect" || kind === "sent" || kind === "give-up";
+  const mayRefuse = isPublic && !isFinishing;
+  const charges = chargeWrites(transaction, writes, { budget, mayRefuse });
+  if (isPublic && kind !== "reclaim" && kind !== "restored")
+    requireRoomForWrites(transaction, writes, { tenant, isFinishing });
+  // Each write takes memory until it is compacted, so reclaiming applies only the last one of each key.
+  write(kind === "reclaim" ? listFinalWrites(writes) : writes);
+  if (kind === "restored" && writes.length > 0) requireMemory(transaction);
   writeCharges(transaction, charges);
+  if (writes.length > 0) recordProtection(transaction);
 }
 
 /** A timer or an effect is charged like the command that has started it. */
@@ -324,6 +414,7 @@ function findUser({ caller, rights }: Pick<Transaction, "caller" | "rights">): s
 type ExecutionContext = {
   /** Nothing is written to the transaction before the service's code has ended. */
   readonly transaction: Pick<Transaction, "rights" | "caller">;
+  readonly user: Admission["user"];
   readonly draft: Draft;
   readonly writes: readonly DraftWrite[];
   readonly context: object;
@@ -332,15 +423,13 @@ type ExecutionContext = {
 function executeCommand(
   service: AnyService,
   findCommand: FindCommand,
-  { transaction, draft, writes, context }: ExecutionContext,
+  { transaction, user: caller, draft, writes, context }: ExecutionContext,
   command: Command,
 ): string {
   if (command[0] === "call") {
     const [, route, params, query, body] = command;
     const resolved = findCommand(route, body);
     const { call } = resolved;
-    requireCallPermission(transaction.rights, service, call);
-    const caller = findUser(transaction);
     const sent = { route: fillRouteParams(route, params), body };
     const refuse = createRefuse(service, call, params);
     const inputs = parseInputs(call, { query, body: resolved.body });

@@ -13,6 +13,8 @@ export type ServiceOptions = {
   readonly addedFields?: AddedFieldsByRoute;
   /** Only for the service that stores uploaded files, which are outside the replicated state. */
   readonly uploads?: Uploads;
+  /** Only for the stand-in for built-in services that are off: their names. */
+  readonly standsInFor?: readonly string[];
 };
 
 /** How uploaded files get into a backup and out of one. `context` is the service's context at a member. */
@@ -45,6 +47,11 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    * that those members ignore its effects. The rows that it writes are still checked.
    */
   readonly worksWithOlderMembers?: boolean;
+  /**
+   * For a service with private tables: accept the command although the service has reached its share of the store. This
+   * is the default for DELETE.
+   */
+  readonly freesSpace?: boolean;
   /**
    * The command only shows what another command would do. Although it writes nothing, it is refused like that command
    * while some members would reject its input.

@@ -36,8 +36,8 @@ export function createDraft(
 ): {
   readonly draft: Draft;
   readonly writes: readonly DraftWrite[];
-  write(): void;
-  writeBeyondQuota(): void;
+  /** The caller checks the shares. @param selected defaults to all writes */
+  write(selected?: Iterable<DraftWrite>): void;
   end(): void;
 } {
   const overlay = { data: emptyRuns<DraftEntry>(), system: emptyRuns<DraftEntry>() };
@@ -103,17 +103,9 @@ export function createDraft(
   return {
     draft,
     writes,
-    write() {
+    write(selected = writes) {
       requireWithinSizeLimit();
-      for (const { space, key, value } of writes) {
-        if (value === null) transaction.delete(space, singleKey(key));
-        else transaction.put(space, key, value);
-      }
-    },
-    writeBeyondQuota() {
-      requireWithinSizeLimit();
-      // Each write would take memory until it is compacted, so only the last one of each key is applied.
-      for (const { space, key, value } of listFinalWrites(writes)) {
+      for (const { space, key, value } of selected) {
         if (value === null) transaction.delete(space, singleKey(key));
         else transaction.putBeyondQuota(space, key, value);
       }

@@ -8,9 +8,11 @@
  * JSON Schema is less exact than zod. For example, it loses the flags of a regular expression. So a problem counts only
  * if the leader's own format does not have the same problem.
  */
+
 import { z } from "zod";
 import { quoted } from "../errors.ts";
 import type { Bytes } from "../store/bytes.ts";
+import { privatePrefix } from "../store/privateKeys.ts";
 import { fromUtf8 } from "../store/utf8.ts";
 import { type DraftWrite, listFinalWrites } from "./draft.ts";
 import { readDutyWrite } from "./duties.ts";
@@ -31,6 +33,8 @@ export type CheckedCommand = {
   /** null if the command is not a client's call, or if its request is exempt. */
   readonly request: CheckedRequest | null;
   readonly writes: readonly DraftWrite[];
+  /** A service whose private tables every member must have. */
+  readonly privateService?: string | undefined;
   /** Reads a row as it was before the command. */
   readonly readStored: (key: Bytes) => Bytes | null;
 };
@@ -48,7 +52,8 @@ export class MembersBehindRefusal extends TemporaryRefusal {
 
 /** @throws MembersBehindRefusal */
 export function requireReadable(others: readonly OtherMember[], command: CheckedCommand): void {
-  if (command.writes.length === 0 && !command.request?.isDryRun) return;
+  const { writes, request, privateService } = command;
+  if (writes.length === 0 && !request?.isDryRun && privateService === undefined) return;
   const checks = new Set(others.map(({ check }) => check));
   const features = new Map([...checks].map((check) => [check, check(command)]));
   const feature = [...features.values()].find((found) => found !== null);
@@ -70,7 +75,12 @@ type Differences = {
 
 export function createFormatCheck(own: readonly Format[], other: readonly Format[]): FormatCheck {
   const differences = findDifferences(own, other);
-  return ({ request, writes, readStored }) => {
+  const privateServices = new Set(
+    other.filter(({ name }) => name.startsWith(privatePrefix)).map(({ service }) => service),
+  );
+  return ({ request, writes, readStored, privateService }) => {
+    if (privateService !== undefined && !privateServices.has(privateService))
+      return `the private state of the service ${quoted(privateService)}`;
     const feature = request === null ? null : checkRequest(differences, request);
     if (feature !== null) return feature;
     for (const write of listFinalWrites(writes)) {

@@ -1,7 +1,9 @@
 /** The rules for a service that has private tables (docs/private-state.md). */
+
 import { ClusterError } from "../errors.ts";
 import { EtcdError, errors } from "../stateMachine/etcd/errors.ts";
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
+import type { Protection } from "../stateMachine/owners/protection.ts";
 import { toBytes } from "../store/bytes.ts";
 import { isPrivateKey, privateStateKey } from "../store/privateKeys.ts";
 import { TemporaryRefusal } from "./refusal.ts";
@@ -36,6 +38,19 @@ export function requireValidPrivacy(description: string, options: FieldOptions):
 export function requirePrivateState(service: Declared, lookup: Lookup): void {
   if (!hasPrivateFields(service) || lookup(privateStateKey) !== null) return;
   const detail = errors.privateUnavailable[0].replace("etcdserver: ", "");
+  throw new TemporaryRefusal(503, "private.unavailable", { detail });
+}
+
+/**
+ * A version of a private service that has no private tables would not keep its timers' inputs and its errors secret.
+ * @throws TemporaryRefusal
+ */
+export function requirePrivateCode(
+  service: Declared,
+  { services }: Pick<Protection, "services">,
+): void {
+  if (hasPrivateFields(service) || services.get(service.name)?.isPrivate !== true) return;
+  const detail = `${service.name} has private state, but the leader's version of it has no private table: upgrade the leader, or keep a private table in the service`;
   throw new TemporaryRefusal(503, "private.unavailable", { detail });
 }
 

@@ -1,9 +1,12 @@
 /** A member's replicated state, with the parts that commands need while they are executed. */
+
 import type { Setup } from "../consensus/state/replica.ts";
-import { createHandlers, listKeysWithOption, listPrivateServices } from "../framework/command.ts";
+import { createHandlers, listKeysWithOption } from "../framework/command.ts";
+import { declareProtection } from "../framework/protection.ts";
 import type { Cluster } from "../framework/service.ts";
 import { timeUnconfirmedMs } from "./calls/currentLeader.ts";
 import { createForwardedWrites, type ForwardedWrites } from "./calls/forwardedWrites.ts";
+import { createQueuedCalls, type QueuedCalls } from "./calls/queuedCalls.ts";
 import { createContractRoleLookup } from "./contract/contractRoles.ts";
 import type { ContractStatus } from "./contract/contractStatus.ts";
 import { createServiceHost } from "./hosting/serviceHost.ts";
@@ -28,6 +31,7 @@ export type MemberStoreOptions = MemberOptions &
 export type MemberStore = MemberFiles & {
   readonly replicated: Replicated;
   readonly forwardedWrites: ForwardedWrites;
+  readonly queuedCalls: QueuedCalls;
   readonly leaseTimes: MemberLeaseClock;
   readonly formats: MemberFormats | null;
 };
@@ -50,6 +54,7 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     () => getCore().replicated,
   );
   const forwardedWrites = createForwardedWrites({ ...options, nowMs: now });
+  const queuedCalls = createQueuedCalls(options.callMsMax, now);
   const formats = createFormats(options);
   const host = createServiceHost({
     ...options,
@@ -63,17 +68,21 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     files: memberFiles.files,
     areDisksFull: memberFiles.diskSpace.areFull,
     readSpareDiskBytes: memberFiles.diskSpace.spareBytes,
-    onWritesApplied: forwardedWrites.onWritesApplied,
     contractRoles: createContractRoleLookup(options.chain.contract, chainView, now),
+    onWritesApplied(writes, position, revision) {
+      forwardedWrites.onWritesApplied(writes, position, revision);
+      queuedCalls.onWritesApplied(writes, position, revision);
+    },
     gatheredBytesMax: setup.retainedBytesMax,
     handlers: createHandlers(services, { ...host, servedMsInLast }, options.aliases),
     guarded: listKeysWithOption("guarded", services),
     automaticKeys: listKeysWithOption("automatic", services),
-    privateServices: listPrivateServices(services),
+    protection: declareProtection(services),
+    queuesCalls: true,
   });
   const { snapshot } = options.journal.recovered;
   if (snapshot !== null) await replicated.restore(snapshot, options.onRestoring);
-  return { ...memberFiles, replicated, forwardedWrites, leaseTimes, formats };
+  return { ...memberFiles, replicated, forwardedWrites, queuedCalls, leaseTimes, formats };
 }
 
 /** No client can renew a lease during an outage, so that time does not count. Services' leases use the same clock. */

@@ -2,15 +2,20 @@
 
 import type { BootKey } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
+import { declareProtection } from "../framework/protection.ts";
+import { createProtectionReader } from "../stateMachine/owners/protection.ts";
+import { reportShares } from "../stateMachine/owners/report.ts";
 import type { Request } from "../stateMachine/request.ts";
 import { createGrantRecorder } from "./contract/grantRecorder.ts";
 import { createPermitMonitor } from "./contract/permitMonitor.ts";
 import { createWalletMonitor } from "./contract/walletMonitor.ts";
+import { createQueueRunner } from "./hosting/queueRunner.ts";
 import { createReclaimer } from "./hosting/reclaimer.ts";
 import { commit, isTermApplied, type MemberCore, proposeAndForget } from "./memberCore.ts";
 import type { Member, MemberOptions, Sweeper } from "./memberTypes.ts";
 import { createDamagedDisksLog } from "./report/damagedDisks.ts";
 import { createFullStoreLog } from "./report/fullStore.ts";
+import { createShareMonitor } from "./report/shareMonitor.ts";
 import {
   createVersionRaiser,
   isTooLargeToConvert,
@@ -25,15 +30,18 @@ const now = () => performance.now();
 
 /** Applies protocol settings from the replicated state, and tells the replica what a cold start depends on. */
 export function createInputSweepers(
-  { setup, chain }: MemberOptions,
+  { setup, chain, services }: MemberOptions,
   core: MemberCore,
 ): readonly Sweeper[] {
   const { replicated, runner } = core;
   const { replica, input } = runner;
+  const readProtection = createProtectionReader({ protection: declareProtection(services) });
   return [
     createVersionRaiser({
       replica,
       replicated: () => replicated,
+      lacksRecords: () =>
+        isTermApplied(core) && replicated.read(readProtection).unrecorded !== null,
       isConversionHeld: () => shouldHoldConversion(replicated, isTermApplied(core)),
       nowMs: now,
       propose: (request) => proposeAndForget(core, request),
@@ -73,6 +81,11 @@ export function createReportSweepers(
   return [
     createLeaderChangeCounter(options),
     createDamagedDisksLog(options, runner.replica),
+    createShareMonitor({
+      ...options,
+      reportShares: () => replicated.read((store) => reportShares({ store, quota: options })),
+      nowMs: now,
+    }),
     createFullStoreLog({
       measure: replicated.usage,
       isConversionHeld: () => isTooLargeToConvert(replicated),
@@ -82,15 +95,21 @@ export function createReportSweepers(
   ];
 }
 
-export function createMemberReclaimer(options: MemberOptions, core: MemberCore): Sweeper {
-  const reclaimer = createReclaimer({
+/** The leader runs queued calls, and frees the shares that it may free by itself. */
+export function createServiceSweepers(
+  options: MemberOptions,
+  core: MemberCore,
+): readonly Sweeper[] {
+  const dependencies = {
     ...options,
     quota: options,
     replicated: core.replicated,
     nowMs: now,
-    executeRequest: (request) => commit(core, request),
-  });
-  return { sweep: (serving) => void reclaimer.sweep(serving) };
+    isTermApplied: () => isTermApplied(core),
+    executeRequest: (request: Request) => commit(core, request),
+  };
+  const reclaimer = createReclaimer(dependencies);
+  return [createQueueRunner(dependencies), { sweep: (serving) => void reclaimer.sweep(serving) }];
 }
 
 export function createMemberGrantRecorder(

@@ -11,7 +11,7 @@ export function createStandIn(disabled: readonly string[]): AnyService {
     return [name, table(z.unknown(), { key: serviceKey(name), guarded: true })] as const;
   });
   const options = disabled.includes("content") ? { uploads: unreadableUploads } : {};
-  return service("switched-off", Object.fromEntries(tables), options);
+  return service("switched-off", Object.fromEntries(tables), { ...options, standsInFor: disabled });
 }
 
 const filePrefix = "files/";

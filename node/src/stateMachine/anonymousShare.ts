@@ -8,6 +8,7 @@
  * A charge outlives its key if that is deleted through etcd's API, or by a leader of an earlier release.
  * `reviewCharges` finds these.
  */
+
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { versionBytes } from "../store/keyspace.ts";
 import { type Meter, readMeter } from "../store/meters.ts";
@@ -15,10 +16,10 @@ import type { Store } from "../store/store.ts";
 import { valueSize } from "../store/storedValues.ts";
 import type { Version } from "../store/version.ts";
 import type { SpaceName } from "../store/writes.ts";
+import { readFullShare } from "./owners/shares.ts";
 import type { Quota, ShareUsage } from "./quota.ts";
 import type { Transaction } from "./transaction.ts";
 
-const defaultShareOfQuota = 0.1;
 /** Charges reviewed per log entry. */
 const reviewedMax = { count: 1_000, keyBytes: 1_048_576 };
 
@@ -40,11 +41,11 @@ export type Charges = {
   readonly addedBytes: number;
 };
 
-export function measureAnonymousShare({ system }: Store, quota: Quota): ShareUsage {
-  const { quotaBytes = Number.POSITIVE_INFINITY, anonymousQuotaBytes } = quota;
+/** The charged rows count towards the shares of their services too. */
+export function measureAnonymousShare(store: Store, quota: Quota): ShareUsage {
   return {
-    liveBytes: readMeter(system, meter).bytes,
-    quotaBytes: anonymousQuotaBytes ?? Math.floor(quotaBytes * defaultShareOfQuota),
+    liveBytes: readMeter(store.system, meter).bytes,
+    quotaBytes: readFullShare({ store, quota }, "anonymous"),
   };
 }
 
@@ -125,7 +126,7 @@ function weighCharge(chargeKey: Bytes, amount: number): number {
   return amount === 0 ? 0 : amount + versionBytes + chargeKey.length + String(amount).length;
 }
 
-function toChargeKey({ space, key }: Location): Bytes {
+export function toChargeKey({ space, key }: Location): Bytes {
   return toBytes(`${chargePrefix}${space}/${key}`);
 }
 

@@ -13,8 +13,10 @@ import { type RestoreOptions, runsDuringRestore } from "./backup/restore.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
 import { MalformedError } from "./etcd/wire.ts";
 import { handle } from "./handlers.ts";
+import type { Stage } from "./handlerTypes.ts";
 import { findOutcome, rememberOutcome, toPrivateKey } from "./idempotency.ts";
 import type { Applied, CommandFault, Outcome } from "./outcome.ts";
+import { findRequestedService } from "./private/queuedCalls.ts";
 import type { Request } from "./request.ts";
 import { readSequence, type Transaction } from "./transaction.ts";
 
@@ -31,8 +33,6 @@ export type LegacyRecord = {
 export type ExecuteOptions = RestoreOptions & {
   /** How many idempotency keys are remembered; defaults to `keysMax` in idempotency.ts. */
   readonly keysMax?: number | undefined;
-  /** The services with private tables, by their names in requests. */
-  readonly privateServices?: ReadonlySet<string> | undefined;
   /** @returns null if earlier releases stored this request in the current format */
   readonly findLegacyRecord?: ((request: Request) => LegacyRecord | null) | undefined;
 };
@@ -41,17 +41,19 @@ export function* executeRequest(
   transaction: Transaction,
   request: Request,
   options: ExecuteOptions,
+  stage: "run" | "admit" = "run",
 ): Steps<Outcome> {
   // Members refuse these requests themselves, but one may not know of the restore yet.
   if (isRestoring(transaction.lookup) && !runsDuringRestore(request.service)) {
     return { kind: "refused", fault: { code: "command.failed", reason: restoringReason } };
   }
-  const { sha256, keysMax, findLegacyRecord } = options;
+  const { sha256, findLegacyRecord } = options;
+  const identity = identifyRequest(transaction, request, options);
   const { idempotencyKey: key } = request;
-  if (key === null) return yield* runHandler(transaction, request, options);
-  const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
-  const isPrivate = options.privateServices?.has(request.service) === true;
-  const storedKey = isPrivate ? toPrivateKey(transaction, key, sha256) : key;
+  if (key === null || identity === null)
+    return yield* runHandler(transaction, request, options, stage);
+  const { storedKey, fingerprint } = identity;
+  const isPrivate = storedKey !== key;
   // The service may have had no private tables when the request was first sent.
   const earlier =
     findOutcome(transaction, storedKey, fingerprint) ??
@@ -59,7 +61,7 @@ export function* executeRequest(
   if (earlier !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
     if (!transaction.rights.isUnrestricted) {
-      const repeated = yield* runHandler(transaction, request, options, true);
+      const repeated = yield* runHandler(transaction, request, options, "repeat");
       yield* transaction.undo();
       if (repeated.kind === "refused" && repeated.fault.code === "command.denied") return repeated;
     }
@@ -73,37 +75,64 @@ export function* executeRequest(
       ? outcome
       : { ...outcome, result: legacy.convertResult(outcome) };
   }
-  const outcome = yield* runHandler(transaction, request, options);
+  const outcome = yield* runHandler(transaction, request, options, stage);
   // A request that failed with an internal error, or was denied, may succeed on a retry, so its outcome is not stored.
-  if (
-    outcome.kind === "applied" ? !outcome.isTemporary : outcome.fault.code === "command.refused"
-  ) {
-    const index = readSequence(transaction);
-    try {
-      rememberOutcome(transaction, storedKey, { index, fingerprint, outcome }, keysMax);
-    } catch (error) {
-      // The request's writes left no room in the entry to store its response.
-      yield* transaction.undo();
-      if (!(error instanceof EtcdError)) throw error;
-      return { kind: "refused", fault: { code: "command.refused", reason: error.message } };
-    }
-  }
-  return outcome;
+  const isFinal =
+    outcome.kind === "applied" ? !outcome.isTemporary : outcome.fault.code === "command.refused";
+  // A stored refusal would also answer a call with that key which is already queued.
+  if (!isFinal || stage === "admit") return outcome;
+  return yield* rememberOrUndo(transaction, identity, outcome, options);
 }
 
-function* runHandler(
+type Identity = { readonly storedKey: string; readonly fingerprint: string };
+
+/** @returns null for a request without an idempotency key */
+export function identifyRequest(
   transaction: Transaction,
   request: Request,
+  { sha256 }: ExecuteOptions,
+): Identity | null {
+  const { idempotencyKey: key } = request;
+  if (key === null) return null;
+  const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
+  const service = transaction.protection.services.get(findRequestedService(request) ?? "");
+  const storedKey = service?.isPrivate ? toPrivateKey(transaction, key, sha256) : key;
+  return { storedKey, fingerprint };
+}
+
+export function* rememberOrUndo(
+  transaction: Transaction,
+  { storedKey, fingerprint }: Identity,
+  outcome: Outcome,
+  { keysMax }: ExecuteOptions,
+): Steps<Outcome> {
+  const index = readSequence(transaction);
+  try {
+    rememberOutcome(transaction, storedKey, { index, fingerprint, outcome }, keysMax);
+    return outcome;
+  } catch (error) {
+    // The request's writes left no room in the entry to store its response.
+    yield* transaction.undo();
+    if (!(error instanceof EtcdError)) throw error;
+    return { kind: "refused", fault: { code: "command.refused", reason: error.message } };
+  }
+}
+
+export function* runHandler(
+  transaction: Transaction,
+  request: Pick<Request, "service" | "command">,
   options: ExecuteOptions,
-  isRepeated = false,
+  stage: Stage,
 ): Steps<Outcome> {
   try {
-    const started = handle(transaction, request, options, isRepeated);
+    const started = handle(transaction, request, options, stage);
     const handled = "kind" in started ? started : yield* started;
     if (handled.kind === "applied") {
       transaction.requireWritesFit();
       const { index, term } = transaction.position;
       const applied = { kind: "applied", index, term, result: handled.result } as const;
+      if (handled.admission !== undefined)
+        return { ...applied, isTemporary: true, admission: handled.admission };
       return handled.isTemporary ? { ...applied, isTemporary: true } : applied;
     }
     yield* transaction.undo();
@@ -115,7 +144,7 @@ function* runHandler(
 }
 
 /** Nothing that a service throws may escape, because it would crash the node. */
-function toFault(error: unknown, { service }: Request): CommandFault {
+function toFault(error: unknown, { service }: Pick<Request, "service">): CommandFault {
   try {
     if (error instanceof EtcdError || error instanceof MalformedError) {
       const code = isDenial(error) ? "command.denied" : "command.refused";

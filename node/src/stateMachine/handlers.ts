@@ -12,11 +12,12 @@ import {
 import { compactHistory, compactHistoryService } from "./compactHistory.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
-import type { Handlers, Outcome } from "./handlerTypes.ts";
+import type { Handlers, Outcome, Stage } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
+import { drop, dropService } from "./owners/drop.ts";
+import { setShare, setShareService } from "./owners/setShare.ts";
 import { recordGrants, recordGrantsService } from "./private/grants.ts";
-import { privateLimitService, setLimit } from "./private/setLimit.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import { shareHandlers } from "./shares.ts";
 import type { Transaction } from "./transaction.ts";
@@ -29,8 +30,9 @@ const builtInHandlers: Handlers = {
   [incompleteBackupService]: recordIncompleteBackup,
   [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
-  [privateLimitService]: setLimit,
   [recordGrantsService]: recordGrants,
+  [setShareService]: setShare,
+  [dropService]: drop,
   ...shareHandlers,
   ...storeHandlers,
   ...authHandlers,
@@ -40,7 +42,7 @@ export function handle(
   transaction: Transaction,
   { service, command }: { readonly service: string; readonly command: string },
   options: RestoreOptions,
-  isRepeated: boolean,
+  stage: Stage,
 ): Outcome | Steps<Outcome> {
   if (service === restoreService) return restore(transaction, command, options);
   const { handlers: added = {} } = options;
@@ -50,10 +52,10 @@ export function handle(
     const reason = `no service is named "${service}" at the leader: expected the same services at all members`;
     return { kind: "refused", reason };
   }
-  return handler(transaction, command, isRepeated);
+  return handler(transaction, command, stage);
 }
 
-/** Whether the command belongs to an added service or a restore, which may write the services' guarded keys. */
+/** Whether the command belongs to an added service, a restore or a drop, which may write the services' guarded keys. */
 export function mayWriteGuardedKeys({ service }: { readonly service: string }): boolean {
-  return !Object.hasOwn(builtInHandlers, service);
+  return service === dropService || !Object.hasOwn(builtInHandlers, service);
 }

@@ -9,10 +9,9 @@
  * other's keys.
  */
 
-import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
+import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import { encodeLatin1 } from "../store/codec.ts";
 import { isDeletion, memorySize, versionBytes } from "../store/keyspace.ts";
-import { type Meter, readMeter } from "../store/meters.ts";
 import { findRun } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Store } from "../store/store.ts";
@@ -20,7 +19,10 @@ import { toUtf8 } from "../store/utf8.ts";
 import type { Version } from "../store/version.ts";
 import { perCallerKeysVersion, readClusterVersion, sharesVersion } from "./clusterVersion.ts";
 import type { Outcome } from "./outcome.ts";
-import { isExceeded, measureMemory, type Quota, type ShareUsage } from "./quota.ts";
+import { readAccount } from "./owners/ledger.ts";
+import type { Owner } from "./owners/rowKinds.ts";
+import { measureShare, readFullShare } from "./owners/shares.ts";
+import type { Quota, ShareUsage } from "./quota.ts";
 import { isAnonymous, type Transaction } from "./transaction.ts";
 
 /**
@@ -40,22 +42,20 @@ export type KeyRecord = {
 type Table = {
   readonly recordPrefix: string;
   readonly orderPrefix: Bytes;
-  readonly meter: Meter;
-  readonly shareOfQuota: number;
+  readonly owner: Owner;
 };
 
-const usersTable = defineTable("idempotency/", 0.25);
-const anonymousTable = defineTable("idempotency/anonymous/", 0.05);
+const usersTable = defineTable("idempotency/", "responses");
+const anonymousTable = defineTable("idempotency/anonymous/", "anonymous-responses");
 const tables = [usersTable, anonymousTable];
 /** In a full store, a table grows only to this size. Refusals are outcomes too, so it would grow without any write. */
 const fullStoreBytesMax = 262_144;
 /** How much of an oversized table one entry deletes, which takes a few milliseconds. */
 const trimmedBytesMax = 524_288;
 
-function defineTable(prefix: string, shareOfQuota: number): Table {
+function defineTable(prefix: string, owner: Owner): Table {
   const [recordPrefix, orderPrefix] = [toBytes(`${prefix}key/`), toBytes(`${prefix}order/`)];
-  const interval = { from: recordPrefix, to: prefixInterval(orderPrefix).to };
-  return { recordPrefix, orderPrefix, meter: { interval, weigh: memorySize }, shareOfQuota };
+  return { recordPrefix, orderPrefix, owner };
 }
 
 export function idempotencyRecordKey(name: string, table = usersTable): Bytes {
@@ -135,8 +135,8 @@ export function rememberOutcome(
   const order = orderKey(table, record.index);
   const addedBytes = 2 * versionBytes + key.length + value.length + order.length + name.length;
   const { liveBytes, quotaBytes } = measureTable(store, quota, table);
-  const isStoreFull = isExceeded(measureMemory(store, quota));
-  const bytesMax = isStoreFull ? Math.min(quotaBytes, fullStoreBytesMax) : quotaBytes;
+  const availableBytes = measureShare(transaction, table.owner).quotaBytes;
+  const bytesMax = Math.max(availableBytes, Math.min(quotaBytes, fullStoreBytesMax));
   // A command makes room only for itself. `trimOutcomes` deletes any further surplus.
   const surplusBytes = Math.min(addedBytes, liveBytes + addedBytes - bytesMax);
   if (surplusBytes > 0) evict(transaction, table, surplusBytes);
@@ -206,11 +206,10 @@ function skipEvicted({ system }: Store, { orderPrefix }: Table): Bytes {
   return from;
 }
 
-function measureTable({ system }: Store, quota: Quota, table: Table): ShareUsage {
-  const { quotaBytes = Number.POSITIVE_INFINITY } = quota;
+function measureTable(store: Store, quota: Quota, { owner }: Table): ShareUsage {
   return {
-    liveBytes: readMeter(system, table.meter).bytes,
-    quotaBytes: Math.floor(quotaBytes * table.shareOfQuota),
+    liveBytes: readAccount(store, owner).bytes,
+    quotaBytes: readFullShare({ store, quota }, owner),
   };
 }
 
@@ -219,8 +218,8 @@ function measureSurplus(store: Store, quota: Quota, table: Table): number {
   return countOutcomes(store, table) > 1 ? liveBytes - quotaBytes : 0;
 }
 
-function countOutcomes({ system }: Store, table: Table): number {
-  return readMeter(system, table.meter).keyCount / 2;
+function countOutcomes(store: Store, table: Table): number {
+  return readAccount(store, table.owner).rowCount / 2;
 }
 
 /** The index has a fixed number of digits, so that the keys are in the order of the log. */

@@ -5,6 +5,7 @@
  * The resulting keys have no revision and no history, so they are the same whichever snapshot a member started from.
  * After the first entry in the current format, no entry is applied this way any more.
  */
+
 import { term } from "../consensus/state/ids.ts";
 import { noBytes, toBytes } from "../store/bytes.ts";
 import { encodeLatin1, isFullyRead, reader, readNumber, readText } from "../store/codec.ts";
@@ -26,6 +27,7 @@ import { executeRequest } from "./executeRequest.ts";
 import { forgetOutcomes, rememberOutcome } from "./idempotency.ts";
 import { counterKey } from "./legacyCounter.ts";
 import type { Outcome } from "./outcome.ts";
+import { noProtection } from "./owners/protection.ts";
 import { decodeRequest } from "./request.ts";
 import { type EntryPosition, noLeaseTimers, type Transaction } from "./transaction.ts";
 
@@ -145,6 +147,8 @@ function createLegacyTransaction(
     restore: notInLegacyLogs,
     putBeyondQuota: notInLegacyLogs,
     quota: {},
+    protection: noProtection,
+    deleteBeyondLimit: notInLegacyLogs,
     deleteInSteps: notInLegacyLogs,
     visitInSteps: notInLegacyLogs,
     compact: () => undefined,

@@ -1,5 +1,8 @@
 /** The outcome of a command. */
+
 import type { Term } from "../consensus/state/ids.ts";
+import type { Bytes } from "../store/bytes.ts";
+import type { Admission } from "./private/queuedCalls.ts";
 
 export type Outcome =
   | {
@@ -14,6 +17,12 @@ export type Outcome =
       readonly result: string;
       /** Set if the result is not stored under the idempotency key. */
       readonly isTemporary?: true;
+      /** Set if the command has not run, because it is to be queued first. */
+      readonly admission?: Admission;
+      /** The id under which the entry has queued the command. Its caller has to wait for a later entry. */
+      readonly queuedAs?: Bytes;
+      /** The queued call that the entry has run, with the outcome for its caller. */
+      readonly ranCall?: { readonly id: Bytes; readonly outcome: Outcome };
     }
   | { readonly kind: "refused"; readonly fault: CommandFault };
 

@@ -10,13 +10,14 @@ import { manifestsVersion, readClusterVersion } from "./clusterVersion.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import { createLookup } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
+import { measureTenants } from "./owners/ledger.ts";
 
 export type Quota = {
   /** Maximum memory for the store; unlimited if not given. */
   readonly quotaBytes?: number;
   /** Maximum size of the values in files; unlimited if not given. */
   readonly diskQuotaBytes?: number;
-  /** The part of `quotaBytes` for callers without a login. The default is in anonymousShare.ts. */
+  /** The part of `quotaBytes` for callers without a login. The default is in owners/shares.ts. */
   readonly anonymousQuotaBytes?: number | undefined;
   /** Whether too few members have free disk space, for whatever reason. */
   readonly areDisksFull?: () => boolean;
@@ -33,6 +34,12 @@ export type Usage = {
 
 /** The use of a part of the memory quota. */
 export type ShareUsage = Omit<Usage, "totalBytes">;
+
+/**
+ * By what fraction of the memory quota apps and services may exceed it (owners/shares.ts): to grow within their least share,
+ * and to free space. A backup of such a store still fits into the margin of a restore.
+ */
+export const tenantExcessMax = { growth: 1 / 16, cleanUp: 1 / 10 } as const;
 
 /** Minimum number of old revisions that can be read, and from which a watch can start. */
 const historyRevisions = 100_000;
@@ -78,7 +85,7 @@ export function isFull(store: Store, quota: Quota): boolean {
  * Internal keys can be written in a full store, because the cluster depends on some. So commands with which a client
  * adds such keys call this first.
  *
- * @param excessBytes by how much the memory quota may be exceeded
+ * @param excessBytes by how much the memory quota may be exceeded, apart from what tenants may have added to that
  * @throws EtcdError noSpace
  */
 export function requireMemory(
@@ -86,7 +93,11 @@ export function requireMemory(
   excessBytes = 0,
 ): void {
   const { liveBytes, quotaBytes } = measureMemory(store, quota);
-  if (liveBytes > quotaBytes + excessBytes) throw new EtcdError("noSpace");
+  const surplusBytes = liveBytes - quotaBytes - excessBytes;
+  if (surplusBytes <= 0) return;
+  const tenantBytes = excessBytes === 0 ? 0 : measureTenants(store);
+  if (surplusBytes > Math.min(tenantBytes, quotaBytes * tenantExcessMax.cleanUp))
+    throw new EtcdError("noSpace");
 }
 
 /**

@@ -1,11 +1,12 @@
-/** The command that raises the cluster version. */
+/** The command that raises the cluster version, and adds the records that the state still lacks. */
 import { toBytes } from "../store/bytes.ts";
 import { privateStateKey } from "../store/privateKeys.ts";
 import { ownersVersion, readClusterVersion, versionKey } from "./clusterVersion.ts";
 import type { Outcome } from "./handlerTypes.ts";
+import { widenLargeShares } from "./owners/setShare.ts";
 import { canEnablePrivateState } from "./private/enable.ts";
 import { prepareGrantRecord } from "./private/grants.ts";
-import type { Transaction } from "./transaction.ts";
+import { recordProtection, type Transaction } from "./transaction.ts";
 
 /** @param command the new version, as decimal text */
 export function raiseVersion(transaction: Transaction, command: string): Outcome {
@@ -14,5 +15,8 @@ export function raiseVersion(transaction: Transaction, command: string): Outcome
   if (version < ownersVersion && Number(command) >= ownersVersion) prepareGrantRecord(transaction);
   if (canEnablePrivateState(transaction.store))
     transaction.put("system", privateStateKey, toBytes("1"));
+  if (version < ownersVersion && Number(command) >= ownersVersion)
+    widenLargeShares(transaction, transaction.quota);
+  recordProtection(transaction);
   return { kind: "applied", result: "" };
 }

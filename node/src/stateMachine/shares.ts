@@ -1,16 +1,22 @@
-/** The parts of the memory quota that have limits of their own, and the commands with which members free them. */
+/** The owners' shares of the memory quota (owners/), and the commands with which members free them by themselves. */
+
 import type { Store } from "../store/store.ts";
 import { type ChargeReview, measureAnonymousShare, reviewCharges } from "./anonymousShare.ts";
 import type { Handlers } from "./handlerTypes.ts";
 import { measureOutcomes, trimOutcomes } from "./idempotency.ts";
+import { reportShares, type ShareReport } from "./owners/report.ts";
 import type { Quota, ShareUsage } from "./quota.ts";
 
 export type Shares = Readonly<
   Record<"anonymous" | "idempotency" | "anonymousIdempotency", ShareUsage>
->;
+> & { report(): readonly ShareReport[] };
 
 export function measureShares(store: Store, quota: Quota): Shares {
-  return { anonymous: measureAnonymousShare(store, quota), ...measureOutcomes(store, quota) };
+  return {
+    anonymous: measureAnonymousShare(store, quota),
+    ...measureOutcomes(store, quota),
+    report: () => reportShares({ store, quota }),
+  };
 }
 
 export const trimOutcomesService = "trim-idempotency-keys";

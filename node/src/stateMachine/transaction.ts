@@ -21,10 +21,11 @@ import {
   estimateWriteSize,
   hashValue,
   type KeyRevisions,
+  type PutWrite,
   type SpaceName,
   type Write,
 } from "../store/writes.ts";
-import { readIndexOffset } from "./backup/progress.ts";
+import { isRestoring, readIndexOffset } from "./backup/progress.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import {
   createLookup,
@@ -37,7 +38,9 @@ import {
   withExternalAuth,
 } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
-import { requireWithinLimit } from "./private/owners.ts";
+import { type Protection, protectionKey } from "./owners/protection.ts";
+import { requireRoomForPut } from "./owners/requireRoomForPut.ts";
+import { findRowKind } from "./owners/rowKinds.ts";
 import { isFull, type Quota } from "./quota.ts";
 
 /** The command's position in the log. */
@@ -68,13 +71,17 @@ export type Transaction = {
   /** The number of keys, including deleted keys until they are compacted. Takes about 1 µs per 100,000 keys. */
   count(space: SpaceName, interval: Interval): number;
   put(space: SpaceName, key: Bytes, value: Bytes, lease?: Bytes): void;
-  /** Like `put`, but also in a full store. It is for commands that have to write in order to free space. */
+  /** Like `put`, for a command that has checked the owner's share itself. */
   putBeyondQuota(space: SpaceName, key: Bytes, value: Bytes): void;
   readonly quota: Quota;
+  /** As it was when the command began. */
+  readonly protection: Protection;
   /** Puts a client's key with the revisions that it has in a backup. No other change of clients' keys may follow. */
   restore(key: Bytes, value: Bytes, lease: Bytes, revisions: KeyRevisions): void;
   /** Deletes an interval that holds only a few keys. */
   delete(space: SpaceName, interval: Interval): void;
+  /** Like `delete`, but also if the command's other writes have reached the limit of an entry. */
+  deleteBeyondLimit(space: SpaceName, interval: Interval): void;
   /**
    * Deletes any number of keys, in steps.
    * @param onDeleted called with each version that was deleted
@@ -141,6 +148,7 @@ export type TransactionOptions = {
   /** Once the quota is exceeded, puts of clients' keys are refused. */
   readonly quota: Quota;
   readonly sha256: Sha256;
+  readonly protection: Protection;
   /** The clients' keys that this command may not change, whoever the caller is. */
   readonly guardedIntervals: readonly Interval[];
 };
@@ -158,6 +166,11 @@ export function isAnonymous({ lookup, caller }: Pick<Transaction, "lookup" | "ca
   return isEnabled(lookup) && (caller === null || readRoles(lookup, caller) === null);
 }
 
+/** Brings the record of protection up to date with the loaded services. */
+export function recordProtection({ protection, put }: Transaction): void {
+  if (protection.unrecorded !== null) put("system", protectionKey, protection.unrecorded);
+}
+
 export function beginTransaction(
   store: Store,
   position: EntryPosition,
@@ -170,6 +183,7 @@ export function beginTransaction(
     externalAuth,
     quota,
     sha256,
+    protection,
     guardedIntervals,
   }: TransactionOptions,
 ): Transaction {
@@ -210,32 +224,14 @@ export function beginTransaction(
 
   function requireAllowed(written: Write): void {
     requireWritesFit();
-    if (isGuarded(written)) throw new EtcdError("guardedKey");
-    const isPrivate =
-      written.kind === "put" && written.space === "data" && isPrivateKey(written.key);
-    if (isPrivate && lookup(privateStateKey) === null) throw new EtcdError("privateUnavailable");
+    if (isGuarded(store, guardedIntervals, written)) throw new EtcdError("guardedKey");
+    if (written.kind === "put") requireStorable(lookup, written);
   }
 
   function record(written: Write): void {
     writes.push(written);
     bytes += estimateWriteSize(written);
     requireWritesFit();
-  }
-
-  function isGuarded(written: Write): boolean {
-    if (written.kind === "put")
-      return guardedIntervals.some((guardedInterval) => isWithin(written.key, guardedInterval));
-    if (written.kind !== "delete") return false;
-    let hasGuardedKey = false;
-    for (const guardedInterval of guardedIntervals) {
-      const overlap = intersect(guardedInterval, written);
-      if (overlap === null || hasGuardedKey) continue;
-      visitKeys(store[written.space], overlap, newestRevision, () => {
-        hasGuardedKey = true;
-        return false;
-      });
-    }
-    return hasGuardedKey;
   }
 
   function requireWritesFit(): void {
@@ -253,12 +249,12 @@ export function beginTransaction(
       visitInSteps(store[space], interval, newestRevision, visit),
     count: (space, interval) => countWithin(store[space].newest, interval),
     put(space, key, value, lease) {
-      if (space === "data" && isFull(store, quota)) throw new EtcdError("noSpace");
-      if (space === "data" && isPrivateKey(key)) requireWithinLimit(store, lookup, key, value);
+      if (space === "data") requireRoomForPut({ store, quota, lookup }, { key, value, lease });
       putBeyondQuota(space, key, value, lease);
     },
     putBeyondQuota,
     quota,
+    protection,
     restore(key, value, lease, restored) {
       if (isFull(store, quota)) throw new EtcdError("noSpace");
       const salt = makeSalt();
@@ -266,6 +262,11 @@ export function beginTransaction(
       write({ kind: "put", space: "data", key, value, lease, salt, valueHash, restored });
     },
     delete: (space, interval) => write({ kind: "delete", space, ...interval }),
+    deleteBeyondLimit(space, interval) {
+      const deletion: Write = { kind: "delete", space, ...interval };
+      bytes -= estimateWriteSize(deletion);
+      write(deletion);
+    },
     deleteInSteps,
     compact: (revision) => write({ kind: "compact", revision }),
     leaseTimes,
@@ -280,4 +281,27 @@ export function beginTransaction(
       bytes = 0;
     },
   };
+}
+
+function isGuarded(store: Store, guardedIntervals: readonly Interval[], written: Write): boolean {
+  if (written.kind === "put")
+    return guardedIntervals.some((guardedInterval) => isWithin(written.key, guardedInterval));
+  if (written.kind !== "delete") return false;
+  let hasGuardedKey = false;
+  for (const guardedInterval of guardedIntervals) {
+    const overlap = intersect(guardedInterval, written);
+    if (overlap === null || hasGuardedKey) continue;
+    visitKeys(store[written.space], overlap, Number.POSITIVE_INFINITY, () => {
+      hasGuardedKey = true;
+      return false;
+    });
+  }
+  return hasGuardedKey;
+}
+
+function requireStorable(lookup: Lookup, { space, key }: PutWrite): void {
+  if (space === "data" && isPrivateKey(key) && lookup(privateStateKey) === null)
+    throw new EtcdError("privateUnavailable");
+  if (space === "system" && findRowKind(space, key) === null && !isRestoring(lookup))
+    throw new Error("an internal key has no owner: expected its kind in owners/rowKinds.ts");
 }

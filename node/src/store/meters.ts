@@ -11,37 +11,45 @@ export type Meter = { readonly interval: Interval; readonly weigh: (version: Ver
 export type Reading = { readonly keyCount: number; readonly bytes: number };
 
 type Keys = { readonly newest: SortedRuns<Version> };
-type Total = { readonly meter: Meter; keyCount: number; bytes: number };
+/** Called when a value becomes the newest of its key (1), or stops being the newest (-1). */
+type OnChange = (version: Version, sign: 1 | -1) => void;
+type Follower = { readonly interval: Interval; readonly onChange: OnChange };
 
-const totalsByKeys = new WeakMap<Keys["newest"], readonly Total[]>();
+const followersByKeys = new WeakMap<Keys["newest"], readonly Follower[]>();
+const totalsByKeys = new WeakMap<Keys["newest"], Map<Meter, Reading>>();
 
 /** Only the first reading visits the interval's keys. */
-export function readMeter({ newest }: Keys, meter: Meter): Reading {
-  const totals = totalsByKeys.get(newest) ?? [];
-  const known = totals.find((total) => total.meter === meter);
-  const total = known ?? { meter, keyCount: 0, bytes: 0 };
-  if (known === undefined) {
-    visitFrom(newest, meter.interval.from, (version) => {
-      if (!isWithin(version.key, meter.interval)) return false;
-      addVersion(total, version, 1);
-      return true;
-    });
-    totalsByKeys.set(newest, [...totals, total]);
-  }
-  return { keyCount: total.keyCount, bytes: total.bytes };
+export function readMeter(keys: Keys, meter: Meter): Reading {
+  const totals = totalsByKeys.get(keys.newest) ?? new Map<Meter, Reading>();
+  const known = totals.get(meter);
+  if (known !== undefined) return { ...known };
+  const total = { keyCount: 0, bytes: 0 };
+  followKeys(keys, meter.interval, (version, sign) => {
+    total.keyCount += sign;
+    total.bytes += sign * meter.weigh(version);
+  });
+  totalsByKeys.set(keys.newest, totals.set(meter, total));
+  return { ...total };
+}
+
+/** Calls `onChange` for each live key of the interval, and then for every change. */
+export function followKeys({ newest }: Keys, interval: Interval, onChange: OnChange): void {
+  visitFrom(newest, interval.from, (version) => {
+    if (!isWithin(version.key, interval)) return false;
+    if (isLive(version)) onChange(version, 1);
+    return true;
+  });
+  followersByKeys.set(newest, [...(followersByKeys.get(newest) ?? []), { interval, onChange }]);
 }
 
 /** Call this when a version becomes the newest of its key (1), or stops being the newest (-1). */
 export function updateMeters({ newest }: Keys, version: Version | null, sign: 1 | -1): void {
-  const totals = totalsByKeys.get(newest);
-  if (totals === undefined || version === null) return;
-  for (const total of totals)
-    if (isWithin(version.key, total.meter.interval)) addVersion(total, version, sign);
+  const followers = followersByKeys.get(newest);
+  if (followers === undefined || version === null || !isLive(version)) return;
+  for (const { interval, onChange } of followers)
+    if (isWithin(version.key, interval)) onChange(version, sign);
 }
 
-function addVersion(total: Total, version: Version, sign: 1 | -1): void {
-  const isDeletion = version.version === 0;
-  if (isDeletion) return;
-  total.keyCount += sign;
-  total.bytes += sign * total.meter.weigh(version);
+function isLive({ version }: Version): boolean {
+  return version > 0;
 }

@@ -13,6 +13,7 @@ import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
+import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 
@@ -34,6 +35,7 @@ export async function checkCompose(
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
+    checkShares(members, timeoutMs),
     checkEffects(members, timeoutMs),
     checkStandby(members, timeoutMs),
   ];

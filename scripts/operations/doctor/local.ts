@@ -1,4 +1,5 @@
 /** Checks the cluster that `start` runs on this machine. */
+
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
@@ -20,6 +21,7 @@ import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
+import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 
@@ -58,6 +60,7 @@ export async function checkLocalCluster(
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
+    checkShares(members, timeoutMs),
     checkEffects(members, timeoutMs),
     checkStandby(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),

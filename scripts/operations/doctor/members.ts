@@ -2,6 +2,7 @@
  * Checks the members: their wallets' balances, whether they are reachable at their registered endpoints, and whether
  * the contract still allows what they run.
  */
+
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
@@ -26,6 +27,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
+import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 
@@ -90,6 +92,7 @@ export async function checkMembers(
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
+    checkShares(namedMembers, timeoutMs),
     checkEffects(namedMembers, timeoutMs),
     checkStandby(namedMembers, timeoutMs),
     checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),

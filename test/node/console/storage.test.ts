@@ -30,12 +30,11 @@ test.each([
 });
 
 test.each([
-  [null, { text: "none" }],
   [8_192, { text: "8.0 KiB, 12 % used", tone: undefined }],
   [1_100, { text: "1.1 KiB, 93 % used", tone: "warn" }],
   [0, { text: "0 B, full", tone: "bad" }],
 ])("private state of 1 KiB is shown against a limit of %s bytes", (limit, cell) => {
-  expect(privateColumns.Limit({ bytes: 1_024, limit })).toMatchObject(cell);
+  expect(privateColumns.Limit({ usedBytes: 1_024, shareBytes: limit })).toMatchObject(cell);
 });
 
 test.each([

@@ -134,10 +134,10 @@ test("idempotency keys are per caller, and keys from before that cluster version
   expect(count(leader)).toBe(20);
 });
 
-test("the permission check of a repeated command runs its handler with isRepeated", () => {
-  const ran: boolean[] = [];
-  const asked: Handler = (_transaction, _command, isRepeated) => {
-    ran.push(isRepeated);
+test("the permission check of a repeated command runs its handler at the stage repeat", () => {
+  const ran: unknown[] = [];
+  const asked: Handler = (_transaction, _command, stage) => {
+    ran.push(stage);
     return { kind: "applied", result: "" };
   };
   const leader = createStateMachine({ ...storeOptions, handlers: { asked }, rootPassword: "" });
@@ -148,7 +148,7 @@ test("the permission check of a repeated command runs its handler with isRepeate
     command: "",
   });
   for (const index of [1, 2]) leader.apply(proposed(leader, request, index));
-  expect(ran).toEqual([false, true]);
+  expect(ran).toEqual(["run", "repeat"]);
 });
 
 test("an error thrown by a handler is reported, truncated if long, and does not end the node", () => {

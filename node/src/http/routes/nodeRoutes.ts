@@ -9,6 +9,7 @@ import type { Consistency, LogPage, LogRecord } from "../../runtime/nodeApi.ts";
 import { toProofJson } from "../../runtime/proofs/proof.ts";
 import { explainNullFields } from "../../runtime/report/live.ts";
 import { sumPeerTraffic } from "../../runtime/report/peerTotals.ts";
+import { getSpaceHealth } from "../../runtime/report/spaceHealth.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
 import { isPrivateKey } from "../../store/privateKeys.ts";
@@ -361,6 +362,7 @@ async function health(
     parts: await service.dependencyStatuses(),
     clock: service.clock(),
     files: service.filesHealth(),
+    space: getSpaceHealth(service.store),
     failingEffects: service.failingEffects(),
     certificates: listCertificates?.(),
     services: services.filter(isActive).map(({ name }) => name),

@@ -5,8 +5,8 @@ import { hasPrivateFields } from "../../framework/privateTables.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { resolveRights } from "../../stateMachine/etcd/rights.ts";
-import { listOwners, ownerPattern } from "../../stateMachine/private/owners.ts";
-import { type LimitCommand, privateLimitService } from "../../stateMachine/private/setLimit.ts";
+import { type SetShareCommand, setShareService } from "../../stateMachine/owners/setShare.ts";
+import { listPrivateOwners, ownerPattern } from "../../stateMachine/private/owners.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import { createDenialHandler, identifyCaller } from "../auth/caller.ts";
 import { readBody } from "../message/body.ts";
@@ -25,8 +25,8 @@ export const privateRoutes: readonly Endpoint[] = [
   {
     method: "PUT",
     path: "/@cluster/private/limit",
-    about: "limits the memory of one owner's private keys; needs root",
-    body: { owner: "apps/APP_ID or tables/SERVICE", limit: "in bytes; null for no limit" },
+    about: "like PUT /@cluster/shares, for an owner of private keys; needs root",
+    body: { owner: "apps/APP_ID or tables/SERVICE", limit: "in bytes; null for the default share" },
     handle: setLimit,
   },
   {
@@ -41,10 +41,10 @@ async function describeOwners({ service }: AppOptions, context: Context): Promis
   const credentials = getCredentials(context);
   const caller = await identifyCaller(service, credentials);
   const report = await service.store
-    .read("linearizable", (store, moment, lookup) => {
+    .read("linearizable", (store, _moment, lookup) => {
       const { privatePrefix: prefix, requireRoot } = resolveRights(lookup, caller);
       if (prefix === null) requireRoot();
-      const owners = listOwners(store, moment).filter(
+      const owners = listPrivateOwners(store).filter(
         (each) => prefix === null || each.prefix === prefix,
       );
       return { isAvailable: lookup(privateStateKey) !== null, prefix, owners };
@@ -86,9 +86,9 @@ async function setLimit(
     );
   }
   if (!isAvailable) throw unavailable(errors.privateUnavailable[0].replace("etcdserver: ", ""));
-  const command = JSON.stringify(parsed.data satisfies LimitCommand);
+  const command = JSON.stringify(parsed.data satisfies SetShareCommand);
   await service
-    .command({ caller, service: privateLimitService, command, idempotencyKey: null }, true)
+    .command({ caller, service: setShareService, command, idempotencyKey: null }, true)
     .catch(createDenialHandler(credentials));
   return jsonResponse(parsed.data);
 }
@@ -96,8 +96,8 @@ async function setLimit(
 async function describeKeys({ service, privateSeal }: AppOptions): Promise<HttpResponse> {
   if (privateSeal === undefined) throw unavailable("this node has no store to back up");
   // This is no secret, because the log shows when private keys are written.
-  const hasPrivateKeys = await service.store.read("local", (store, moment) =>
-    listOwners(store, moment).some(({ keys }) => keys > 0),
+  const hasPrivateKeys = await service.store.read("local", (store) =>
+    listPrivateOwners(store).some(({ keys }) => keys > 0),
   );
   return jsonResponse({ ...(await privateSeal.readKeys()), hasPrivateKeys });
 }

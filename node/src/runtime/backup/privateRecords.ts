@@ -1,11 +1,18 @@
 /** Selects the records that a backup must seal, and encodes them as frames (format.ts). */
 import type { AnyService } from "../../framework/anyService.ts";
-import { findDutyService } from "../../framework/duties.ts";
-import { hasPrivateFields } from "../../framework/privateTables.ts";
+import { declareProtection } from "../../framework/protection.ts";
 import { recordKinds } from "../../stateMachine/backup/stagedBatches.ts";
 import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";
 import { isPrivateOutcome } from "../../stateMachine/idempotency.ts";
+import { mergeProtection, protectionKey } from "../../stateMachine/owners/protection.ts";
+import {
+  findOwner,
+  findRowKind,
+  findServiceName,
+  parsePrivateOwner,
+} from "../../stateMachine/owners/rowKinds.ts";
 import { parseOwnerKey } from "../../stateMachine/private/privateLeases.ts";
+import type { Bytes } from "../../store/bytes.ts";
 import { copyWritten, writeCharacters, writeNumber, writer } from "../../store/codec.ts";
 import { memorySize } from "../../store/keyspace.ts";
 import { isPrivateRecord, privateStateKey } from "../../store/privateKeys.ts";
@@ -44,13 +51,11 @@ export function* selectPrivateRecords(
   const open = { data: [] as Version[], system: [] as Version[] };
   const sealed = { data: [] as Version[], system: [] as Version[], memoryBytes: 0 };
   if (!all.system.some(({ key }) => key === privateStateKey)) return { open: all, sealed };
-  const names = new Set(services.filter(hasPrivateFields).map(({ name }) => name));
+  const isPrivateDuty = yield* createDutyFilter(all, services);
   const leases = all.system.flatMap(({ key }) => parseOwnerKey(key) ?? []);
   const leaseKeys = new Set(leases.map(leaseRecordKey));
   const isRelated = (record: Version) =>
-    leaseKeys.has(record.key) ||
-    isPrivateOutcome(record) ||
-    names.has(findDutyService(record) ?? "");
+    leaseKeys.has(record.key) || isPrivateOutcome(record) || isPrivateDuty(record);
   const isSealed = (space: SpaceName, record: Version) =>
     isPrivateRecord(space, record.key) || (space === "system" && isRelated(record));
   for (const space of spaces) {
@@ -63,6 +68,32 @@ export function* selectPrivateRecords(
     }
   }
   return { open, sealed };
+}
+
+/** A timer or an effect stays open only if its service is known to have no private tables. */
+function* createDutyFilter(
+  { data, system }: Records,
+  services: readonly AnyService[],
+): Steps<(record: Version) => boolean> {
+  const namesWithPrivateKeys = new Set<string>();
+  for (const [index, { key }] of data.entries()) {
+    const name = findServiceName(parsePrivateOwner(key));
+    if (name !== null) namesWithPrivateKeys.add(name);
+    if (index % selectedAtOnce === 0) yield;
+  }
+  const duties = new Map<Bytes, Bytes | null>();
+  for (const [index, { key, value }] of system.entries()) {
+    const group = findRowKind("system", key)?.group;
+    if (group === "timers" || group === "effects") duties.set(key, value);
+    if (index % selectedAtOnce === 0) yield;
+  }
+  const stored = system.find(({ key }) => key === protectionKey)?.value ?? null;
+  const known = mergeProtection(stored, declareProtection(services), namesWithPrivateKeys);
+  return (record) => {
+    if (!duties.has(record.key)) return false;
+    const name = findServiceName(findOwner("system", record, (key) => duties.get(key) ?? null));
+    return name !== null && known.get(name)?.isPrivate !== false;
+  };
 }
 
 /** Yields the `sealed` frames, and the `leaves` of the records whose names are secret. */

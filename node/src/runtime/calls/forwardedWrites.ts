@@ -6,7 +6,7 @@
  * committed and can be sent again.
  */
 import type { Term } from "../../consensus/state/ids.ts";
-import { findRequestId, readResult } from "../../stateMachine/forwardedWrites.ts";
+import { findRequestId, isQueueing, readResult } from "../../stateMachine/forwardedWrites.ts";
 import type { Forwarding } from "../../stateMachine/request.ts";
 import type { OnWritesApplied } from "../../stateMachine/stateMachine.ts";
 import type { MakeSalt } from "../../stateMachine/transaction.ts";
@@ -51,6 +51,8 @@ type WaitingWrite = {
   leaderLostError: CallError | null;
   /** Whether the write may be committed although this member has not found its result in the log. */
   mayBeMissed: boolean;
+  /** A queued call runs even after its term has ended. */
+  isQueued: boolean;
 };
 
 export function createForwardedWrites({
@@ -87,6 +89,7 @@ export function createForwardedWrites({
           reject,
           leaderLostError: null,
           mayBeMissed: false,
+          isQueued: false,
         });
         response.then(
           (result) => take(id)?.resolve(result),
@@ -98,12 +101,14 @@ export function createForwardedWrites({
       const write = id === null ? undefined : waiting.get(id);
       if (id === null || write === undefined) return;
       const result = readResult(writes, revision);
-      if (result === null) write.mayBeMissed = true;
+      if (isQueueing(writes)) write.isQueued = true;
+      else if (result === null) write.mayBeMissed = true;
       else take(id)?.resolve({ index, term, result });
     },
     onTermApplied(term) {
       for (const [id, write] of waiting) {
-        if (write.term < term && !write.mayBeMissed) take(id)?.reject(notCommittedError());
+        if (write.term < term && !write.mayBeMissed && !write.isQueued)
+          take(id)?.reject(notCommittedError());
       }
     },
     onSnapshot(last) {

@@ -4,13 +4,16 @@
  * Safety does not depend on this file. Two leaders may attempt the same effect at the same time, under the same id.
  * Only a log entry completes an effect, and each effect gets just one such entry.
  */
+
 import { once } from "node:events";
 import type { Term } from "../../consensus/state/ids.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { type Host, toRequest } from "../../framework/command.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
+import { requirePrivateCode } from "../../framework/privateTables.ts";
 import type { EffectContext, Mined } from "../../framework/service.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
+import { createProtectionReader } from "../../stateMachine/owners/protection.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Count, Log } from "../ports.ts";
@@ -75,6 +78,7 @@ export function createDuties(options: DutiesOptions): Duties {
     openServiceWallets(options, service, rpcUrls);
   const transact = createTransact({ ...options, openWallets });
   const byName = new Map(services.map((service) => [service.name, service]));
+  const readProtection = createProtectionReader({});
   let dutyQueue = createDutyQueue();
   let leaderTerm: Term | null = null;
   let indexOffset = 0;
@@ -117,6 +121,7 @@ export function createDuties(options: DutiesOptions): Duties {
     const [{ signal }, queue] = [leadershipAbort, dutyQueue];
     const attempt = task.attempts;
     try {
+      requirePrivateCode(service, replicated().read(readProtection));
       await runDuty({ ...options, transact }, service, duty, {
         attempt,
         signal,

@@ -75,7 +75,7 @@ export function reportServiceFailure(
 function isStoreRefusal(error: unknown): boolean {
   try {
     if (!(error instanceof EtcdError)) return false;
-    // The error for the limit on private keys begins in the same way.
+    // The error for an owner's share begins in the same way.
     return isDenial(error) || error.message.startsWith(errors.noSpace[0]);
   } catch {
     // A service may throw an object that throws when it is examined.

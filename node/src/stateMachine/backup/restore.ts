@@ -7,6 +7,7 @@
  *
  * From the first command to the last, the cluster refuses its clients, and runs no timers, effects or lease expiries.
  */
+
 import { type Interval, singleKey } from "../../store/bytes.ts";
 import { encodeLatin1 } from "../../store/codec.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
@@ -16,6 +17,7 @@ import { toUtf8 } from "../../store/utf8.ts";
 import { readClusterVersion, restoreVersion } from "../clusterVersion.ts";
 import { isEnabled } from "../etcd/rights.ts";
 import type { Handlers, Outcome } from "../handlerTypes.ts";
+import { widenLargeShares } from "../owners/setShare.ts";
 import { isFull, type Quota } from "../quota.ts";
 import type { Transaction } from "../transaction.ts";
 import { beginRestore, describeContent } from "./beginRestore.ts";
@@ -143,6 +145,7 @@ function* finish(
   const next = yield* finishRestore(transaction, progress, options.handlers ?? {});
   if (!next.isFinished) return save(transaction, next.progress);
   for (const key of [progressKey, replacedKey]) transaction.delete("system", singleKey(key));
+  widenLargeShares(transaction, options);
   const notes = [...next.progress.notes, ...(isFull(transaction.store, options) ? [fullNote] : [])];
   const finished = { ...next.progress, notes };
   transaction.put("system", finishedKey, encodeProgress(finished));

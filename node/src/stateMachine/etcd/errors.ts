@@ -134,10 +134,7 @@ export const errors = {
   compressed: ["grpc: compressed messages are not supported", codes.unimplemented],
   noSpace: ["etcdserver: mvcc: database space exceeded", codes.resourceExhausted],
   /** Not in etcd. */
-  privateLimit: [
-    "etcdserver: mvcc: database space exceeded: the private keys have reached their limit; delete some, or ask root to raise it",
-    codes.resourceExhausted,
-  ],
+  beingDropped: ["etcdserver: the owner's data are being dropped", codes.failedPrecondition],
   /** Not in etcd. */
   privateUnavailable: [
     "etcdserver: private state is not available yet: expected all members to run 0.4.0 or later, and no earlier keys under dstack-cluster/.private/",
@@ -193,16 +190,21 @@ export class EtcdError extends Error {
   override readonly name = "EtcdError";
   readonly code: number;
 
-  constructor(error: EtcdErrorName) {
+  /** @param detail follows the error's text, after a colon */
+  constructor(error: EtcdErrorName, detail?: string) {
     const [text, code] = errors[error];
-    super(text);
+    super(detail === undefined ? text : `${text}: ${detail}`);
     this.code = code;
   }
 }
 
 /** The status code for an error's text. Any text that is not in the table gets the code `internal`. */
 export function findStatusCode(text: string): number {
-  return Object.values(errors).find(([errorText]) => errorText === text)?.[1] ?? codes.internal;
+  const known = Object.values(errors);
+  const found =
+    known.find(([errorText]) => errorText === text) ??
+    known.find(([errorText]) => text.startsWith(`${errorText}: `));
+  return found?.[1] ?? codes.internal;
 }
 
 /** Whether this is an authentication or permission error, as opposed to an error in the request itself. */

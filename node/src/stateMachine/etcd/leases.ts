@@ -3,10 +3,15 @@
  *
  * The lease timers run in the leader's runtime, on the leader's clock. See also leaseCheckpoints.ts.
  */
+
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import { type Keyspace, readKeyPage } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
+import { requireNoDrop } from "../owners/dropRecord.ts";
+import { isTenant, parsePrivateOwner } from "../owners/rowKinds.ts";
+import { requireWithinShare } from "../owners/shares.ts";
 import { forgetLeaseOwner, recordLeaseOwner } from "../private/privateLeases.ts";
+import { requireMemory } from "../quota.ts";
 import type { Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import {
@@ -119,6 +124,17 @@ export function leaseExists({ get }: Transaction, lease: Bytes): boolean {
 
 export function isGranted({ get }: Transaction, lease: Bytes): boolean {
   return (get("system", leaseRecordKey(lease))?.value ?? endedLease) !== endedLease;
+}
+
+/** Approximate memory for a lease's internal keys. */
+const grantBytes = 1_024;
+
+/** @throws EtcdError noSpace, beingDropped */
+export function requireRoomForLease(transaction: Transaction): void {
+  const owner = parsePrivateOwner(transaction.rights.privatePrefix ?? "");
+  if (isTenant(owner)) requireNoDrop(transaction.lookup, owner);
+  else requireMemory(transaction);
+  requireWithinShare(transaction, owner, () => grantBytes);
 }
 
 /** @param ttl in seconds */

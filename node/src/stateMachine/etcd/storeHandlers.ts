@@ -6,7 +6,6 @@ import type { Steps } from "../../store/steps.ts";
 import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
 import { requireLeaseOwner } from "../private/privateLeases.ts";
-import { requireMemory } from "../quota.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm, setAlarm } from "./alarms.ts";
 import { compact } from "./compaction.ts";
@@ -21,6 +20,7 @@ import {
   leaseRecordKey,
   recordRenewals,
   renew,
+  requireRoomForLease,
   requireWriteOnLeaseKeys,
   revoke,
   visitLeaseKeys,
@@ -67,11 +67,11 @@ const handleTxn = longHandler(txnRequest, txnResponse, (transaction, request) =>
 );
 
 export const storeHandlers = {
-  "etcd/txn"(transaction, command, isRepeated) {
+  "etcd/txn"(transaction, command, stage) {
     const encoded = unwrapPut(command);
     const put = encoded === null ? null : decode(putRequest, encodeLatin1(encoded));
     if (put === null || readsPreviousValue(put) || checksLeasedKeys(transaction, put)) {
-      return handleTxn(transaction, command, isRepeated);
+      return handleTxn(transaction, command, stage);
     }
     return applied(wrapPutResponse(encodeText(putResponse, executeSinglePut(transaction, put))));
   },
@@ -91,7 +91,7 @@ export const storeHandlers = {
     if (TTL > ttlMax) throw new EtcdError("leaseTtlTooLarge");
     const lease = encodeLeaseId(ID);
     if (leaseExists(transaction, lease)) throw new EtcdError("leaseExists");
-    requireMemory(transaction);
+    requireRoomForLease(transaction);
     const ttl = Math.max(ttlMin, TTL);
     grant(transaction, lease, ttl);
     return { ID, TTL: ttl };

@@ -41,6 +41,7 @@ function createReporter(anchorIndex: number | null) {
     } as Member["replicated"],
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
     duties: { listFailing: () => failingEffects } as Member["duties"],
+    files: { integrity: () => ({ missingValues: 0 }) } as Member["files"],
     removal: () => null,
     disk: () => ({ ok: true }),
     peers: () => null,

@@ -14,6 +14,7 @@ import {
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { createWriteExecutor, txn } from "../../../../node/src/stateMachine/etcd/txn.ts";
 import { scannedKeysMax, sortedKeyWeight } from "../../../../node/src/stateMachine/limits.ts";
+import { noProtection } from "../../../../node/src/stateMachine/owners/protection.ts";
 import {
   beginTransaction,
   noLeaseTimers,
@@ -37,6 +38,7 @@ function begin(): Transaction {
     externalAuth: {},
     quota: {},
     sha256: sha256Bytes,
+    protection: noProtection,
     guardedIntervals: [],
   });
 }

@@ -279,7 +279,7 @@ describe("root's limit", () => {
     ]);
     await setLimit(cluster, { owner: appOwner, limit: owners[0]?.bytes });
     const longer = put(secretKey, `${mark}-value!`);
-    await expect(cluster.ask("kv/put", longer, app)).rejects.toThrow("reached their limit");
+    await expect(cluster.ask("kv/put", longer, app)).rejects.toThrow("reached its share");
     expect(callVault(cluster, "PUT /items/:id", { id: "b", body: "" }).status).toBe(200);
     await setLimit(cluster, { owner: appOwner, limit: 0 });
     await cluster.ask("kv/put", put(secretKey, "short"), app);

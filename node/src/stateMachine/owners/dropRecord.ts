@@ -1,0 +1,37 @@
+/** The record of the drops that the chain has permitted for a tenant (drop.ts). */
+import { type Bytes, toBytes } from "../../store/bytes.ts";
+import { EtcdError } from "../etcd/errors.ts";
+import type { Lookup } from "../etcd/rights.ts";
+import type { Tenant } from "./rowKinds.ts";
+
+export const dropScopes = ["timers", "effects", "all"] as const;
+export type DropScope = (typeof dropScopes)[number];
+
+export type DropRecord = {
+  /** How many permits have been used. */
+  readonly count: number;
+  readonly unfinished: DropScope | null;
+};
+
+/** The contract lists a permit as a role of this workload, which cannot exist. */
+export const permitHolder = `${"0".repeat(40)}/${"0".repeat(64)}`;
+
+/** The number lets each permit be used only once. */
+export function toPermitRole(tenant: Tenant, scope: DropScope, number: number): string {
+  return `drop:${scope}:${tenant}:${number}`;
+}
+
+export function toDropKey(tenant: Tenant): Bytes {
+  return toBytes(`drop/${tenant}`);
+}
+
+export function readDropRecord(lookup: Lookup, tenant: Tenant): DropRecord {
+  const stored = lookup(toDropKey(tenant));
+  return stored === null ? { count: 0, unfinished: null } : JSON.parse(stored);
+}
+
+/** Otherwise root could break a drop off, and so choose which rows remain. @throws EtcdError beingDropped */
+export function requireNoDrop(lookup: Lookup, tenant: Tenant): void {
+  if (readDropRecord(lookup, tenant).unfinished !== null)
+    throw new EtcdError("beingDropped", `ask root to repeat the drop for ${tenant}`);
+}

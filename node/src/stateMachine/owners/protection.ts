@@ -1,0 +1,114 @@
+/**
+ * The record of which services are private, and which keys only services may write. It is part of the replicated state, so
+ * it holds at a member that runs other services, or other versions of them.
+ *
+ * Loaded code adds to the record. It removes a guard only by declaring a field with `guarded: false`, and a private service
+ * stays private until its data are dropped.
+ */
+import { type Bytes, type Interval, toBytes } from "../../store/bytes.ts";
+import { privateStateKey } from "../../store/privateKeys.ts";
+import type { Store } from "../../store/store.ts";
+import { createLookup } from "../etcd/rights.ts";
+import { listServicesWithPrivateKeys } from "./ledger.ts";
+import { toServiceKeys } from "./rowKinds.ts";
+
+/** Its value is a JSON list of pairs: a service's name, and its `ServiceProtection`. */
+export const protectionKey = toBytes("protection");
+
+export type ServiceProtection = {
+  readonly isPrivate: boolean;
+  readonly guarded: readonly Interval[];
+};
+/** What the loaded services declare, by their names. */
+export type DeclaredProtection = ReadonlyMap<
+  string,
+  ServiceProtection & { readonly unguarded: readonly Interval[] }
+>;
+
+export type Protection = {
+  /** By name. A service is missing if no member of this release has ever run it, and it has no private keys. */
+  readonly services: ReadonlyMap<string, ServiceProtection>;
+  readonly guarded: readonly Interval[];
+  /** The value to store under `protectionKey`; null if that is up to date. */
+  readonly unrecorded: Bytes | null;
+};
+
+export const noProtection: Protection = { services: new Map(), guarded: [], unrecorded: null };
+
+export type ProtectionOptions = {
+  readonly protection?: DeclaredProtection | undefined;
+  /** Keys that this member guards whether or not they are recorded. */
+  readonly guarded?: readonly Interval[];
+};
+
+/** @returns a function that combines the newest record with the loaded code. It is cheap while neither changes. */
+export function createProtectionReader({
+  protection: declared = new Map(),
+  guarded = [],
+}: ProtectionOptions): (store: Store) => Protection {
+  let last: { stored: Bytes | null; names: readonly string[]; protection: Protection } | undefined;
+  const noNames: readonly string[] = [];
+  return (store) => {
+    const lookup = createLookup(store, Number.POSITIVE_INFINITY);
+    const stored = lookup(protectionKey);
+    const found = listServicesWithPrivateKeys(store);
+    const names = found.length > 0 && lookup(privateStateKey) !== null ? found : noNames;
+    if (last?.stored === stored && last.names === names) return last.protection;
+    const services = mergeProtection(stored, declared, names);
+    const value = encodeProtection(services);
+    const protection = {
+      services,
+      guarded: withoutRepeats(
+        [...services.values()].flatMap((each) => each.guarded).concat(guarded),
+      ),
+      unrecorded: value === (stored ?? "[]") ? null : value,
+    };
+    last = { stored, names, protection };
+    return protection;
+  };
+}
+
+/** @param namesWithPrivateKeys these services are private even if an earlier release has not recorded that */
+export function mergeProtection(
+  stored: Bytes | null,
+  declared: DeclaredProtection,
+  namesWithPrivateKeys: Iterable<string>,
+): Map<string, ServiceProtection> {
+  const services = decodeProtection(stored);
+
+  function add(name: string, added: ServiceProtection, unguarded: readonly Interval[]): void {
+    const { isPrivate: wasPrivate = false, guarded = [] } = services.get(name) ?? {};
+    const isPrivate = wasPrivate || added.isPrivate;
+    const kept = isPrivate
+      ? [...guarded, toServiceKeys(name)]
+      : guarded.filter(({ from }) => !unguarded.some((keys) => keys.from === from));
+    services.set(name, { isPrivate, guarded: withoutRepeats([...kept, ...added.guarded]) });
+  }
+
+  for (const name of namesWithPrivateKeys) add(name, { isPrivate: true, guarded: [] }, []);
+  for (const [name, added] of declared) add(name, added, added.unguarded);
+  return services;
+}
+
+export function encodeProtection(services: Protection["services"]): Bytes {
+  return toBytes(JSON.stringify([...services]));
+}
+
+/** A backup without private state can be forged, and a record that cannot be read must not stop the cluster. */
+function decodeProtection(stored: Bytes | null): Map<string, ServiceProtection> {
+  try {
+    const pairs = JSON.parse(stored ?? "[]") as [string, ServiceProtection][];
+    return new Map(
+      pairs.map(([name, { isPrivate, guarded }]) => [
+        name,
+        { isPrivate, guarded: withoutRepeats(guarded) },
+      ]),
+    );
+  } catch {
+    return new Map();
+  }
+}
+
+function withoutRepeats(intervals: readonly Interval[]): readonly Interval[] {
+  return [...new Map(intervals.map((keys) => [`${keys.from} ${keys.to}`, keys])).values()];
+}

@@ -1,0 +1,43 @@
+/** Each owner's use of the memory quota, as root, the metrics and the log report it. */
+import { measureAnonymousShare } from "../anonymousShare.ts";
+import { readAccount } from "./ledger.ts";
+import { isTenant, type Owner, type RowGroup } from "./rowKinds.ts";
+import { listOwners, measureShare, readSetShare, type StoreWithQuota } from "./shares.ts";
+
+export type ShareReport = {
+  readonly owner: Owner;
+  readonly usedBytes: number;
+  /** How much the owner may use while the others stay as they are. */
+  readonly shareBytes: number;
+  /** The share that root has set; null for the default. */
+  readonly limit: number | null;
+  readonly groups: Partial<Record<RowGroup, { readonly rowCount: number; readonly bytes: number }>>;
+};
+
+export function reportShares(context: StoreWithQuota): readonly ShareReport[] {
+  const { store, quota } = context;
+  return listOwners(store).map((owner) => {
+    const { liveBytes, quotaBytes } =
+      owner === "anonymous" ? measureAnonymousShare(store, quota) : measureShare(context, owner);
+    const groups = Object.entries(readAccount(store, owner).groups)
+      .filter(([, { rowCount }]) => rowCount > 0)
+      .map(([group, total]) => [group, { ...total }]);
+    return {
+      owner,
+      usedBytes: liveBytes,
+      shareBytes: quotaBytes,
+      limit: readSetShare(store, owner),
+      groups: Object.fromEntries(groups),
+    };
+  });
+}
+
+/** The other owners have alerts of their own, or make room by themselves. */
+export function isWatched({ owner, limit }: ShareReport): boolean {
+  return isTenant(owner) || (owner === "clients" && limit !== null);
+}
+
+/** The alert ShareNearlyFull has the same limit. */
+export function isNearlyFull({ usedBytes, shareBytes }: ShareReport): boolean {
+  return usedBytes > 0.8 * shareBytes;
+}
