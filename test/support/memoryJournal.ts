@@ -73,6 +73,8 @@ export function memoryDisk(
         openStoreFiles() {
           throw new Error("a journal in memory has no files");
         },
+        endSegment: () => Promise.reject(new Error("a journal in memory has no files")),
+        removeDamagedFiles: async () => undefined,
         releaseRecovered: () => undefined,
         health: () => ({ ok: true }),
         async close() {

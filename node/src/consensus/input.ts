@@ -76,6 +76,8 @@ export type StateCaptured = {
   readonly state: Uint8Array;
   /** Shortens the tail of the log that is kept from before the snapshot, for a disk with little room. */
   readonly tailBytesMax?: number;
+  /** At most `index`. The commands up to it and all earlier snapshots hold erased data, so they are kept for nobody. */
+  readonly erasedIndex?: number;
 };
 /** The outcome of `fetch-files` for exactly this state. */
 export type FilesFetched = {

@@ -5,6 +5,7 @@
 
 import type { Bytes } from "../store/bytes.ts";
 import { prefixInterval } from "../store/bytes.ts";
+import { findErasure } from "../store/erasures.ts";
 import { changesAfter, visitKeys } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";
 import { valueSize } from "../store/storedValues.ts";
@@ -37,7 +38,9 @@ export function readChanges(
     .filter(([, { kind }]) => kind === "table")
     .map(([table, field]) => ({ table, field, keyPrefix: fieldKey(definition.name, table, field) }))
     .sort((left, right) => (left.keyPrefix < right.keyPrefix ? -1 : 1));
-  const { data, compacted } = view.at;
+  const { data } = view.at;
+  const erasures = tables.map(({ keyPrefix }) => findErasure(view.store, view.at, keyPrefix));
+  const compacted = Math.max(view.at.compacted, ...erasures.map(({ watchFrom }) => watchFrom));
   const cursor = since ?? { revision: data, key: tables[0]?.keyPrefix };
   if (cursor.key === undefined && cursor.revision + 1 < compacted) return null;
   const { versions, reached, isNewest } =

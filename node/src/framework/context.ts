@@ -2,6 +2,7 @@
  * Builds the context of a command: its position in the log, the service's own tables, and functions that start timers
  * and effects.
  */
+
 import type { EntryPosition } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
@@ -9,6 +10,7 @@ import type { Budget, Cluster } from "./declarations.ts";
 import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
 import { giveUpAsService } from "./giveUp.ts";
+import { hasPrivateFields } from "./privateTables.ts";
 import type { Effect, Timer } from "./service.ts";
 import {
   createTableAccessor,
@@ -74,6 +76,13 @@ export function createCommandContext(
         dueMs: timeMs,
       }),
     chargeTo,
+    eraseHistory() {
+      if (!hasPrivateFields(service))
+        throw new Error(
+          `${service.name} cannot erase its history: expected a table or value with the option private`,
+        );
+      draft.eraseHistory();
+    },
     attempt: <Result>(operation: () => Result) => draft.attempt(operation),
     giveUp: (id: string) => giveUpAsService(draft, service, id),
     cancel(id: string) {

@@ -3,8 +3,10 @@
  * reach the store only after the code has finished. So the code can be interrupted at any point without leaving the
  * store inconsistent.
  */
+
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
+import { eraseServiceHistory } from "../stateMachine/private/eraseHistory.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, type Interval, keyAfter, singleKey } from "../store/bytes.ts";
 import { emptyRuns, find, insert, type SortedRuns, visitFrom } from "../store/sortedRuns.ts";
@@ -23,6 +25,8 @@ export type Draft = {
   put(space: SpaceName, key: Bytes, value: Bytes): void;
   /** @returns how many keys were deleted */
   delete(space: SpaceName, interval: Interval): number;
+  /** Erases the history of the private tables, once the writes have reached the store. */
+  eraseHistory(): void;
   /** If the callback throws, its writes are rolled back. Earlier writes are kept. */
   attempt<Result>(operation: () => Result): Result;
 };
@@ -42,7 +46,7 @@ export function createDraft(
 } {
   const overlay = { data: emptyRuns<DraftEntry>(), system: emptyRuns<DraftEntry>() };
   const writes: DraftWrite[] = [];
-  let [bytes, hasEnded] = [0, false];
+  let [bytes, hasEnded, erases] = [0, false, false];
 
   function requireActive(): void {
     if (hasEnded)
@@ -88,12 +92,16 @@ export function createDraft(
       for (const key of keysToDelete) recordWrite(space, { key, value: null });
       return keysToDelete.length;
     },
+    eraseHistory() {
+      requireActive();
+      erases = true;
+    },
     attempt(operation) {
-      const savepoint = { count: writes.length, bytes };
+      const savepoint = { count: writes.length, bytes, erases };
       try {
         return operation();
       } catch (error) {
-        [writes.length, bytes] = [savepoint.count, savepoint.bytes];
+        [writes.length, bytes, erases] = [savepoint.count, savepoint.bytes, savepoint.erases];
         [overlay.data, overlay.system] = [emptyRuns(), emptyRuns()];
         for (const { space, ...entry } of writes) insert(overlay[space], entry);
         throw error;
@@ -109,6 +117,7 @@ export function createDraft(
         if (value === null) transaction.delete(space, singleKey(key));
         else transaction.putBeyondQuota(space, key, value);
       }
+      if (erases) eraseServiceHistory(transaction, owner);
     },
     end() {
       hasEnded = true;

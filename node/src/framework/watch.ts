@@ -2,7 +2,9 @@
  * Reads a watched table and its changes. Events are identified by the store's revisions, so they are the same at every
  * member.
  */
+
 import type { Bytes } from "../store/bytes.ts";
+import { findErasure } from "../store/erasures.ts";
 import type { Version } from "../store/version.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { versionsAfter } from "./changes.ts";
@@ -40,11 +42,12 @@ export function watchTable(
   if (response.status !== 200) return response;
   const rows = response.value as Rows<unknown> & { readonly [source]: Source };
   const { at } = local;
-  if (since === null || since + 1 < at.compacted || since > at.data) {
+  const { keyPrefix, field } = rows[source];
+  const compacted = Math.max(at.compacted, findErasure(local.store, at, keyPrefix).watchFrom);
+  if (since === null || since + 1 < compacted || since > at.data) {
     const state = { kind: "state", revision: at.data, rows: Object.fromEntries(rows.entries()) };
     return { events: [state as TableEvent], upTo: at.data };
   }
-  const { keyPrefix, field } = rows[source];
   const events = new Map<number, { id: string; row: unknown }[]>();
   const { versions, upTo } = versionsAfter(local, since, changesPerBatch);
   for (const version of versions) {

@@ -24,6 +24,8 @@ import {
 import { createCompactor } from "./state/compactor.ts";
 import { createElectionRules } from "./state/electionRules.ts";
 import type { MemberFiles } from "./state/memberFiles.ts";
+import { createPurger } from "./state/purger.ts";
+import { createResponseEraser } from "./state/responseEraser.ts";
 import { createSuspicionTimeout } from "./state/suspicionTimeout.ts";
 
 const now = () => performance.now();
@@ -53,7 +55,7 @@ export function createInputSweepers(
   ];
 }
 
-/** Frees the history that takes too much space. */
+/** Frees the history that takes too much space, or that its owner has erased. */
 export function createHistorySweepers(
   options: MemberOptions,
   core: MemberCore,
@@ -66,7 +68,12 @@ export function createHistorySweepers(
     executeRequest: (request: Request) => commit(core, request),
   };
   const quota = { ...options, readSpareDiskBytes: diskSpace.spareBytes };
-  return [diskSpace, createCompactor({ ...shared, quota })];
+  return [
+    diskSpace,
+    createCompactor({ ...shared, quota }),
+    createResponseEraser(shared),
+    createPurger({ ...options, ...shared, replica: core.runner.replica }),
+  ];
 }
 
 /** Shows the peer channel that the main thread is responsive. */

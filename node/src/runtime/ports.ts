@@ -59,6 +59,13 @@ export type Journal = {
   write(writes: readonly Write[]): Promise<void>;
   /** Call this once, before the first write. The store's files share the journal's directory and its health. */
   openStoreFiles(options: StoreFilesOptions): StoreFiles;
+  /**
+   * Makes later entries go to another file.
+   * @returns the log's last index. A snapshot that keeps only later entries deletes all files of the log so far.
+   */
+  endSegment(): Promise<number>;
+  /** Deletes the files that a recovery has set aside. */
+  removeDamagedFiles(): Promise<void>;
   /** Empties `recovered`, which may be large. */
   releaseRecovered(): void;
   health(): JournalHealth;

@@ -84,7 +84,12 @@ export function* executeRequest(
   return yield* rememberOrUndo(transaction, identity, outcome, options);
 }
 
-type Identity = { readonly storedKey: string; readonly fingerprint: string };
+type Identity = {
+  readonly storedKey: string;
+  readonly fingerprint: string;
+  /** Set if the service has private tables. */
+  readonly service?: string | undefined;
+};
 
 /** @returns null for a request without an idempotency key */
 export function identifyRequest(
@@ -97,18 +102,18 @@ export function identifyRequest(
   const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
   const service = transaction.protection.services.get(findRequestedService(request) ?? "");
   const storedKey = service?.isPrivate ? toPrivateKey(transaction, key, sha256) : key;
-  return { storedKey, fingerprint };
+  return { storedKey, fingerprint, service: service?.isPrivate ? request.service : undefined };
 }
 
 export function* rememberOrUndo(
   transaction: Transaction,
-  { storedKey, fingerprint }: Identity,
+  { storedKey, fingerprint, service }: Identity,
   outcome: Outcome,
   { keysMax }: ExecuteOptions,
 ): Steps<Outcome> {
   const index = readSequence(transaction);
   try {
-    rememberOutcome(transaction, storedKey, { index, fingerprint, outcome }, keysMax);
+    rememberOutcome(transaction, storedKey, { index, fingerprint, outcome, service }, keysMax);
     return outcome;
   } catch (error) {
     // The request's writes left no room in the entry to store its response.

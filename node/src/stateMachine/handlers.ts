@@ -17,6 +17,7 @@ import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
 import { drop, dropService } from "./owners/drop.ts";
 import { setShare, setShareService } from "./owners/setShare.ts";
+import { eraseResponses, eraseResponsesService } from "./private/eraseHistory.ts";
 import { recordGrants, recordGrantsService } from "./private/grants.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import { shareHandlers } from "./shares.ts";
@@ -26,6 +27,7 @@ const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
   [compactHistoryService]: compactHistory,
+  [eraseResponsesService]: eraseResponses,
   [recordBackupService]: recordBackup,
   [incompleteBackupService]: recordIncompleteBackup,
   [scheduleClaimService]: updateScheduleClaim,

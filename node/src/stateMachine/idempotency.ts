@@ -9,11 +9,12 @@
  * other's keys.
  */
 
-import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
+import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { encodeLatin1 } from "../store/codec.ts";
 import { isDeletion, memorySize, versionBytes } from "../store/keyspace.ts";
 import { findRun } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
+import type { Steps } from "../store/steps.ts";
 import type { Store } from "../store/store.ts";
 import { toUtf8 } from "../store/utf8.ts";
 import type { Version } from "../store/version.ts";
@@ -37,6 +38,8 @@ export type KeyRecord = {
   /** SHA-256 of the command, to detect a different command with the same key. */
   readonly fingerprint: string;
   readonly outcome: Outcome;
+  /** Set for a service with private tables, which may erase the record. */
+  readonly service?: string | undefined;
 };
 
 type Table = {
@@ -111,6 +114,7 @@ export function findOutcome(
       const stored = transaction.get("system", idempotencyRecordKey(name, table))?.value ?? null;
       if (stored === null) continue;
       const record = readRecord(stored);
+      if (record.fingerprint === erasedFingerprint) return { ...record, fingerprint };
       // A client may sign in between two attempts. But a stranger's other command must not take a user's key.
       if (table === usersTable || record.fingerprint === fingerprint || isAnonymous(transaction))
         return record;
@@ -163,6 +167,56 @@ export function trimOutcomes(transaction: Transaction): void {
     const surplusBytes = measureSurplus(transaction.store, transaction.quota, table);
     if (surplusBytes > 0) evict(transaction, table, Math.min(surplusBytes, trimmedBytesMax));
   }
+}
+
+/** The real fingerprint would confirm a guess of the request. */
+const erasedFingerprint = "";
+const erasedResult = `410${JSON.stringify({
+  type: "urn:dstack-cluster:problem:response.erased",
+  title: "response.erased",
+  status: 410,
+  code: "response.erased",
+  detail: "this request was already executed, and its response is erased: do not repeat it",
+})}`;
+const checkedAtOnce = 1_000;
+
+/**
+ * Erases some of a private service's responses that were stored up to a revision of the internal keys. Their keys stay, so
+ * that no request is executed twice. Records of 0.4.0 name no service, so any private service erases them.
+ *
+ * @returns the `from` for the rest; null if nothing is left
+ */
+export function* eraseOutcomes(
+  transaction: Transaction,
+  service: string,
+  revision: number,
+  from: Bytes,
+): Steps<Bytes | null> {
+  const stored: Version[] = [];
+  for (const prefix of tables
+    .map(({ recordPrefix }) => toBytes(recordPrefix + privateMark))
+    .sort()) {
+    const interval = { ...prefixInterval(prefix), from: from > prefix ? from : prefix };
+    yield* transaction.visitInSteps(
+      "system",
+      interval,
+      (each) => stored.push(each) <= checkedAtOnce,
+    );
+  }
+  for (const { key, value, modRevision } of stored.slice(0, checkedAtOnce)) {
+    if (value === null || modRevision > revision) continue;
+    yield;
+    const { index, fingerprint, outcome, service: author = service } = readRecord(value);
+    if (author !== service || fingerprint === erasedFingerprint) continue;
+    // The node's own refusals quote nothing private.
+    const erased = outcome.kind === "applied" ? { ...outcome, result: erasedResult } : outcome;
+    transaction.put(
+      "system",
+      key,
+      writeRecord({ index, fingerprint: erasedFingerprint, outcome: erased }),
+    );
+  }
+  return stored[checkedAtOnce]?.key ?? null;
 }
 
 /** Forgets the keys whose entries come before `index`. */
@@ -227,11 +281,18 @@ function orderKey({ orderPrefix }: Table, index: number): Bytes {
   return toBytes(orderPrefix + Math.max(0, index).toString(16).padStart(14, "0"));
 }
 
-function writeRecord({ index, fingerprint, outcome }: KeyRecord): Bytes {
-  return toBytes(JSON.stringify([index, fingerprint, outcome]));
+function writeRecord({ index, fingerprint, outcome, service }: KeyRecord): Bytes {
+  return toBytes(
+    JSON.stringify([index, fingerprint, outcome, ...(service === undefined ? [] : [service])]),
+  );
 }
 
 function readRecord(value: Bytes): KeyRecord {
-  const [index, fingerprint, outcome] = JSON.parse(value) as [number, string, Outcome];
-  return { index, fingerprint, outcome };
+  const [index, fingerprint, outcome, service] = JSON.parse(value) as [
+    number,
+    string,
+    Outcome,
+    string?,
+  ];
+  return { index, fingerprint, outcome, service };
 }

@@ -1,6 +1,8 @@
 /** Keeps damaged files for later analysis, under a name that nothing reads. */
-import { constants, copyFileSync, existsSync, renameSync, rmSync } from "node:fs";
+import { constants, copyFileSync, existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import type { Log } from "../runtime/ports.ts";
+import type { Disk } from "./disk.ts";
 import { isSystemError } from "./faults.ts";
 
 export function moveAside(path: string): void {
@@ -19,6 +21,11 @@ export function copyAside(path: string, log: Log): boolean {
     log.warn({ file: path, error }, "could not copy the damaged file; leaving it in place");
     return false;
   }
+}
+
+export async function removeDamagedFiles(disk: Disk, directory: string): Promise<void> {
+  for (const name of readdirSync(directory))
+    if (/\.damaged(\.\d+)?$/.test(name)) await disk.remove(join(directory, name));
 }
 
 function findFreeName(path: string): string {

@@ -67,9 +67,11 @@ export function createSnapshotQueue(
 
   return {
     add(write) {
+      // A snapshot that replaces another must also delete the entries that the other would have deleted.
+      const keepAfter = Math.max(write.keepAfter, (waiting ?? current)?.write.keepAfter ?? 0);
       waiting?.resolve();
       return new Promise((resolve, reject) => {
-        waiting = { write, resolve, reject };
+        waiting = { write: { ...write, keepAfter }, resolve, reject };
         startDraining();
       });
     },

@@ -11,6 +11,8 @@ const zeros = Buffer.alloc(131_072);
 export type SpareSegment = {
   /** Starts the preparation, unless it has started already. `take` reports a failure. */
   prepare(): void;
+  /** Like `prepare`, and resolves once `take` would not wait. After a rejection, call it again. */
+  waitUntilPrepared(): Promise<void>;
   /** Resolves to the prepared file. A rejection leaves nothing behind, so call it again. */
   take(): Promise<DiskFile>;
   close(): Promise<void>;
@@ -29,6 +31,13 @@ export function createSpareSegment(disk: Disk, path: string, sizeBytes: number):
 
   return {
     prepare: () => void prepare(),
+    async waitUntilPrepared() {
+      const attempt = prepare();
+      await attempt.catch((error: unknown) => {
+        if (prepared === attempt) prepared = null;
+        throw error;
+      });
+    },
     take() {
       const taken = prepare();
       isAwaited = true;

@@ -31,6 +31,15 @@ export function add<Change>(changes: Changes<Change>, change: Change): void {
   changes.end += 1;
 }
 
+export function replaceAt<Change>(
+  changes: Changes<Change>,
+  position: number,
+  change: Change,
+): void {
+  const block = findBlock(changes, position);
+  if (block !== undefined) block[position % blockLength] = change;
+}
+
 export function removeLast<Change>(changes: Changes<Change>): void {
   const { blocks } = changes;
   const last = blocks.at(-1);

@@ -109,7 +109,12 @@ const transactions: ServiceAdapter<Transaction, Answered> = {
   output: (_input, result) => toTransactionResult(decodeResult(schema.txnResponse, result)),
   read({ applied }, input) {
     return applied.read(({ data }, at) => {
-      const reading: ReadView = { data, revision: at.data, compacted: at.compacted };
+      const reading: ReadView = {
+        data,
+        revision: at.data,
+        compacted: at.compacted,
+        findErased: () => 0,
+      };
       const response = finish(txn(createReadExecutor(reading, allRights), toTxnRequest(input)));
       const header = create(schema.header, { revision: at.data });
       return toTransactionResult({ ...response, header });

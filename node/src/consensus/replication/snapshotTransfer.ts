@@ -47,30 +47,50 @@ const transferTimeouts = 30;
  * captured again, so that the snapshot references different files.
  */
 export function onStateCaptured(replica: Replica, input: StateCaptured): Step {
-  const { index, state } = input;
+  const { index, state, erasedIndex = 0 } = input;
   const { log, snapshot, commitIndex } = replica;
   const at = positionAt(log, index);
   if (at === null || index > commitIndex || index < (snapshot?.at.index ?? 1)) return stay(replica);
   const membership = closedMembership(dropReplacedRosters(membershipAt(replica, index), index));
-  const compacted = compact(
-    log,
-    Math.min(retainedAfter(replica, input), oldestNeededIndex(replica, index)),
-  );
+  const wantedAfter = Math.min(retainedAfter(replica, input), oldestNeededIndex(replica, index));
+  const compacted = compact(log, Math.max(wantedAfter, findLastCommand(log, erasedIndex)));
+  const keepAfter = Math.max(compacted.before.index, erasedIndex);
   const [tree, base] = [frontierAt(replica, index), frontierAt(replica, compacted.before.index)];
   if (tree === null || base === null) return stay(replica);
   const captured: Snapshot = { at, membership, tree, state };
   return emit(
     {
-      ...replica,
+      ...(erasedIndex === 0 ? replica : replaceOffers(replica, captured)),
       snapshot: captured,
       log: compacted,
       frontiers: rebaseFrontiers(replica.frontiers, base),
     },
     {
       kind: "persist",
-      writes: [{ kind: "snapshot", snapshot: captured, keepAfter: compacted.before.index }],
+      writes: [{ kind: "snapshot", snapshot: captured, keepAfter }],
     },
   );
+}
+
+/** Only commands hold data. Other entries stay in memory, so that an idle member can still show its last checkpoint. */
+function findLastCommand(log: Log, upTo: number): number {
+  let index = upTo;
+  while (index > log.before.index && entryAt(log, index)?.body.kind !== "command") index -= 1;
+  return index;
+}
+
+/** A later tick begins each transfer again. */
+function replaceOffers(replica: Replica, snapshot: Snapshot): Replica {
+  let replaced = replica;
+  for (const follower of asLeader(replica)?.progress.values() ?? []) {
+    const leadership = asLeader(replaced);
+    if (leadership === null || follower.transfer === null) continue;
+    replaced = withProgress(replaced, leadership, {
+      ...follower,
+      transfer: { snapshot, offset: 0 },
+    });
+  }
+  return replaced;
 }
 
 function retainedAfter(

@@ -8,7 +8,7 @@
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { StoreAccess } from "../../runtime/nodeApi.ts";
 import type { Interval } from "../../store/bytes.ts";
-import { changesAfter, isKept, type Keyspace } from "../../store/keyspace.ts";
+import { changesAfter, hasAllChanges, type Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { Version } from "../../store/version.ts";
@@ -164,7 +164,7 @@ export class ChangeFeed {
 
   /** @returns false if the changes were compacted meanwhile */
   *#matchChanges(data: Keyspace): Steps<boolean> {
-    if (!isKept(data, this.revision)) return false;
+    if (!hasAllChanges(data, this.revision)) return false;
     let work = 0;
     for (const version of changesAfter(data, this.revision)) {
       if (version.modRevision > this.#targetRevision) break;
@@ -174,7 +174,7 @@ export class ChangeFeed {
       if (work < workPerStep) continue;
       work = 0;
       yield;
-      if (!isKept(data, this.revision)) return false;
+      if (!hasAllChanges(data, this.revision)) return false;
     }
     return true;
   }

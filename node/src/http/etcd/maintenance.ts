@@ -1,4 +1,5 @@
 /** etcd's maintenance calls Hash, HashKV, MoveLeader and Downgrade. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -8,7 +9,7 @@ import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import * as schema from "../../stateMachine/etcd/maintenanceSchema.ts";
 import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
-import { resolveRevision } from "../../stateMachine/etcd/range.ts";
+import { createReadView, resolveRevision } from "../../stateMachine/etcd/range.ts";
 import type { Lookup } from "../../stateMachine/etcd/rights.ts";
 import { header, keyValue } from "../../stateMachine/etcd/schema.ts";
 import { encode } from "../../stateMachine/etcd/wire.ts";
@@ -20,7 +21,7 @@ import { type Moment, runUnlessCompacted, type Store } from "../../store/store.t
 import { visitLoaded } from "../../store/storedValues.ts";
 import type { Call } from "./context.ts";
 import { type Method, method } from "./method.ts";
-import { createReadView, requireRoot } from "./methods.ts";
+import { requireRoot } from "./methods.ts";
 
 export const maintenanceMethods: Readonly<Record<string, Method>> = {
   "etcdserverpb.Maintenance/HashKV": method(

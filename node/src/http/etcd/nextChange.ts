@@ -1,7 +1,7 @@
 /** Waits for a change of some keys, without being woken by changes of other keys. */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { type Interval, isWithin } from "../../store/bytes.ts";
-import { changesAfter, isKept } from "../../store/keyspace.ts";
+import { changesAfter, hasAllChanges } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import { toAbortSignal } from "./callSignal.ts";
 import { type ChangeReader, getChangeFeed } from "./changeFeed.ts";
@@ -50,7 +50,7 @@ function mayHaveChanged(
   { data }: Store,
   revisions: Moment,
 ): boolean {
-  if (revision + 1 < revisions.compacted || !isKept(data, revision)) return true;
+  if (revision + 1 < revisions.compacted || !hasAllChanges(data, revision)) return true;
   let checked = 0;
   for (const { key, modRevision } of changesAfter(data, revision)) {
     if (modRevision > revisions.data) break;

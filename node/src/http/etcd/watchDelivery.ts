@@ -7,9 +7,10 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { isUnread, readValues } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";
-import type { Keyspace } from "../../store/keyspace.ts";
+import { noBytes } from "../../store/bytes.ts";
+import { type Erasure, findErasure } from "../../store/erasures.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
-import { type Moment, runUnlessCompacted } from "../../store/store.ts";
+import { type Moment, runUnlessCompacted, type Store } from "../../store/store.ts";
 import { createResponseHeader } from "./context.ts";
 import { splitIntoFragments } from "./fragments.ts";
 import { changesPerStep, collectEvents, type EventBatch, isLong } from "./watchEvents.ts";
@@ -47,8 +48,8 @@ export function schedulePass(stream: WatchStream): void {
 
 async function runPass(stream: WatchStream): Promise<void> {
   stream.needsPass = false;
-  await readForStream(stream, ({ data }, revisions) =>
-    clientWork.runSteps(pass(stream, data, revisions)),
+  await readForStream(stream, (store, revisions) =>
+    clientWork.runSteps(pass(stream, store, revisions)),
   );
   if (stream.isProgressRequested)
     await readForStream(stream, (_store, revisions) => reportProgress(stream, revisions));
@@ -62,13 +63,13 @@ async function runPass(stream: WatchStream): Promise<void> {
 }
 
 /** Between two steps the client may create and cancel watches, and more may be committed. */
-function* pass(stream: WatchStream, data: Keyspace, revisions: Moment): Steps<void> {
+function* pass(stream: WatchStream, store: Store, revisions: Moment): Steps<void> {
   const { pendingWatches, feed } = stream;
   let work = 0;
   for (const watch of [...pendingWatches]) {
     if (stream.isLagging || isEnded(stream)) return;
     if (!pendingWatches.has(watch)) continue;
-    work += yield* deliver(stream, watch, data, revisions);
+    work += yield* deliver(stream, watch, store, revisions);
     if (pendingWatches.delete(watch) && !feed.isIdle(watch)) pendingWatches.add(watch);
     if (work < changesPerStep) continue;
     work = 0;
@@ -80,10 +81,11 @@ function* pass(stream: WatchStream, data: Keyspace, revisions: Moment): Steps<vo
 function* deliver(
   stream: WatchStream,
   watch: Watch,
-  data: Keyspace,
+  store: Store,
   revisions: Moment,
 ): Steps<number> {
   const { feed } = stream;
+  const { data } = store;
   const { options, intervals, pendingChanges } = watch;
   const readRevision = feed.getReadRevision(watch);
   const revision =
@@ -92,12 +94,20 @@ function* deliver(
     feed.advance(watch, readRevision);
     return 1;
   }
-  if (readRevision + 1 < revisions.compacted) {
-    cancel(stream, watch, revisions, errors.compacted[0], revisions.compacted);
+  const erasure = findErasure(store, revisions, intervals[0]?.from ?? noBytes);
+  const compacted = findFirstRevision(watch, revisions, erasure);
+  if (readRevision + 1 < compacted) {
+    cancel(stream, watch, revisions, errors.compacted[0], compacted);
     return changesPerResponse;
   }
   const { responses, hiddenPrefix } = stream;
-  const cursor = { options, intervals, readRevision, hiddenPrefix };
+  const cursor = {
+    options,
+    intervals,
+    readRevision,
+    hiddenPrefix,
+    erasedRevision: erasure.revision,
+  };
   const builtMax = responses.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
   let batch = yield* collectEvents(cursor, { data, revision, pendingChanges, builtMax });
   if (batch === null) return 1;
@@ -117,12 +127,22 @@ function* deliver(
       const position = { store: { data }, at: { data: readRevision } };
       if ((yield* runUnlessCompacted(values, position)) === null) return 1;
     }
+    if (revisions.system < data.purged.system) return 1;
     sendEvents(stream, watch, batch, revisions);
     feed.advance(watch, batch.upTo);
     return changesPerResponse + batch.scanned + batch.bytes / bytesPerChange;
   } finally {
     reservation?.release();
   }
+}
+
+/** A watch that is up to date still gets the deletions at the revision of an erasure. */
+function findFirstRevision(
+  { pendingChanges }: Watch,
+  { compacted }: Moment,
+  erasure: Erasure,
+): number {
+  return Math.max(compacted, pendingChanges === null ? erasure.watchFrom : erasure.revision);
 }
 
 function hasUnreadValue({ kv, prev_kv }: Event): boolean {

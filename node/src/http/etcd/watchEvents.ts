@@ -24,6 +24,8 @@ export type Cursor = {
   readonly readRevision: number;
   /** The events' keys are built without it. */
   readonly hiddenPrefix?: Bytes;
+  /** Events up to this revision have no previous value, because its owner has erased it. */
+  readonly erasedRevision?: number;
 };
 
 /** The changes up to `revision`, which may be compacted while they are read. */
@@ -54,7 +56,7 @@ export type EventBatch = {
 
 /** @returns null if changes after `readRevision` were compacted meanwhile */
 export function* collectEvents(
-  { options, intervals, readRevision, hiddenPrefix = noBytes }: Cursor,
+  { options, intervals, readRevision, hiddenPrefix = noBytes, erasedRevision = 0 }: Cursor,
   { data, revision, pendingChanges, builtMax = Number.POSITIVE_INFINITY }: History,
 ): Steps<EventBatch | null> {
   if (!isKept(data, readRevision)) return null;
@@ -77,7 +79,8 @@ export function* collectEvents(
     if (!isInIntervals(version.key, intervals) || options.filters.includes(filter)) continue;
     count += 1;
     if (count > builtMax) continue;
-    const previous = options.prev_kv ? versionAt(data, version.key, upTo - 1) : null;
+    const previous =
+      options.prev_kv && upTo > erasedRevision ? versionAt(data, version.key, upTo - 1) : null;
     const newEvent = toEvent(version, previous, hiddenPrefix);
     bytes += measureEvent(newEvent);
     events.push(newEvent);

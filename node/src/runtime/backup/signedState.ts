@@ -4,11 +4,13 @@
  * Signatures arrive some time after the state that they cover. So the member keeps its history from the start of the
  * request, waits for a checkpoint that is at least as new, and then reads the store as of that checkpoint.
  */
+
 import type { Certificate } from "../../consensus/checkpoints/checkpoint.ts";
 import { recordsAt } from "../../store/snapshot.ts";
 import { type Steps, sortSteps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { Version } from "../../store/version.ts";
+import { CallError } from "../calls/calls.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import type { Certificates } from "../proofs/certificates.ts";
 import type { Certified } from "../proofs/certified.ts";
@@ -41,7 +43,7 @@ export type SignedStateOptions = {
 
 /**
  * @param readExtra reads anything else that is needed from that state
- * @throws ProofError proof.unsigned; whatever `requestCheckpoint` throws
+ * @throws ProofError proof.unsigned; CallError; whatever `requestCheckpoint` throws
  */
 export async function listSignedState<Extra>(
   options: SignedStateOptions,
@@ -52,6 +54,10 @@ export async function listSignedState<Extra>(
     const { certificate, moment } = await waitForCertificate(options, hold);
     const certified = options.certificates.format(certificate);
     const lists = await clientWork.runSteps(listKeys(hold.store, moment));
+    if (moment.system < hold.store.data.purged.system) {
+      const reason = "an owner has erased private history while the state was listed: try again";
+      throw new CallError({ code: "command.failed", reason }, reason);
+    }
     await clientWork.runSteps(hold.narrowValues([lists.data], "backup"));
     const extra = await clientWork.runSteps(readExtra(hold.store, moment));
     return { moment, certified, ...lists, extra, release: hold.releaseValues };

@@ -5,7 +5,9 @@
  * Signatures arrive after their mark, so the same is done for the last few marks. Each list has at most one version of
  * each key: the one that the key had at the mark.
  */
+
 import type { Bytes } from "../../store/bytes.ts";
+import { type Erasures, isErased } from "../../store/erasures.ts";
 import { isDeletion, versionBytes } from "../../store/keyspace.ts";
 import type { Moment } from "../../store/store.ts";
 import { StoredVersion, valueSize } from "../../store/storedValues.ts";
@@ -35,6 +37,8 @@ export type ReplacedVersions = {
   noteMark(mark: Omit<MarkedState, "replaced">): void;
   /** Call this when a snapshot has replaced the state. */
   forgetMarks(): void;
+  /** Gives up the states that have erased data. Normally a later state has long been signed. */
+  forgetErased(erasures: Erasures): void;
   /** Forgets all earlier marks. @returns null if the mark is not known */
   takeMark(index: number): MarkedState | null;
   /** From now on adds to this state's list, and no longer to the previous one's. */
@@ -69,6 +73,12 @@ export function trackReplacedVersions(): ReplacedVersions {
     forgetMarks() {
       marks = [];
     },
+    forgetErased(erasures) {
+      marks = marks.slice(marks.findLastIndex((mark) => hasErased(mark, erasures)) + 1);
+      if (signed === null || !hasErased(signed, erasures)) return;
+      signed.replaced.length = 0;
+      signed = null;
+    },
     takeMark(index) {
       const mark = marks.find((candidate) => candidate.index === index);
       if (mark === undefined) return null;
@@ -89,6 +99,15 @@ export function trackReplacedVersions(): ReplacedVersions {
 export function measureReplaced({ version }: Replaced): number {
   return (
     versionBytes + version.key.length + (version instanceof StoredVersion ? 0 : valueSize(version))
+  );
+}
+
+/** A service's data are also in internal keys, such as its finished timers. */
+function hasErased({ replaced }: MarkedState, erasures: Erasures): boolean {
+  const byServices = [...erasures].filter(([owner]) => owner.startsWith("tables/"));
+  const recordedAt = Math.max(0, ...byServices.map(([, erasure]) => erasure.recordedAt));
+  return replaced.some(({ space, version, replacedAt }) =>
+    space === "data" ? isErased(erasures, version.key, replacedAt) : replacedAt <= recordedAt,
   );
 }
 

@@ -82,6 +82,8 @@ export type StoreFiles = {
   estimateWriteBytes(store: Store, at: Moment): number;
   /** Whether a snapshot should be taken at once, to free files or to replace a damaged index. */
   wantsSnapshot(): boolean;
+  /** Makes the next `write` replace all files of the index. */
+  requestRewrite(): void;
   /**
    * Reads a snapshot's store. Call `noteRestored` when it has replaced the previous store.
    *

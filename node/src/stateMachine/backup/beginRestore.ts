@@ -29,7 +29,7 @@ type Begin = Extract<RestoreCommand, { readonly step: "begin" }>;
 const allKeys: Interval = { from: noBytes, to: null };
 /** The internal keys that belong to the data which a restore replaces. */
 const replacedPrefixes = [
-  ...["idempotency/", "lease/", "compaction", "restore/", "private/", "privateLimit/", "drop/"],
+  ...["idempotency/", "lease/", "restore/", "private/", "privateLimit/", "drop/"],
   // A backup of the empty cluster must not count as a backup of the restored data.
   "backup/",
   ...["service/timer/", "service/effect/", "service/sent/"],

@@ -34,6 +34,10 @@ export const errors = {
     codes.invalidArgument,
   ],
   duplicateKey: ["etcdserver: duplicate key given in txn request", codes.invalidArgument],
+  erasureUnavailable: [
+    "etcdserver: private history cannot be erased yet: expected all members to run 0.5.0 or later; compact again after their upgrade",
+    codes.unavailable,
+  ],
   compacted: ["etcdserver: mvcc: required revision has been compacted", codes.outOfRange],
   futureRevision: ["etcdserver: mvcc: required revision is a future revision", codes.outOfRange],
   leaseNotFound: ["etcdserver: requested lease not found", codes.notFound],

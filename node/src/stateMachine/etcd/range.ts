@@ -1,8 +1,11 @@
 /** Reads keys like etcd's Range. */
+
 import { type Bytes, type Interval, singleKey } from "../../store/bytes.ts";
+import { findErasure } from "../../store/erasures.ts";
 import { countSomeKeys } from "../../store/keyCount.ts";
 import { isKept, type Keyspace, readKeyPage } from "../../store/keyspace.ts";
 import { type Steps, sortSteps } from "../../store/steps.ts";
+import type { Moment, Store } from "../../store/store.ts";
 import { ValueUnavailableError, valueSize } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { numbersBytes, responseBytesMax } from "../limits.ts";
@@ -18,7 +21,18 @@ export type ReadView = {
   /** The newest revision that may be read. */
   readonly revision: number;
   readonly compacted: number;
+  /** Like `compacted`, for the history that the owner of a private key has erased. */
+  readonly findErased: (key: Bytes) => number;
 };
+
+export function createReadView(store: Store, moment: Moment): ReadView {
+  return {
+    data: store.data,
+    revision: moment.data,
+    compacted: moment.compacted,
+    findErased: (key) => findErasure(store, moment, key).revision,
+  };
+}
 
 /**
  * Converts etcd's `key` and `range_end` to an interval. An empty end means one key, and an end of one zero byte means
@@ -34,6 +48,7 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
   const { key, range_end, limit, keys_only } = request;
   if (key === "") throw new EtcdError("emptyKey");
   const revision = resolveRevision(reading, request.revision);
+  if (revision < reading.findErased(key)) throw new EtcdError("compacted");
   const selection = createSelection(request, reading.data);
   let count = 0;
   for (const interval of visibleIntervals(toInterval(key, range_end))) {

@@ -5,10 +5,10 @@ import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
+import { compactAsCaller, eraseAppHistory } from "../private/eraseHistory.ts";
 import { requireLeaseOwner } from "../private/privateLeases.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm, setAlarm } from "./alarms.ts";
-import { compact } from "./compaction.ts";
 import { EtcdError } from "./errors.ts";
 import { encodeLeaseId } from "./keyValues.ts";
 import { updateCheckpoint } from "./leaseCheckpoints.ts";
@@ -76,8 +76,12 @@ export const storeHandlers = {
     return applied(wrapPutResponse(encodeText(putResponse, executeSinglePut(transaction, put))));
   },
   "etcd/compact": handler(compactionRequest, compactionResponse, (transaction, { revision }) => {
-    transaction.rights.requireRoot();
-    compact(transaction, revision);
+    compactAsCaller(transaction, revision);
+    return {};
+  }),
+  /** Compact in a namespace, which never reaches the shared history. */
+  "etcd/erase": handler(compactionRequest, compactionResponse, (transaction, { revision }) => {
+    eraseAppHistory(transaction, revision);
     return {};
   }),
   "etcd/alarm": handler(alarmRequest, alarmResponse, (transaction, { action, memberID }) => {

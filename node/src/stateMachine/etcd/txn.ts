@@ -2,10 +2,12 @@
  * Transactions like etcd's. All guards (etcd's compares), including those of nested transactions, are evaluated before
  * anything is written. Later reads see earlier writes, and no key is written twice.
  */
+
 import { type Bytes, type Interval, isWithin, noBytes, singleKey } from "../../store/bytes.ts";
 import { type KeyPage, readKeyPage } from "../../store/keyspace.ts";
 import { isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
+import { currentMoment } from "../../store/store.ts";
 import { loadValues, visitLoaded } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { entryBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
@@ -23,7 +25,14 @@ import {
 } from "./keyValues.ts";
 import { attach, detach, isGranted, requireWriteOnLeaseKeys } from "./leases.ts";
 import { create } from "./message.ts";
-import { type ReadView, range, resolveRevision, sortsAll, toInterval } from "./range.ts";
+import {
+  createReadView,
+  type ReadView,
+  range,
+  resolveRevision,
+  sortsAll,
+  toInterval,
+} from "./range.ts";
 import type { Rights } from "./rights.ts";
 import {
   type Compare,
@@ -321,9 +330,9 @@ function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest)
  * The generator functions are declared outside, because V8 builds a new prototype for each closure of one.
  */
 export function createWriteExecutor(transaction: Transaction): TxnExecutor {
-  const { store, compacted } = transaction;
+  const { store } = transaction;
   const { data } = store;
-  const currentView = () => ({ data, revision: data.revision, compacted });
+  const currentView = () => createReadView(store, currentMoment(store));
   const checkResponseSize = createResponseLimit();
   let keysLeft = scannedKeysMax;
   const checkedLeases = new Set<bigint>();

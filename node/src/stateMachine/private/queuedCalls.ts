@@ -37,7 +37,11 @@ export type QueuedCall = {
   readonly id: Bytes;
   readonly request: Pick<Request, "caller" | "service" | "command">;
   /** The hashes of the idempotency key and the command; null without such a key. */
-  readonly identity: { readonly storedKey: string; readonly fingerprint: string } | null;
+  readonly identity: {
+    readonly storedKey: string;
+    readonly fingerprint: string;
+    readonly service?: string | undefined;
+  } | null;
   readonly admission: Admission;
 };
 export type StoredCall = QueuedCall & { readonly key: Bytes };

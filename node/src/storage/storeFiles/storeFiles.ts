@@ -136,9 +136,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       drained: values.appender.drained,
       hold: retention.clients.open,
     },
-    write: writer.write,
-    estimateWriteBytes: writer.estimateBytes,
-    wantsSnapshot: writer.isRewriteDue,
+    ...createSnapshotMethods(components),
     read,
     noteRestored: () => switchStore(),
     maintain(store) {
@@ -199,6 +197,20 @@ function createEarlyCheck(
     if (isClosed() || performance.now() < dueMs) return;
     maintenance.run(data, false);
     scrubber.run(data);
+  };
+}
+
+function createSnapshotMethods({
+  writer,
+}: Components): Pick<
+  StoreFiles,
+  "write" | "estimateWriteBytes" | "wantsSnapshot" | "requestRewrite"
+> {
+  return {
+    write: writer.write,
+    estimateWriteBytes: writer.estimateBytes,
+    wantsSnapshot: writer.isRewriteDue,
+    requestRewrite: writer.requestRewrite,
   };
 }
 

@@ -141,13 +141,52 @@ test("an election's names and keys have no prefix", async () => {
   await expect(program.ask("election/leader", { name })).rejects.toThrow("no leader");
 });
 
-test("a compaction is checked and acknowledged, but the shared history stays", async () => {
+test.each([
+  ["program", ""],
+  ["explicit", prefix],
+] as const)("a compaction erases the app's history, and nobody else's: %s", async (name, start) => {
+  const { [name]: own, neighbour, anybody } = await createStore();
+  const key = base64(`${start}a`);
+  const live = own.listen("watch", { create_request: { key } });
+  for (const value of ["1", "2"]) {
+    for (const other of [neighbour, anybody]) await other.ask("kv/put", put("a", value));
+    await own.ask("kv/put", put(`${start}a`, value));
+  }
+  await expect.poll(() => JSON.stringify(live), patience).toContain(base64("2"));
+  await own.ask("kv/compaction", { revision: "7" });
+  const old = { key, revision: "4" };
+  await expect(own.ask("kv/range", old)).rejects.toThrow("compacted");
+  for (const writes of [[], [{ request_put: { key } }]])
+    await expect(
+      own.ask("kv/txn", { success: [...writes, { request_range: old }] }),
+    ).rejects.toThrow("compacted");
+  const watchFrom = (start_revision: string) =>
+    own.listen("watch", { create_request: { key, start_revision, prev_kv: true } });
+  const [before, at] = [watchFrom("4"), watchFrom("7")];
+  await expect.poll(() => before[1], patience).toMatchObject({ compact_revision: "7" });
+  await expect.poll(() => JSON.stringify(at), patience).toContain(base64("2"));
+  expect(JSON.stringify(at)).not.toContain("prev_kv");
+
+  await own.ask("kv/deleterange", { key });
+  await own.ask("kv/compaction", { revision: "8" });
+  const atDeletion = watchFrom("8");
+  await expect.poll(() => atDeletion[1], patience).toMatchObject({ compact_revision: "9" });
+  await expect.poll(() => JSON.stringify(live), patience).toContain("DELETE");
+  for (const other of [neighbour, anybody]) {
+    expect(await other.ask("kv/range", { ...old, key: base64("a") })).toHaveProperty("kvs");
+    const events = other.listen("watch", {
+      create_request: { key: base64("a"), start_revision: "2" },
+    });
+    await expect.poll(() => JSON.stringify(events), patience).toContain(base64("1"));
+  }
+});
+
+test("a compaction is checked as in etcd, but the cluster's own compaction does not prevent it", async () => {
   const { program, anybody } = await createStore();
-  for (const value of ["1", "2"]) await anybody.ask("kv/put", put("a", value));
-  await program.ask("kv/compaction", { revision: "3" });
-  expect(await anybody.ask("kv/range", { key: base64("a"), revision: "2" })).toHaveProperty("kvs");
+  for (const value of ["1", "2"]) await program.ask("kv/put", put("a", value));
   await expect(program.ask("kv/compaction", { revision: "4" })).rejects.toThrow("future revision");
   await anybody.ask("kv/compaction", { revision: "3" });
+  await program.ask("kv/compaction", { revision: "3" });
   await expect(program.ask("kv/compaction", { revision: "3" })).rejects.toThrow("compacted");
 });
 

@@ -33,7 +33,7 @@ function makeKeyspace(values: readonly string[]): Keyspace {
 
 const runRange = (data: Keyspace, fields: Partial<typeof rangeRequest.empty>) =>
   range(
-    { data, revision: data.revision, compacted: 0 },
+    { data, revision: data.revision, compacted: 0, findErased: () => 0 },
     create(rangeRequest, { key: toBytes("k"), range_end: toBytes("l"), ...fields }),
   );
 
@@ -95,7 +95,7 @@ test("a range returns the keys of its revision, even if they change between step
 test("a response over 2,000 MiB is refused, and can be read in pages", () => {
   // All keys share one text, so this takes little memory.
   const data = makeKeyspace(Array<string>(2_001).fill("x".repeat(1_048_576)));
-  const reading = { data, revision: data.revision, compacted: 0 };
+  const reading = { data, revision: data.revision, compacted: 0, findErased: () => 0 };
   const all = create(rangeRequest, { key: makeKey(0), range_end: toBytes("\0") });
   expect(() => finish(range(reading, all))).toThrow("at most 2000 MiB; ask for fewer keys");
   expect(finish(range(reading, { ...all, keys_only: true })).kvs).toHaveLength(2_001);

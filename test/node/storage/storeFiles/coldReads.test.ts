@@ -1,10 +1,10 @@
 /** After a restart no value is cached. Calls of etcd's API must wait for the disk, and never read it themselves. */
+
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { createReadView } from "../../../../node/src/http/etcd/methods.ts";
 import { startReadAhead } from "../../../../node/src/http/etcd/readAhead.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
-import { range } from "../../../../node/src/stateMachine/etcd/range.ts";
+import { createReadView, range } from "../../../../node/src/stateMachine/etcd/range.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode, encodeParts } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { FileReader } from "../../../../node/src/storage/storeFiles/dataFile.ts";

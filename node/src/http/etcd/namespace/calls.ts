@@ -9,13 +9,12 @@ import { clientWork } from "../../../runtime/lib/clientWork.ts";
 import * as concurrency from "../../../stateMachine/etcd/concurrencySchema.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";
 import { withoutPrefix } from "../../../stateMachine/etcd/keyValues.ts";
-import { create, type Message, type ValueOf } from "../../../stateMachine/etcd/message.ts";
+import type { Message, ValueOf } from "../../../stateMachine/etcd/message.ts";
 import * as schema from "../../../stateMachine/etcd/schema.ts";
 import { encodeView } from "../../../stateMachine/etcd/wire.ts";
 import { type Bytes, toBytes } from "../../../store/bytes.ts";
 import { calls } from "../api.ts";
-import { type Call, readWithRights } from "../context.ts";
-import { type Method, method } from "../method.ts";
+import { leaderMethod, type Method, method } from "../method.ts";
 import { listLeases } from "../methods.ts";
 import { relayPut } from "../put.ts";
 import { sidecarToken } from "../tokens.ts";
@@ -88,7 +87,7 @@ const adapters: Readonly<Record<string, Adapter>> = {
     response: (prefix, response) => clientWork.runSteps(stripTxn(prefix, response)),
   }),
   "etcdserverpb.KV/Compact": () =>
-    method(schema.compactionRequest, schema.compactionResponse, acknowledgeCompaction),
+    leaderMethod("etcd/erase", schema.compactionRequest, schema.compactionResponse),
   "etcdserverpb.Lease/LeaseGrant": unchanged,
   "etcdserverpb.Lease/LeaseRevoke": unchanged,
   "etcdserverpb.Lease/LeaseTimeToLive": translate(
@@ -168,19 +167,6 @@ const refuse: Adapter = ({ request, response }) => ({
 export const namespaceCalls: Readonly<Record<string, Method>> = Object.fromEntries(
   Object.entries(calls).map(([path, ordinary]) => [path, (adapters[path] ?? refuse)(ordinary)]),
 );
-
-/**
- * All clients share one history, which the cluster compacts by itself. So a program's compaction is checked as in etcd, and
- * then changes nothing. Kubernetes would otherwise end everybody's slow watches every five minutes.
- */
-function acknowledgeCompaction(call: Call, { revision }: ValueOf<typeof schema.compactionRequest>) {
-  return readWithRights(call, "linearizable", (rights, _store, revisions) => {
-    rights.requireUser();
-    if (revision <= revisions.compacted) throw new EtcdError("compacted");
-    if (revision > revisions.data) throw new EtcdError("futureRevision");
-    return { header: create(schema.header, { revision: revisions.data }) };
-  });
-}
 
 export function prefixName<Request extends { readonly name: Bytes }>(
   prefix: Bytes,

@@ -1,0 +1,67 @@
+/** A running node removes the history that a service has erased. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { listSegments } from "../../../../node/src/storage/scan.ts";
+import { listFilesWith } from "../../../support/searchFiles.ts";
+import { createTestBed, type TestNode, until, useSimulator } from "./testBed.ts";
+
+const simulator = await useSimulator();
+const SERVICES = join(import.meta.dirname, "../../../support/services/shredder.ts");
+const mark = "Zq7-erased-mark";
+
+async function store(node: TestNode, id: string, text: string) {
+  const headers = { "idempotency-key": id, "content-type": "application/json" };
+  return await node.request(`POST /notes/${id}`, { text }, { headers });
+}
+
+test("an erasure survives a restart, and reaches damaged files and a signed state that no later one replaces", async () => {
+  const { serve, setClockSpeed } = createTestBed(simulator);
+  const first = await serve({ SERVICES, CHECKPOINT_MS: "100" });
+  const { dataDir } = first.config;
+  await until(async () => expect((await store(first, "kept", "still here")).status).toBe(200));
+  await store(first, mark, mark);
+  const { lastIndex } = await first.status();
+  await first.request("POST /increment");
+  await until(async () =>
+    expect((await first.request(`GET /receipts/${lastIndex}`)).status).toBe(200),
+  );
+  await first.stop();
+
+  const withoutCheckpoints = { SERVICES, CHECKPOINT_MS: "3600000" };
+  const second = await serve(withoutCheckpoints);
+  expect((await second.request(`POST /notes/${mark}/shred`)).body).toEqual({ text: mark });
+  await second.stop();
+  writeFileSync(join(dataDir, "snapshot.damaged.2"), mark);
+  expect(listFilesWith(dataDir, mark)).toContain(join(dataDir, "last-signed"));
+
+  const third = await serve(withoutCheckpoints);
+  setClockSpeed(20);
+  await until(() => expect(listFilesWith(dataDir, mark)).toEqual([]), 500);
+  setClockSpeed(1);
+  await third.stop();
+
+  const fourth = await serve({ SERVICES });
+  expect((await store(fourth, mark, "again")).body).toMatchObject({ code: "response.erased" });
+  expect((await fourth.request(`POST /notes/${mark}/shred`)).body).toEqual({ text: null });
+  expect((await fourth.request("POST /notes/kept/shred")).body).toEqual({ text: "still here" });
+});
+
+test("an idle node whose segments are all purged still proves its keys, and restarts", async () => {
+  const { serve, setClockSpeed } = createTestBed(simulator);
+  const node = await serve({ SERVICES, CHECKPOINT_MS: "100" });
+  await node.request("POST /v3/kv/put", { key: btoa("k") });
+  await until(async () => expect((await node.request("POST /notes/a/shred")).status).toBe(200));
+  setClockSpeed(20);
+  await until(() => expect(listSegments(node.config.dataDir)).toEqual([]));
+  setClockSpeed(1);
+  expect((await node.request("GET /proof?key=k")).status).toBe(200);
+  expect((await node.request("GET /log")).body).toMatchObject({
+    entries: [{ kind: "mark" }, { kind: "checkpoint" }],
+  });
+  await node.stop();
+  const restarted = await serve({ SERVICES });
+  expect((await restarted.request("POST /v3/kv/range", { key: btoa("k") })).body).toHaveProperty(
+    "kvs",
+  );
+});
