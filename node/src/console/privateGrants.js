@@ -13,7 +13,7 @@ import { liveTable } from "./table.js";
 /** @type {Columns<Row>} */
 const columns = {
   App: ({ appId }) => appId,
-  "Compose hash": ({ composeHash }) => composeHash,
+  Compose: ({ composeHash }) => composeHash,
   Grant: ({ standing }) => standing,
   Recorded: ({ timeMs }) => (timeMs === null ? "not yet" : formatDate(timeMs)),
 };
