@@ -87,12 +87,12 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
       "scripts/contracts/developmentKms.ts",
       `${formatAbi("developmentKms", kms)}\n\n${formatBytecode("developmentKms", kms)}`,
     ),
-    ...["CanteenFront", "LamdaRegistry"].map(generateFrontModule),
+    ...["CanteenFront", "LamdaRegistry", "TimelockController"].map(generateCommandLineModule),
   ];
 }
 
-/** Nodes never call the contracts for earlier systems, so their ABIs stay with the command line. */
-function generateFrontModule(contract: string): readonly [path: string, text: string] {
+/** Nodes never call these contracts, so their ABIs stay with the command line. */
+function generateCommandLineModule(contract: string): readonly [path: string, text: string] {
   const [name, artefact] = [lowerFirst(contract), readArtefact(contract)];
   return formatModule(
     `scripts/contracts/${name}.ts`,

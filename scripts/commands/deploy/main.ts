@@ -23,6 +23,7 @@ import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { planDeployment } from "../../operations/deploy/plan.ts";
+import type { Step } from "../../operations/deploy/planTypes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { rehearseTransactions } from "../../operations/deploy/rehearse.ts";
 import {
@@ -33,8 +34,15 @@ import {
   stepsToJson,
   totalCost,
 } from "../../operations/deploy/report.ts";
+import { findScheduledPrunings } from "../../operations/deploy/scheduledPruning.ts";
 import { filterSendable, sendSteps } from "../../operations/deploy/sendSteps.ts";
 import { isUnlocked, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
+import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
+import {
+  formatOperation,
+  routeThroughTimelock,
+  type TimelockOperation,
+} from "../../operations/deploy/timelockSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { parseDeployOptions } from "./cli.ts";
@@ -59,50 +67,36 @@ export function deployWithLock(options: DeployOptions): Promise<Result> {
 }
 
 /** The caller holds the lock of the folder, unless this is a dry run. */
-export async function deploy(options: DeployOptions): Promise<Result> {
-  const { dir, dryRun, rpc: rpcUrl, prune, despiteSilence } = options;
-  const rpc = createRetryingEndpoint(rpcUrl, callTimeoutMs);
-  const gasPrice = await createViemActions(rpc).getGasPrice();
-  // Twice the current price, so that a rising price does not stall transactions.
-  const { priceMax: price = 2n * gasPrice } = options;
-  if (gasPrice > price) throw new Error("gas has become more expensive than the plan allows");
-  // The signer must be opened before the chain is read. See `Signer` for the reason.
-  const signer = await openSigner(options, { rpc, priceMax: price });
-  const resolved = await resolveOptions(rpc, options, signer?.address ?? null);
-  const { appCompose, isDeployed, unknown } = resolved;
-  const deployment = await locateContracts(rpc, resolved.deployment);
-  const resolvedWithContracts = { ...resolved, deployment };
+export function deploy(options: DeployOptions): Promise<Result> {
+  return planAndSend(createRetryingEndpoint(options.rpc, callTimeoutMs), options);
+}
 
-  const costs = await readStateCosts(rpc);
-  requireAffordable(price, deployment.values, costs);
-  const { funds, fundWarnings } = chooseFunds(options, deployment.values, gasPrice, costs);
-  const composeHashes = [appCompose.hash, ...options.composeHash];
-  const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
-  const chainState = await readChain(rpc, desiredState, {
-    isDeployed,
-    owner: deployment.creation?.owner,
-  });
-  const { owner } = chainState.membership;
-  if (options.owner !== undefined && options.owner !== owner) {
-    throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
-  }
-  const { later, ...planned } = planDeployment(desiredState, chainState);
-  const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
-  const refusals = [...rootRefusals, ...planned.refusals];
-  const steps = adjustGas(planned.steps, costs);
-  const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
-  const problems = [...planned.problems, ...unreachable];
+async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Result> {
+  const { dir, dryRun, rpc: rpcUrl } = options;
+  const { signer, price, resolved, desiredState, before, ...planned } = await prepare(rpc, options);
+  const { steps, operation, refusals, problems, later, fundWarnings } = planned;
+  const { deployment, appCompose, isDeployed, unknown } = resolved;
+  const { owner } = before;
   const { contract, devices } = deployment;
   const { receiptVerifier, jobBook } = deployment.contracts;
   const jobAddresses = deployment.jobBook ? { receiptVerifier, jobBook } : {};
   const missing = stepsToJson(steps, price);
-  const settings = { deployment, appCompose, allowed: chainState.membership };
+  const settings = { deployment, appCompose, allowed: before };
   const warnings = [
     ...findSecrets(deployment.values),
     ...findMissingProtections({ ...settings, otherHashes: options.composeHash }),
     ...(steps.some(({ value }) => value > 0n) || !isDeployed ? fundWarnings : []),
   ];
-  const plan = { contract, ...jobAddresses, missing, refusals, problems, warnings, later };
+  const plan = {
+    contract,
+    ...jobAddresses,
+    missing,
+    refusals,
+    problems,
+    warnings,
+    later,
+    ...(operation && { timelock: operation }),
+  };
   for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
   if (refusals.length > 0) {
     const text = "Nothing is sent until these errors are fixed.";
@@ -122,7 +116,10 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   });
   const voter = { deployment, rpc: rpcUrl, founderSigner };
   const { governanceSteps, otherSteps: others, proposal } = splitStepsBySender(voter, steps);
-  const planSummary = formatPlan(steps, price);
+  const planSummary =
+    steps.length === 0 && operation !== null
+      ? "Nothing can be sent yet."
+      : formatPlan(steps, price);
   if (dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];
     return { exitCode, document: plan, text: [planSummary, ...later, ...extraLines].join("\n") };
@@ -136,8 +133,8 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   }
 
   // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
-  await saveDeployment(dir, resolvedWithContracts);
-  const app = toApp(deployment, contract, composeHashes);
+  await saveDeployment(dir, resolved);
+  const app = toApp(deployment, contract, desiredState.composeHashes);
   // The blocks of a development chain become final only if somebody mines more.
   const waitsForFinality =
     options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
@@ -150,6 +147,9 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show
   // it.
   if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });
+  // What the timelock has executed may allow further steps, such as lending a token that it has minted.
+  if (operation?.state === "ready" && remainingSteps.length === 0)
+    return await planAndSend(rpc, { ...options, remove: [], isQuiet: true });
   const rethrowAfterSending = (error: unknown): never => {
     const summary = `${sendableSteps.length} transactions for ${contract} were mined before this error: ${describeError(error)}`;
     throw new Error(`${summary}; run the same command to continue; it sends nothing twice`, {
@@ -164,7 +164,7 @@ export async function deploy(options: DeployOptions): Promise<Result> {
   }).catch(rethrowAfterSending);
   const nextStepsContext = { ...voter, dir, deployment, unknown, membership };
   return {
-    exitCode: remainingSteps.length === 0 && isFinal ? exitCode : exitCodes.failure,
+    exitCode: isDone(remainingSteps, operation, owner) && isFinal ? exitCode : exitCodes.failure,
     document: {
       ...plan,
       left: stepsToJson(remainingSteps, price),
@@ -172,6 +172,75 @@ export async function deploy(options: DeployOptions): Promise<Result> {
     },
     text: [formatNextSteps(nextStepsContext), ...later, ...proposal].join("\n"),
   };
+}
+
+/** Reads the folder and the chain, and plans the missing steps. */
+async function prepare(rpc: Endpoint, options: DeployOptions) {
+  const { prune, despiteSilence } = options;
+  const gasPrice = await createViemActions(rpc).getGasPrice();
+  // Twice the current price, so that a rising price does not stall transactions.
+  const { priceMax: price = 2n * gasPrice } = options;
+  if (gasPrice > price) throw new Error("gas has become more expensive than the plan allows");
+  // The signer must be opened before the chain is read. See `Signer` for the reason.
+  const signer = await openSigner(options, { rpc, priceMax: price });
+  const resolved = await resolveOptions(rpc, options, signer?.address ?? null);
+  const { appCompose, isDeployed, unknown } = resolved;
+  const deployment = await locateContracts(rpc, resolved.deployment);
+
+  const costs = await readStateCosts(rpc);
+  requireAffordable(price, deployment.values, costs);
+  const { funds, fundWarnings } = chooseFunds(options, deployment.values, gasPrice, costs);
+  const composeHashes = [appCompose.hash, ...options.composeHash];
+  const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
+  const chainState = await readChain(rpc, desiredState, {
+    isDeployed,
+    owner: deployment.creation?.owner,
+  });
+  const { owner } = chainState.membership;
+  if (
+    options.owner !== undefined &&
+    options.owner !== owner &&
+    owner !== deployment.contracts.timelock
+  ) {
+    throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
+  }
+  const planned = planDeployment(desiredState, chainState);
+  const newTimelock = findNewTimelock(deployment, planned.steps);
+  const routed = await routeThroughTimelock(
+    rpc,
+    planned.steps,
+    signer?.address ?? null,
+    newTimelock,
+  );
+  const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
+  const prunings = await findScheduledPrunings(rpc, desiredState, chainState.membership);
+  const refusals = [...rootRefusals, ...prunings, ...planned.refusals];
+  const steps = adjustGas(routed.steps, costs);
+  const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
+  const problems = [...planned.problems, ...unreachable];
+  return {
+    signer,
+    price,
+    resolved: { ...resolved, deployment },
+    desiredState,
+    before: chainState.membership,
+    steps,
+    operation: routed.operation,
+    refusals,
+    problems,
+    later: [...planned.later, ...formatOperation(routed.operation)],
+    fundWarnings,
+  };
+}
+
+/** A timelock that has yet to accept the contract holds nothing up, because the present owner can still act. */
+function isDone(
+  remaining: readonly Step[],
+  operation: TimelockOperation | null,
+  owner: Address,
+): boolean {
+  if (operation === null || operation.state === "ready") return remaining.length === 0;
+  return operation.address !== owner && remaining.every(({ to }) => to === operation.address);
 }
 
 /**

@@ -23,6 +23,7 @@ import { gasLimits } from "../../operations/deploy/gas.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
+import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
 import { isCrowded } from "../../operations/provision/placement.ts";
@@ -49,6 +50,12 @@ import { formatClosing, formatProvisionPlan, sumCosts } from "./provisionReport.
 
 const callTimeoutMs = 30_000;
 const verifyTimeoutMs = 60_000;
+
+type DeployDocument = {
+  readonly timelock?: TimelockOperation;
+  readonly refusals: readonly string[];
+  readonly problems: readonly string[];
+};
 
 const dryRunSchema = z.object({
   missing: z.array(
@@ -130,13 +137,15 @@ async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
 /** The changes of the allowlists that must wait for the CVMs. */
 function listLaterTransactions(plan: ProvisionPlan, price: bigint) {
   const { options, deployment, formerHashes } = plan;
+  const timelockGas =
+    deployment.timelock === undefined ? 0n : gasLimits.timelockOperation + gasLimits.timelockCall;
   const pins = listNewcomers(plan).map((name) => `allow the device of ${name}, once it has booted`);
   return [
     ...((options.anyDevice ?? deployment.devices === "any")
       ? [...pins, "then allow no other devices"]
       : []),
     ...formerHashes.map((hash) => `at the end, no longer allow the compose hash ${hash}`),
-  ].map((what) => ({ what, costWeiMax: gasLimits.listing * price }));
+  ].map((what) => ({ what, costWeiMax: (gasLimits.listing + timelockGas) * price }));
 }
 
 /** Otherwise the CVMs might be running, and billed, when the ether runs out. */
@@ -167,7 +176,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
 
   printLine("\nContract");
   await storeSecrets(dir, plan.secrets);
-  await send(plan.options);
+  let waitLines = await send(plan.options);
 
   const newNames = listNewcomers(plan);
   if (newNames.length > 0) printLine("\nCVMs");
@@ -183,7 +192,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   if (newcomers.length > 0) {
     printLine("\nAdmission");
     const isAnyDevice = (await readDeployment(dir))?.devices === "any";
-    await sendMore({
+    waitLines = await sendMore({
       member: Object.fromEntries(newcomers.map(({ name, wallet }) => [name, wallet])),
       ...(isAnyDevice
         ? { anyDevice: false, device: await fetchDevices(rpc, plan, newcomers) }
@@ -196,13 +205,20 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     await updateMembers(rollout, hosting.members);
   }
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
-  if (formerHashes.length > 0)
-    await send({ ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true });
+  if (formerHashes.length > 0) {
+    const pruning = { ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true };
+    waitLines = await send(pruning);
+  }
 
   printLine("\nVerification");
   const report = await verify(plan);
   printLine(formatReport(report));
-  const verified = { ...document, cvms: hosting.members, verification: reportToJson(report) };
+  const verified = {
+    ...document,
+    cvms: hosting.members,
+    later: waitLines,
+    verification: reportToJson(report),
+  };
   if (!isAccepted(report))
     return {
       exitCode: exitCodes.failure,
@@ -217,7 +233,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   return {
     exitCode: exitCodes.success,
     document: verified,
-    text: `\n${formatClosing(plan, unused, password !== null)}`,
+    text: ["", formatClosing(plan, unused, password !== null), ...waitLines].join("\n"),
   };
 }
 
@@ -234,11 +250,19 @@ function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions
   return options;
 }
 
-/** @throws Error unless all transactions are mined */
-async function send(options: DeployOptions): Promise<void> {
-  const { exitCode } = await deploy({ ...options, yes: true });
-  if (exitCode !== exitCodes.success)
-    throw new Error("the contract is not ready, as the lines above say");
+/**
+ * @returns the lines about a handover or a pruning that waits for a timelock. The cluster serves without these.
+ * @throws Error unless all other transactions are mined
+ */
+async function send(options: DeployOptions): Promise<readonly string[]> {
+  const { exitCode, document } = await deploy({ ...options, yes: true });
+  const { timelock = null, refusals, problems } = document as DeployDocument;
+  const waitLines = refusals.length + problems.length === 0 ? formatOperation(timelock) : [];
+  if (exitCode === exitCodes.success) return waitLines;
+  if (waitLines.length === 0) throw new Error("the contract is not ready, as the lines above say");
+  if (options.prune) return waitLines;
+  printLine(waitLines.join("\n"));
+  throw new Error("the contract's changes wait for its timelock");
 }
 
 /** From quotes that nobody has verified yet. A wrong device would keep its member from joining, and fail `verify`. */

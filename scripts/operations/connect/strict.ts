@@ -18,6 +18,7 @@ import type {
   Warning,
 } from "../verify/audit/facts.ts";
 import { readContractFacts } from "../verify/audit/readContractFacts.ts";
+import { describeController } from "../verify/audit/summary.ts";
 import { findWarnings } from "../verify/audit/warnings.ts";
 import { simulatedAudit, toMeasured } from "../verify/auditCluster.ts";
 import type { VerifyOptions } from "../verify/options.ts";
@@ -51,6 +52,7 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
   const readFacts = createFactsReader(options, sources);
   let isWeak = false;
   let hasPassed = false;
+  let acceptedOwner = "";
 
   function hasKnownFile({ composeHash }: MeasuredMember): boolean {
     const content = contents.get(composeHash);
@@ -92,6 +94,11 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
     );
     isWeak = warnings.length > 0;
     hasPassed ||= !isWeak;
+    const owner = describeController(facts.owner);
+    if (!isWeak && owner !== acceptedOwner) {
+      acceptedOwner = owner;
+      printError(`--strict accepts the contract's owner: ${owner}`);
+    }
     return { refusal: isWeak ? formatWeaknesses(warnings) : null, isCurrent };
   };
 }

@@ -22,7 +22,7 @@ export function chooseDeployment(
   const isSameContract = options.contract === undefined || options.contract === previous?.contract;
   const publicLogs = options.publicLogs ?? previous?.publicLogs;
   const hosting = options.hosting ?? previous?.hosting;
-  return {
+  const chosen: Deployment = {
     chainId,
     kms: options.kms ?? previous?.kms ?? throwMissing("--kms, dstack's KMS contract"),
     contract: options.contract ?? previous?.contract ?? null,
@@ -49,6 +49,7 @@ export function chooseDeployment(
     lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
     ...(hosting === undefined ? {} : { hosting }),
   };
+  return withTimelock(chosen, previous?.timelock, options);
 }
 
 export function union<Entry>(first: readonly Entry[], second: readonly Entry[]): Entry[] {
@@ -137,6 +138,34 @@ function chooseFounder(previous: Address | null, { governed }: DeployOptions): A
   if (governed === undefined || previous === null || governed === previous)
     return previous ?? governed ?? null;
   throw new UsageError(`--governed names ${governed}, and ${previous} got the tokens already`);
+}
+
+/** Other terms mean another timelock, so the recorded address is dropped. @throws UsageError */
+function withTimelock(
+  chosen: Deployment,
+  previous: Deployment["timelock"],
+  options: DeployOptions,
+): Deployment {
+  const multisig = options.timelock ?? previous?.multisig;
+  const delaySeconds = options.timelockDelay ?? previous?.delaySeconds;
+  if (multisig === undefined && delaySeconds === undefined) return chosen;
+  if (multisig === undefined)
+    throw new UsageError(
+      "--timelock-delay: expected --timelock as well, with the multisig's address",
+    );
+  if (delaySeconds === undefined)
+    throw new UsageError("--timelock: expected --timelock-delay as well, such as 2d");
+  if (chosen.founder !== null)
+    throw new UsageError(
+      "--timelock and --governed each name an owner: expected only one of them for a deployment",
+    );
+  const isSame = multisig === previous?.multisig && delaySeconds === previous.delaySeconds;
+  const { timelock: _, ...otherContracts } = chosen.contracts;
+  return {
+    ...chosen,
+    timelock: { multisig, delaySeconds },
+    contracts: isSame ? chosen.contracts : otherContracts,
+  };
 }
 
 function findWallets(members: Deployment["members"], names: readonly string[]): readonly Address[] {

@@ -7,6 +7,7 @@ import { adjustGas, readStateCosts } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
 import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
+import { formatOperation, routeThroughTimelock } from "./timelockSteps.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
   /** The maximum gas price to bid, in wei per gas. */
@@ -22,9 +23,18 @@ export async function confirmAndSend(
   { signer, price, yes }: SendOptions,
   about: object,
 ): Promise<Result> {
-  const steps = adjustGas(plannedSteps, await readStateCosts(rpc));
-  const document = { ...about, missing: stepsToJson(steps, price) };
-  printLine(formatPlan(steps, price, "To be sent"));
+  const { operation, ...routed } = await routeThroughTimelock(
+    rpc,
+    plannedSteps,
+    signer?.address ?? null,
+  );
+  const steps = adjustGas(routed.steps, await readStateCosts(rpc));
+  const document = {
+    ...about,
+    missing: stepsToJson(steps, price),
+    ...(operation && { timelock: operation }),
+  };
+  if (steps.length > 0 || operation === null) printLine(formatPlan(steps, price, "To be sent"));
   const sendableSteps = filterSendable(steps, signer);
   if (signer !== null && steps.length > 0 && sendableSteps.length === 0)
     printLine(`The signer, ${signer.address}, is not the account that may send this.`);
@@ -36,5 +46,8 @@ export async function confirmAndSend(
     return { exitCode: exitCodes.failure, document, text: "Nothing was sent." };
   }
   const unsentSteps = await sendSteps(rpc, steps, { signer, log: printLine });
+  const waitLines = formatOperation(operation);
+  if (waitLines.length > 0)
+    return { exitCode: exitCodes.failure, document, text: waitLines.join("\n") };
   return { exitCode: unsentSteps.length === 0 ? exitCodes.success : exitCodes.failure, document };
 }

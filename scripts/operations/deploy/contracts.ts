@@ -5,11 +5,12 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findMissingContracts } from "../../contracts/factory.ts";
 import { findGovernance, type GovernanceContract } from "../../contracts/governance.ts";
 import { findJobContracts, type JobContract } from "../../contracts/jobBook.ts";
+import { type TimelockContract, timelockCreation } from "../../contracts/plainTimelock.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import { hasCode } from "./sendSteps.ts";
 
 type DeploymentWithContract = Deployment & { readonly contract: Address };
-type Contract = JobContract | GovernanceContract;
+type Contract = JobContract | GovernanceContract | TimelockContract;
 
 /**
  * Records the address of each contract. A recorded address is kept if a contract exists there, because an earlier
@@ -47,10 +48,11 @@ export async function missingContracts(
 
 async function findWantedContracts(
   rpc: Endpoint,
-  { contract, jobBook, founder }: DeploymentWithContract,
+  { contract, jobBook, founder, timelock }: DeploymentWithContract,
 ): Promise<readonly Contract[]> {
   return [
     ...(jobBook ? await findJobContracts(rpc, contract) : []),
     ...(founder === null ? [] : await findGovernance(rpc, contract, founder)),
+    ...(timelock === undefined ? [] : [timelockCreation(contract, timelock)]),
   ];
 }

@@ -75,6 +75,8 @@ const schema = z.strictObject({
   jobBook: z.boolean().default(false),
   /** The account that received the voting tokens; null if there is no governance and the owner decides alone. */
   founder: address.nullable().default(null),
+  /** The plain timelock that owns the contract, or will own it; absent if there is none. */
+  timelock: z.strictObject({ multisig: address, delaySeconds: z.int().positive() }).optional(),
   /**
    * The addresses of the contracts that were created for this deployment. They are recorded because a later version
    * would derive different addresses.
@@ -85,6 +87,7 @@ const schema = z.strictObject({
       jobBook: address,
       token: address,
       governance: address,
+      timelock: address,
     })
     .partial()
     .default({}),

@@ -30,6 +30,10 @@ export const gasLimits = {
   token: 2_500_000n,
   governance: 9_000_000n,
   transferOwnership: 60_000n,
+  timelock: 1_800_000n,
+  /** What scheduling or executing costs besides the calls themselves: once, and for each call. */
+  timelockOperation: 60_000n,
+  timelockCall: 15_000n,
 } as const;
 
 /** Transactions that nodes send by themselves. */

@@ -18,6 +18,7 @@ export function findMixUp(deployment: Deployment, options: DeployOptions): strin
   const accounts: readonly NamedValue[] = [
     ["--owner", owner],
     ["--governed", governed],
+    ["--timelock", options.timelock],
   ];
   const members = Object.entries(member).map(
     ([name, id]): NamedValue => [`--member ${name}`, id.replace(/^(0x)?/, "0x")],

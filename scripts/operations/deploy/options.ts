@@ -46,6 +46,10 @@ export type DeployOptions = SignerOptions & {
   readonly jobBook: boolean;
   /** The account that gets the tokens for voting. */
   readonly governed?: Address;
+  /** The multisig that controls a plain timelock. */
+  readonly timelock?: Address;
+  /** In seconds. */
+  readonly timelockDelay?: number;
   /** Whether to run the CVMs on Phala Cloud. */
   readonly phala?: boolean;
   /** The VMMs of the hosts on which to run the CVMs. */

@@ -8,6 +8,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { factory } from "../../contracts/factory.ts";
 import type { GovernanceContract } from "../../contracts/governance.ts";
 import type { JobContract } from "../../contracts/jobBook.ts";
+import type { TimelockContract } from "../../contracts/plainTimelock.ts";
 import { applyToAllowlists, findMembersAtRisk, type RunningMember } from "./allowlists.ts";
 import { encodeMembershipCreation } from "./creation.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
@@ -16,6 +17,7 @@ import { encodeRegisterApp } from "./kms.ts";
 import { planKmsRoots } from "./kmsRoots.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
+import { planHandover } from "./timelockHandover.ts";
 import { listDeferredSteps, listWaitingMembers, lossSteps, tokenSteps } from "./tokens.ts";
 import { findVoteContracts } from "./votes.ts";
 
@@ -43,7 +45,7 @@ export type ChainState = {
   /** The members that could be removed if the allowlists get shorter, or a KMS root is removed. */
   readonly runningMembers: readonly RunningMember[];
   /** The other wanted contracts that do not exist yet. */
-  readonly contractsMissing: readonly (JobContract | GovernanceContract)[];
+  readonly contractsMissing: readonly (JobContract | GovernanceContract | TimelockContract)[];
 };
 
 const functions = {
@@ -59,6 +61,7 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
   const { deployment } = desired;
   const { membership, spareTokens } = chainState;
   const roots = planKmsRoots(desired, chainState);
+  const handover = planHandover(deployment, membership);
   const steps = [
     ...creationSteps(desired, chainState),
     ...(chainState.isRegistered ? [] : [registrationStep(deployment)]),
@@ -69,6 +72,7 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
     ...fundSteps(desired, chainState),
     ...chainState.contractsMissing.map(contractStep),
     ...ownershipOfferSteps(desired, chainState),
+    ...handover.steps,
   ];
   return {
     steps,
@@ -78,7 +82,7 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
       ...findProblems(desired, chainState),
       ...listWaitingMembers(deployment, membership, spareTokens),
     ],
-    later: [...listDeferredSteps(deployment, membership), ...roots.later],
+    later: [...listDeferredSteps(deployment, membership), ...roots.later, ...handover.later],
   };
 }
 
@@ -164,6 +168,7 @@ const contractNames = {
   jobBook: "job book",
   token: "voting token",
   governance: "governance contracts",
+  timelock: "timelock",
 } as const;
 
 function contractStep({ kind, address, data }: ChainState["contractsMissing"][number]): Step {

@@ -4,7 +4,7 @@ export type Step = {
   /** A description of the step, for the user. */
   readonly what: string;
   /** The account that has to send it: the contract's owner, a token's holder, or anybody who pays. */
-  readonly by: Address | "anyone";
+  readonly by: Address | "anyone" | "the timelock's multisig";
   readonly to: Address;
   readonly data: `0x${string}`;
   readonly value: bigint;

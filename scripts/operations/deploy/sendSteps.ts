@@ -30,7 +30,11 @@ export async function sendSteps(
   if (signer !== null) await send(rpc, sendableSteps, signer, { log, plan });
   const unsentSteps = steps.filter((step) => !sendableSteps.includes(step));
   const unsentBySender = unsentSteps.map(
-    (step) => [signer === null ? "the signer" : step.by, step] as const,
+    (step) =>
+      [
+        signer === null && step.by !== "the timelock's multisig" ? "the signer" : step.by,
+        step,
+      ] as const,
   );
   for (const sender of new Set(unsentBySender.map(([by]) => by))) {
     log(`\nTo be sent by ${sender}:`);

@@ -149,7 +149,7 @@ type Grant = {
 
 /**
  * A token has the name of the member for which it was minted, and `verify` shows that name. With a provider a new member
- * has a new name, so it needs a token of its own, unless minting takes a vote.
+ * has a new name, so it needs a token of its own, unless minting takes a vote or a delay.
  */
 export function needsOwnTokens(deployment: Deployment, membership: Membership): boolean {
   const { hosting, members } = deployment;
@@ -191,11 +191,12 @@ function planGrants(
 }
 
 /**
- * Chooses the account that holds the tokens, normally the owner. If governance owns the contract, it is the holder of
+ * Chooses the account that holds the tokens, normally the owner. If a timelock owns the contract, it is the holder of
  * the other members' tokens, who can act when a machine dies.
  */
 function chooseHolder(deployment: Deployment, { owner, tokens, nodes }: Membership): Address {
-  if (owner !== findVoteContracts(deployment)?.timelock) return owner;
+  const isGoverned = owner === findVoteContracts(deployment)?.timelock;
+  if (!isGoverned && deployment.timelock === undefined) return owner;
   const ids = Object.values(deployment.members).map((wallet) => nodes.get(wallet ?? "0x")?.tokenId);
   const memberToken = tokens.find(({ id }) => ids.includes(id));
   return (memberToken?.holder ?? deployment.founder ?? owner) as Address;

@@ -115,8 +115,14 @@ export type ContractFacts = {
 export type Controller =
   /** `nobody` is the zero address. */
   | { readonly kind: "nobody" | "account" | "contract"; readonly address: Address }
-  /** The delay is what the contract itself reports. Its code is not checked. */
-  | { readonly kind: "timelock"; readonly address: Address; readonly delaySeconds: number };
+  | {
+      readonly kind: "timelock";
+      readonly address: Address;
+      /** As the contract itself reports it. */
+      readonly delaySeconds: number;
+      /** Set if it has the code that `deploy --timelock` creates. Other code is not checked. */
+      readonly hasKnownCode?: true;
+    };
 
 export type KmsRoot = {
   readonly address: Address;

@@ -9,6 +9,7 @@ import { readKmsRoots } from "../../../../node/src/chain/contract/kmsRoots.ts";
 import { createViewCalls } from "../../../../node/src/chain/contract/viewCalls.ts";
 import { readWithQuorum } from "../../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { isPlainTimelock } from "../../../contracts/plainTimelock.ts";
 import { createViemActions, nullIfLacking } from "../../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../deploy/deployment.ts";
 import { readGuardian } from "../../deploy/guardian.ts";
@@ -99,5 +100,10 @@ async function readController(rpc: Endpoint, address: Address): Promise<Controll
   const call = { address, abi: timelockAbi, functionName: "getMinDelay" } as const;
   const delay = await readContract(call).catch(nullIfLacking);
   if (delay === null) return { kind: "contract", address };
-  return { kind: "timelock", address, delaySeconds: Number(delay) };
+  return {
+    kind: "timelock",
+    address,
+    delaySeconds: Number(delay),
+    ...(isPlainTimelock(code) && { hasKnownCode: true }),
+  };
 }

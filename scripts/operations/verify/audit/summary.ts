@@ -88,7 +88,7 @@ export function listNames(members: readonly MeasuredMember[]): string {
   return members.map(({ name }) => name).join(", ");
 }
 
-function describeController(controller: Controller): string {
+export function describeController(controller: Controller): string {
   const { address } = controller;
   switch (controller.kind) {
     case "nobody":
@@ -98,6 +98,8 @@ function describeController(controller: Controller): string {
     case "contract":
       return `${address}, a contract that reports no delay, such as a multisig`;
     case "timelock":
+      if (controller.hasKnownCode)
+        return `${address}, OpenZeppelin's TimelockController with a delay of ${formatDuration(controller.delaySeconds)}`;
       return `${address}, a timelock that reports a delay of ${formatDuration(controller.delaySeconds)}; its code is not checked`;
   }
 }

@@ -1,0 +1,204 @@
+/** `deploy --timelock`, and the owner's commands through that timelock. An account of anvil stands in for the multisig. */
+import { join } from "node:path";
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { main as deployCommand } from "../../../../scripts/commands/deploy/main.ts";
+import { main as guardianCommand } from "../../../../scripts/commands/guardian.ts";
+import { main as workloadCommand } from "../../../../scripts/commands/workload.ts";
+import { timelockControllerAbi } from "../../../../scripts/contracts/timelockController.ts";
+import type { Result } from "../../../../scripts/lib/command.ts";
+import { createViemActions } from "../../../../scripts/lib/viem.ts";
+import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
+import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
+import type { TimelockOperation } from "../../../../scripts/operations/deploy/timelockSteps.ts";
+import { openContract } from "../../../../scripts/operations/verify/contract.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
+
+type Document = {
+  readonly contract: Address;
+  readonly missing: readonly Step[];
+  readonly timelock: TimelockOperation;
+};
+
+const operator = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
+const multisig = "0x3c44cdddb6a900fa2b585dd299e03d12fa4293bc";
+const terms = ["--timelock", multisig, "--timelock-delay", "2d"];
+const user = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
+const daySeconds = 86_400;
+let anvil: Anvil;
+beforeAll(async () => {
+  anvil = await startAnvil();
+});
+afterAll(() => anvil?.stop());
+
+const openRpc = () => createRpcEndpoint(anvil.url, 0, patienceMs);
+const signAs = (account: string) => ["--rpc", anvil.url, "--unlocked", account, "--yes"];
+
+async function passDays(days: number): Promise<void> {
+  await anvil.rpc("evm_increaseTime", [days * daySeconds]);
+  await anvil.rpc("evm_mine");
+}
+
+/** Sends the call that a command has printed for the multisig. */
+async function paste({ document }: Result): Promise<void> {
+  const { missing } = document as Document;
+  const { to, data } =
+    missing.find(({ by }) => by === "the timelock's multisig") ?? expect.fail("expected a call");
+  await transact(anvil, { from: multisig, to, data });
+}
+
+async function deployCluster(...more: string[]) {
+  const folder = temporaryFolder();
+  const first = await deployCommand([
+    "--rehearse",
+    "--rpc",
+    anvil.url,
+    "--record",
+    join(folder, "none"),
+    "--dir",
+    folder,
+    ...more,
+  ]);
+  const { contract, timelock } = first.document as Document;
+  const dir = join(folder, "rehearsal");
+  const files = ["--dir", dir, "--record", join(dir, "releases.json")];
+  return {
+    first,
+    contract,
+    timelock,
+    deploy: (...args: string[]) => deployCommand([...files, ...signAs(operator), ...args]),
+    readCluster: () => openContract([openRpc()], contract).read(),
+  };
+}
+
+async function deployAndHandOver() {
+  const cluster = await deployCluster(...terms);
+  await paste(cluster.first);
+  await passDays(2);
+  await cluster.deploy();
+  return cluster;
+}
+
+test("incomplete or conflicting terms are refused", async () => {
+  const { deploy, contract } = await deployCluster();
+  await expect(deploy("--timelock", multisig)).rejects.toThrow("expected --timelock-delay");
+  await expect(deploy("--timelock-delay", "2d")).rejects.toThrow("expected --timelock as well");
+  await expect(deploy(...terms, "--governed", operator)).rejects.toThrow("only one of them");
+  await expect(deploy(...terms, "--timelock", contract)).rejects.toThrow("different values");
+  for (const delay of ["0s", "2", "-1d", "1000d"])
+    await expect(deploy(...terms, "--timelock-delay", delay)).rejects.toThrow("Expected 1 to 999");
+});
+
+test("the timelock gets the contract only after the multisig's call and the delay", async () => {
+  const { first, deploy, timelock, readCluster } = await deployCluster(...terms);
+  expect(first).toMatchObject({
+    exitCode: 0,
+    text: expect.stringContaining("2d after the multisig's call"),
+  });
+  await paste(first);
+  await passDays(1);
+  expect(await deploy()).toMatchObject({
+    exitCode: 0,
+    document: { missing: [], timelock: { state: "waiting", id: timelock.id } },
+  });
+  expect((await readCluster()).owner).toBe(operator);
+  await passDays(1);
+  expect(await deploy()).toMatchObject({ exitCode: 0 });
+  expect((await readCluster()).owner).toBe(timelock.address);
+
+  const contract = { address: timelock.address, abi: timelockControllerAbi };
+  const adminRole = Hex.padLeft("0x", 32);
+  for (const account of [operator, multisig] as const) {
+    const read = { ...contract, functionName: "hasRole", args: [adminRole, account] } as const;
+    expect(await createViemActions(openRpc()).readContract(read)).toBe(false);
+  }
+});
+
+test("the same grant can be cancelled, made, removed and made again", async () => {
+  const { contract, readCluster } = await deployAndHandOver();
+  const run = (account: string, args: readonly string[]) =>
+    workloadCommand([user, ...args, "--contract", contract, ...signAs(account)]);
+  const grant = ["--role", "private"];
+  const { address, id } = ((await run(multisig, grant)).document as Document).timelock;
+  const data = AbiFunction.encodeData(timelockControllerAbi, "cancel", [id]);
+  await transact(anvil, { from: multisig, to: address, data });
+
+  for (const args of [grant, ["--remove"], grant]) {
+    await paste(await run(operator, args));
+    expect(await run(operator, args)).toMatchObject({
+      exitCode: 1,
+      document: { timelock: { state: "waiting" } },
+    });
+    await passDays(2);
+    expect(await run(operator, args)).toMatchObject({ exitCode: 0 });
+    expect((await readCluster()).workloads).toEqual(
+      args === grant ? [{ user, role: "private" }] : [],
+    );
+  }
+});
+
+test("the multisig can also send the execution, from --calldata", async () => {
+  const { contract } = await deployAndHandOver();
+  const run = () =>
+    guardianCommand([operator, "--contract", contract, "--rpc", anvil.url, "--calldata"]);
+  await paste(await run());
+  await passDays(2);
+  for (const { to, data } of ((await run()).document as Document).missing)
+    await transact(anvil, { from: multisig, to, data });
+  expect(await run()).toMatchObject({ exitCode: 0, document: { missing: [] } });
+});
+
+test("several changes are one operation, and the operator holds a new member's token", async () => {
+  const { deploy, contract } = await deployAndHandOver();
+  const change = ["--members", "4", "--member", `node4=0x${"a4".repeat(20)}`, "CHAIN_POLL_MS=900"];
+  const planned = await deploy(...change);
+  expect(planned).toMatchObject({ exitCode: 1, document: { timelock: { calls: { length: 2 } } } });
+  await paste(planned);
+  await passDays(2);
+  expect((await deploy(...change)).text).toMatch(/node4 {2}may register/);
+  const read = {
+    address: contract,
+    abi: membershipAbi,
+    functionName: "ownerOf",
+    args: [4n],
+  } as const;
+  expect((await createViemActions(openRpc()).readContract(read)).toLowerCase()).toBe(operator);
+});
+
+test("another delay means another timelock, and the handover waits for both", async () => {
+  const { deploy, timelock, readCluster } = await deployAndHandOver();
+  await paste(await deploy("--timelock-delay", "3d"));
+  await passDays(2);
+  const next = await deploy();
+  await paste(next);
+  expect((await readCluster()).owner).toBe(timelock.address);
+  await passDays(3);
+  await deploy();
+  const { address, delaySeconds } = (next.document as Document).timelock;
+  expect([address, delaySeconds]).toEqual([(await readCluster()).owner, 3 * daySeconds]);
+});
+
+test("a way back to the old compose hash is refused until its removal is cancelled", async () => {
+  const { deploy } = await deployAndHandOver();
+  for (const value of ["CHAIN_POLL_MS=800", "CHAIN_POLL_MS=900"]) {
+    await paste(await deploy(value));
+    await passDays(2);
+    await deploy();
+  }
+  const pruning = await deploy("--prune");
+  await paste(pruning);
+  const { address, id } = (pruning.document as Document).timelock;
+  expect(await deploy("CHAIN_POLL_MS=800")).toMatchObject({
+    exitCode: 1,
+    document: { refusals: [expect.stringContaining(`cancel(${id})`)] },
+  });
+  const data = AbiFunction.encodeData(timelockControllerAbi, "cancel", [id]);
+  await transact(anvil, { from: multisig, to: address, data });
+  expect(await deploy("CHAIN_POLL_MS=800")).toMatchObject({ exitCode: 0 });
+});
