@@ -5,14 +5,15 @@
  * show what the command was going to write, and let the operator keep a failed attempt from being counted. So its commands are
  * refused before they run, or not at all.
  */
+
 import {
   type Charges,
   computeCharges,
   measureAnonymousShare,
 } from "../stateMachine/anonymousShare.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
-import { readAccount } from "../stateMachine/owners/ledger.ts";
-import { findOwner, isTenant, type Owner, type Tenant } from "../stateMachine/owners/rowKinds.ts";
+import { findChargedOwner, readAccount } from "../stateMachine/owners/ledger.ts";
+import { isTenant, type Owner, type Tenant } from "../stateMachine/owners/rowKinds.ts";
 import {
   ceilingFactor,
   createShareError,
@@ -24,9 +25,11 @@ import {
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
 import { memorySize, versionBytes } from "../store/keyspace.ts";
+import type { AnyService } from "./anyService.ts";
 import type { Budget } from "./declarations.ts";
 import { type DraftWrite, listFinalWrites } from "./draft.ts";
 import { TemporaryRefusal } from "./refusal.ts";
+import { fieldKey } from "./tables.ts";
 
 /** How much of the anonymous share may be in use after a command. */
 const usedFractionMax = { share: 0.75, reserve: 1 } as const;
@@ -50,12 +53,12 @@ export function requireRoomForWrites(
   }
 }
 
-function measureGrowth({ get, lookup }: Transaction, writes: readonly DraftWrite[]) {
+function measureGrowth({ get, store }: Transaction, writes: readonly DraftWrite[]) {
   const growthByOwner = new Map<Owner, { addedBytes: number; putsKeys: boolean }>();
   for (const write of listFinalWrites(writes)) {
     const { space, key, value } = write;
     const previous = get(space, key);
-    const owner = findOwner(space, previous ?? write, lookup);
+    const owner = findChargedOwner(store, space, previous ?? write);
     const growth = growthByOwner.get(owner) ?? { addedBytes: 0, putsKeys: false };
     if (previous !== null) growth.addedBytes -= memorySize(previous);
     if (value !== null) growth.addedBytes += versionBytes + key.length + value.length;
@@ -83,6 +86,25 @@ export function requireRoomToRun(
   if (transaction.quota.areDisksFull?.() === true) throw new EtcdError("noSpace");
   if (isAnonymous) requireAnonymousRoom(transaction, "share", null);
   return bytesMax * ceilingFactor;
+}
+
+/**
+ * A private service may also write another owner's tables, such as the nonces of signed calls. It goes on when others have
+ * filled that owner's share, but cannot fill the store through it.
+ *
+ * @throws EtcdError noSpace
+ */
+export function requireRoomInSharedTables(
+  transaction: Transaction,
+  { name, fields }: AnyService,
+): void {
+  for (const [field, declared] of Object.entries(fields)) {
+    if (declared.options.key === undefined) continue;
+    const row = { key: fieldKey(name, field, declared), value: null };
+    const owner = findChargedOwner(transaction.store, "data", row);
+    const { liveBytes, quotaBytes } = measureShare(transaction, owner);
+    if (liveBytes > quotaBytes * ceilingFactor) throw createShareError(transaction, owner);
+  }
 }
 
 /**

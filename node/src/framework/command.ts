@@ -42,6 +42,7 @@ import {
   chargeWrites,
   requireRoomForQueued,
   requireRoomForWrites,
+  requireRoomInSharedTables,
   requireRoomToRun,
 } from "./charging.ts";
 import { createCommandContext } from "./context.ts";
@@ -286,6 +287,7 @@ function admit(hosted: Hosted, transaction: Transaction, command: Command): Admi
   if (blockedBy !== null && isNewWork && listCallKeys(store.system, service.name).length > 0)
     throw blockedBy;
   const mayFreeSpace = !isNewWork || (call?.options.freesSpace ?? call?.method === "DELETE");
+  if (!mayFreeSpace) requireRoomInSharedTables(transaction, service);
   const bytesMax = requireRoomToRun(transaction, tenant, { mayFreeSpace, isAnonymous });
   return { user, isAnonymous, bytesMax };
 }

@@ -38,7 +38,8 @@ import {
   withExternalAuth,
 } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
-import { type Protection, protectionKey } from "./owners/protection.ts";
+import type { Protection } from "./owners/protection.ts";
+import { protectionKey } from "./owners/protectionRecord.ts";
 import { requireRoomForPut } from "./owners/requireRoomForPut.ts";
 import { findRowKind } from "./owners/rowKinds.ts";
 import { isFull, type Quota } from "./quota.ts";

@@ -32,14 +32,21 @@ export function readMeter(keys: Keys, meter: Meter): Reading {
   return { ...total };
 }
 
-/** Calls `onChange` for each live key of the interval, and then for every change. */
-export function followKeys({ newest }: Keys, interval: Interval, onChange: OnChange): void {
+/**
+ * Calls `onChange` for each live key of the interval, and then for every change.
+ * @returns a function that ends this
+ */
+export function followKeys({ newest }: Keys, interval: Interval, onChange: OnChange): () => void {
   visitFrom(newest, interval.from, (version) => {
     if (!isWithin(version.key, interval)) return false;
     if (isLive(version)) onChange(version, 1);
     return true;
   });
   followersByKeys.set(newest, [...(followersByKeys.get(newest) ?? []), { interval, onChange }]);
+  return () => {
+    const others = followersByKeys.get(newest)?.filter((each) => each.onChange !== onChange);
+    followersByKeys.set(newest, others ?? []);
+  };
 }
 
 /** Call this when a version becomes the newest of its key (1), or stops being the newest (-1). */

@@ -4,7 +4,8 @@ import { declareProtection } from "../../framework/protection.ts";
 import { recordKinds } from "../../stateMachine/backup/stagedBatches.ts";
 import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";
 import { isPrivateOutcome } from "../../stateMachine/idempotency.ts";
-import { mergeProtection, protectionKey } from "../../stateMachine/owners/protection.ts";
+import { mergeProtection } from "../../stateMachine/owners/protection.ts";
+import { protectionKey } from "../../stateMachine/owners/protectionRecord.ts";
 import {
   findOwner,
   findRowKind,

@@ -6,6 +6,7 @@
  *
  * A drop takes several log entries. The first deletes all keys at once, and the tenant is stopped until the last.
  */
+
 import {
   type Bytes,
   type Interval,
@@ -20,6 +21,7 @@ import { toChargeKey } from "../anonymousShare.ts";
 import { detach, revoke } from "../etcd/leases.ts";
 import { readContractRoles } from "../etcd/rights.ts";
 import type { Outcome } from "../handlerTypes.ts";
+import { eraseOwnerHistory } from "../private/eraseHistory.ts";
 import { parseOwnerKey } from "../private/privateLeases.ts";
 import type { Transaction } from "../transaction.ts";
 import {
@@ -31,7 +33,7 @@ import {
   toPermitRole,
 } from "./dropRecord.ts";
 import { readAccount } from "./ledger.ts";
-import { encodeProtection, protectionKey } from "./protection.ts";
+import { encodeProtection, listClaims, protectionKey } from "./protectionRecord.ts";
 import {
   findOwner,
   findServiceName,
@@ -118,14 +120,27 @@ function writeRecord({ put }: Transaction, tenant: Tenant, record: DropRecord): 
 function* deleteKeys(transaction: Transaction, tenant: Tenant): Steps<void> {
   const name = findServiceName(tenant);
   const privateKeys = prefixInterval(toPrivatePrefix(tenant));
-  for (const keys of name === null ? [privateKeys] : [privateKeys, toServiceKeys(name)]) {
+  const hadPrivateKeys = transaction.count("data", privateKeys) > 0;
+  const tables = name === null ? [] : [toServiceKeys(name), ...listOwnTables(transaction, tenant)];
+  for (const keys of [privateKeys, ...tables]) {
     yield* transaction.deleteInSteps("data", keys, ({ key, lease }) => {
       // The leases of private keys are revoked in later rounds.
       if (keys !== privateKeys) detach(transaction, lease, key);
     });
-    const charges = prefixInterval(toChargeKey({ space: "data", key: keys.from }));
-    yield* transaction.deleteInSteps("system", charges);
+    const from = toChargeKey({ space: "data", key: keys.from });
+    const to = toChargeKey({ space: "data", key: keys.to ?? keys.from });
+    yield* transaction.deleteInSteps("system", { from, to });
   }
+  if (hadPrivateKeys) eraseOwnerHistory(transaction, privateKeys.from);
+}
+
+/** The service's guarded tables among the ordinary keys, unless another service guards them too. */
+function listOwnTables({ lookup }: Transaction, tenant: Tenant): readonly Interval[] {
+  const claims = listClaims(lookup(protectionKey));
+  const others = claims.filter((claim) => claim.tenant !== tenant);
+  return claims
+    .map(({ keys }) => keys)
+    .filter((keys) => others.every((other) => intersect(other.keys, keys) === null));
 }
 
 function* deleteInternalKeys(

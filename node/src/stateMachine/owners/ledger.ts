@@ -4,19 +4,22 @@
  *
  * Ordinary keys cost nothing here: `clients` has whatever the other owners do not.
  */
-import { noBytes, prefixInterval, toBytes } from "../../store/bytes.ts";
+
+import { isWithin, noBytes, prefixInterval, toBytes } from "../../store/bytes.ts";
 import { memorySize, visitKeys } from "../../store/keyspace.ts";
 import { followKeys } from "../../store/meters.ts";
 import { memoryUsage, type Store } from "../../store/store.ts";
 import type { Version } from "../../store/version.ts";
 import type { SpaceName } from "../../store/writes.ts";
-import { createLookup } from "../etcd/rights.ts";
+import { createLookup, type Lookup } from "../etcd/rights.ts";
+import { type Claim, listClaims, protectionKey } from "./protectionRecord.ts";
 import {
   findOwner,
   findRowKind,
   findServiceName,
   isTenant,
   type Owner,
+  type Row,
   type RowGroup,
   servicesPrefix,
 } from "./rowKinds.ts";
@@ -30,6 +33,11 @@ type Ledger = {
   readonly total: Total;
   /** The list is replaced whenever it changes. */
   servicesWithPrivateKeys: readonly string[];
+  readonly claims: readonly Claim[];
+  /** Set when the record from which the claims are derived has changed. */
+  areClaimsStale: boolean;
+  /** Each ends the following of one keyspace. */
+  readonly stops: (() => void)[];
 };
 
 const newest = Number.POSITIVE_INFINITY;
@@ -46,6 +54,17 @@ export function readAccount(store: Store, owner: Owner): Readonly<Account> {
   };
 }
 
+/** Like `findOwner`, but it also knows the tables that services have claimed. */
+export function findChargedOwner(store: Store, space: SpaceName, row: Row): Owner {
+  return resolveOwner(openLedger(store), createLookup(store, newest), space, row);
+}
+
+function resolveOwner({ claims }: Ledger, lookup: Lookup, space: SpaceName, row: Row): Owner {
+  const owner = findOwner(space, row, lookup);
+  if (owner !== "clients" || space === "system") return owner;
+  return claims.find(({ keys }) => isWithin(row.key, keys))?.tenant ?? owner;
+}
+
 export function listOwnersWithRows(store: Store): readonly Owner[] {
   return [...openLedger(store).accounts.keys()];
 }
@@ -60,18 +79,36 @@ export function listServicesWithPrivateKeys(store: Store): readonly string[] {
   return openLedger(store).servicesWithPrivateKeys;
 }
 
-/** Only the first call for a store visits its rows. */
+/** It visits the store's rows only at the first call, and when the claims have changed. */
 function openLedger(store: Store): Ledger {
   const known = ledgers.get(store.system);
-  if (known !== undefined) return known;
-  const total = { rowCount: 0, bytes: 0 };
-  const ledger: Ledger = { accounts: new Map(), total, servicesWithPrivateKeys: [] };
+  if (known?.areClaimsStale === false) return known;
+  const claims = listClaims(createLookup(store, newest)(protectionKey));
+  if (known !== undefined && JSON.stringify(claims) === JSON.stringify(known.claims)) {
+    known.areClaimsStale = false;
+    return known;
+  }
+  for (const stop of known?.stops ?? []) stop();
+  ledgers.delete(store.system);
+  return createLedger(store, claims);
+}
+
+function createLedger(store: Store, claims: readonly Claim[]): Ledger {
+  const ledger: Ledger = {
+    accounts: new Map(),
+    total: { rowCount: 0, bytes: 0 },
+    servicesWithPrivateKeys: [],
+    claims,
+    areClaimsStale: false,
+    stops: [],
+  };
   const lookup = createLookup(store, newest);
 
   function onChange(space: SpaceName, row: Version, sign: number): void {
     const kind = findRowKind(space, row.key);
-    const [owner, group] = [findOwner(space, row, lookup), kind?.group ?? "other"];
+    const [owner, group] = [resolveOwner(ledger, lookup, space, row), kind?.group ?? "other"];
     book(ledger, owner, group, row, sign);
+    ledger.areClaimsStale ||= row.key === protectionKey;
     // In the first visit, each child finds its parent by itself.
     if (kind?.children === undefined || !ledgers.has(store.system)) return;
     for (const prefix of kind.children(row.key.slice(kind.prefix.length))) {
@@ -85,10 +122,11 @@ function openLedger(store: Store): Ledger {
   }
 
   const allKeys = { from: noBytes, to: null };
-  followKeys(store.data, prefixInterval(servicesPrefix), (row, sign) =>
-    onChange("data", row, sign),
+  const dataKeys = claims.length === 0 ? prefixInterval(servicesPrefix) : allKeys;
+  ledger.stops.push(
+    followKeys(store.data, dataKeys, (row, sign) => onChange("data", row, sign)),
+    followKeys(store.system, allKeys, (row, sign) => onChange("system", row, sign)),
   );
-  followKeys(store.system, allKeys, (row, sign) => onChange("system", row, sign));
   ledgers.set(store.system, ledger);
   return ledger;
 }

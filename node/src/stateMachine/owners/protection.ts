@@ -5,20 +5,21 @@
  * Loaded code adds to the record. It removes a guard only by declaring a field with `guarded: false`, and a private service
  * stays private until its data are dropped.
  */
-import { type Bytes, type Interval, toBytes } from "../../store/bytes.ts";
+
+import type { Bytes, Interval } from "../../store/bytes.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
 import { createLookup } from "../etcd/rights.ts";
 import { listServicesWithPrivateKeys } from "./ledger.ts";
+import {
+  decodeProtection,
+  encodeProtection,
+  protectionKey,
+  type ServiceProtection,
+  withoutRepeats,
+} from "./protectionRecord.ts";
 import { toServiceKeys } from "./rowKinds.ts";
 
-/** Its value is a JSON list of pairs: a service's name, and its `ServiceProtection`. */
-export const protectionKey = toBytes("protection");
-
-export type ServiceProtection = {
-  readonly isPrivate: boolean;
-  readonly guarded: readonly Interval[];
-};
 /** What the loaded services declare, by their names. */
 export type DeclaredProtection = ReadonlyMap<
   string,
@@ -88,27 +89,4 @@ export function mergeProtection(
   for (const name of namesWithPrivateKeys) add(name, { isPrivate: true, guarded: [] }, []);
   for (const [name, added] of declared) add(name, added, added.unguarded);
   return services;
-}
-
-export function encodeProtection(services: Protection["services"]): Bytes {
-  return toBytes(JSON.stringify([...services]));
-}
-
-/** A backup without private state can be forged, and a record that cannot be read must not stop the cluster. */
-function decodeProtection(stored: Bytes | null): Map<string, ServiceProtection> {
-  try {
-    const pairs = JSON.parse(stored ?? "[]") as [string, ServiceProtection][];
-    return new Map(
-      pairs.map(([name, { isPrivate, guarded }]) => [
-        name,
-        { isPrivate, guarded: withoutRepeats(guarded) },
-      ]),
-    );
-  } catch {
-    return new Map();
-  }
-}
-
-function withoutRepeats(intervals: readonly Interval[]): readonly Interval[] {
-  return [...new Map(intervals.map((keys) => [`${keys.from} ${keys.to}`, keys])).values()];
 }

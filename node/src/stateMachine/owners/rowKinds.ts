@@ -2,7 +2,7 @@
  * Every kind of stored row, and its owner. A transaction refuses to write an internal key of a kind that is not listed
  * here, so nothing can use the quota without counting towards a share (shares.ts).
  *
- * The owner follows from the stored row alone. So all members agree on it, whatever services they run.
+ * The owner follows from the stored state alone. So all members agree on it, whatever services they run.
  */
 import { type Bytes, type Interval, prefixInterval, toBytes } from "../../store/bytes.ts";
 import { privatePrefix } from "../../store/privateKeys.ts";
@@ -37,7 +37,7 @@ export function findServiceName(owner: Owner): string | null {
   return owner.startsWith("services/") ? owner.slice("services/".length) : null;
 }
 
-type Row = Pick<Version, "key" | "value">;
+export type Row = Pick<Version, "key" | "value">;
 
 export type RowKind = {
   readonly prefix: string;

@@ -53,13 +53,18 @@ export function eraseAppHistory(transaction: Transaction, revision: number): voi
 
 /** Call this after the command's other writes. */
 export function eraseServiceHistory(transaction: Transaction, service: string): void {
-  const prefix = toTablesPrefix(service);
+  eraseOwnerHistory(transaction, toTablesPrefix(service));
+}
+
+/** Erases all history under the prefix of an owner's private keys, up to this command's writes. */
+export function eraseOwnerHistory(transaction: Transaction, prefix: Bytes): void {
   const { revision } = transaction.store.data;
   const watchFrom = Math.max(
     findWatchStart(transaction, prefix, revision),
     readErasure(transaction, prefix).watchFrom,
   );
-  writeRecord(transaction, prefix, { revision, watchFrom });
+  const isApp = parseKeyOwner(prefix).startsWith("apps/");
+  writeRecord(transaction, prefix, { revision, watchFrom, ...(isApp && { responsesUpTo: 0 }) });
 }
 
 export const eraseResponsesService = "erase-responses";

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { toRequest } from "../../../../node/src/framework/command.ts";
+import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { dropService } from "../../../../node/src/stateMachine/owners/drop.ts";
 import { app, appOwner, otherApp, prefix, put } from "../../../support/privateState.ts";
 import { createTenants, fill, filler, restart } from "./tenants.ts";
@@ -49,6 +50,8 @@ test("an app's keys and leases are dropped only with a permit, and each permit w
   cluster.permits.push(`drop:all:${appOwner}:1`);
   await cluster.drop(appOwner, "all");
   expect(cluster.usedBytes(appOwner)).toBe(0);
+  const oldRead = { key: btoa(`${prefix}1`), revision: "3" };
+  await expect(cluster.ask("kv/range", oldRead, app)).rejects.toThrow("compacted");
   expect(await cluster.ask("lease/leases", {})).toMatchObject({ leases: [{ ID: "8" }] });
   await cluster.ask("kv/put", put(`${prefix}new`, "1"), app);
   await expect(cluster.drop(appOwner, "all")).rejects.toThrow("--number 2");
@@ -78,4 +81,30 @@ test("a drop that is broken off stops the owner until it is finished", async () 
   await cluster.drop(vault, "all");
   expect(cluster.usedBytes(vault)).toBe(0);
   expect(cluster.call("PUT /pins/:name", secret).status).toBe(204);
+});
+
+test("a guarded table among the ordinary keys counts for its service, and is dropped with it", async () => {
+  const shop = service("dead-hook", {
+    orders: table(z.string(), { key: "orders", guarded: true }),
+  });
+  shop.command("POST /orders", (c) => c.orders.set(`${c.index}`, filler));
+  const first = createTenants({ services: [shop] });
+  await first.ask("kv/put", put("orders-of-others", "1"));
+  expect(await fill(() => first.call("POST /orders"))).toContain(`${hook} has reached its share`);
+  first.permits.push(`drop:all:${hook}:1`);
+  const cluster = restart(first, { services: [] });
+  expect(await cluster.drop(hook, "all")).toMatchObject({ freedBytes: first.usedBytes(hook) });
+  expect(cluster.list("data")).toMatchObject([{ key: "orders-of-others" }]);
+  await cluster.ask("kv/put", put("orders/free", "1"));
+});
+
+test("a private service cannot fill the store through another owner's table", async () => {
+  const shop = service("dead-hook", {
+    cards: table(z.string(), { private: true }),
+    shared: table(z.string(), { key: "dstack-cluster/shared" }),
+  });
+  shop.command("POST /orders", (c) => c.shared.set(`${c.index}`, filler));
+  const cluster = createTenants({ services: [shop] });
+  expect(await fill(() => cluster.call("POST /orders"))).toContain("services/shared has reached");
+  await expect(cluster.ask("kv/put", put("k", filler))).resolves.toBeDefined();
 });

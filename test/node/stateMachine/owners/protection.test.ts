@@ -8,7 +8,7 @@ import {
   newestVersion,
   privateStateVersion,
 } from "../../../../node/src/stateMachine/clusterVersion.ts";
-import { protectionKey } from "../../../../node/src/stateMachine/owners/protection.ts";
+import { protectionKey } from "../../../../node/src/stateMachine/owners/protectionRecord.ts";
 import { singleKey } from "../../../../node/src/store/bytes.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
 import { mark, put } from "../../../support/privateState.ts";
