@@ -6,7 +6,7 @@ import { entryOverheadBytes } from "../../../../node/src/consensus/replication/l
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin, positionAt } from "../../../../node/src/consensus/state/log.ts";
 import { membershipAfter, noMembership } from "../../../../node/src/consensus/state/membership.ts";
-import { boot } from "../../../../node/src/consensus/state/replica.ts";
+import { asLeader, boot } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { a, b, c } from "../boots.ts";
@@ -93,6 +93,33 @@ test("6.1 a follower that lags a little gets retained entries instead of a snaps
   cluster.pass(200);
   expect(cluster.replica(c).commitIndex).toBe(4);
   expect(cluster.replica(c).snapshot).toBeNull();
+});
+
+test("6.1 the runtime may shorten the tail", () => {
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 100 });
+  cluster.take(a, propose(1, 2, 3));
+  cluster.deliver();
+  cluster.take(a, { ...captured(4), tailBytesMax: 0 });
+  expect(cluster.replica(a).log.before.index).toBe(4);
+});
+
+test("6.1 erased entries and earlier snapshots are not kept for a follower, which still catches up", () => {
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
+  cluster.cut(c);
+  cluster.take(a, propose(1, 2, 3, 4));
+  cluster.deliver();
+  cluster.take(a, captured(3));
+  cluster.take(
+    a,
+    receive(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+  );
+  cluster.take(a, { ...captured(5), erasedIndex: 4 });
+  expect(cluster.replica(a).log.before.index).toBe(4);
+  const offer = asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.transfer;
+  expect(offer?.snapshot.at.index).toBe(5);
+  cluster.mend(c);
+  cluster.pass(2 * cluster.replica(a).setup.suspectAfterMs);
+  expect(cluster.replica(c).snapshot?.at.index).toBe(5);
 });
 
 test("6.2 a follower whose next entry was compacted gets one complete snapshot, and then the later entries", () => {

@@ -47,6 +47,21 @@ test("an erasure survives a restart, and reaches damaged files and a signed stat
   expect((await fourth.request("POST /notes/kept/shred")).body).toEqual({ text: "still here" });
 });
 
+test("a service that erases every few seconds causes at most one snapshot a minute", async () => {
+  const { serve, setClockSpeed } = createTestBed(simulator);
+  const node = await serve({ SERVICES });
+  const startMs = performance.now();
+  setClockSpeed(30);
+  await until(async () => {
+    await node.request("POST /notes/a/shred");
+    const purgeCount = node.lines.filter(({ sentence }) =>
+      sentence.includes("without the erased history"),
+    ).length;
+    expect(purgeCount).toBeGreaterThanOrEqual(2);
+  }, 100);
+  expect(performance.now() - startMs).toBeGreaterThanOrEqual(120_000);
+});
+
 test("an idle node whose segments are all purged still proves its keys, and restarts", async () => {
   const { serve, setClockSpeed } = createTestBed(simulator);
   const node = await serve({ SERVICES, CHECKPOINT_MS: "100" });
