@@ -11,6 +11,7 @@
  *
  * Under load the leader offers one snapshot after another. What is verified or relocated for one is reused for the next.
  */
+import { join } from "node:path";
 import type { Count } from "../../runtime/ports.ts";
 import type { FetchPiece, OwnState, StoreFilesOptions } from "../../runtime/state/storeFiles.ts";
 import { findVersion } from "../../store/keyspace.ts";
@@ -289,6 +290,9 @@ async function relocateManifest(manifest: Manifest, attempt: Attempt): Promise<M
       attempt.keep(name);
       relocated.set(file.name, written);
     } finally {
+      // A member that is not up to date deletes no unknown files, so each attempt would leave one.
+      if (!relocated.has(file.name))
+        await attempt.disk.remove(join(attempt.directory, name)).catch(() => undefined);
       releaseUnfinished();
     }
   }

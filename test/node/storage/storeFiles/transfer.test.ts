@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
 import type { FetchPiece } from "../../../../node/src/runtime/state/storeFiles.ts";
+import { realDisk } from "../../../../node/src/storage/disk.ts";
 import { makeBoot } from "../../consensus/support.ts";
+import { faultyDisk } from "../faultyDisk.ts";
 import { flipBit } from "../sample.ts";
 import { makeValue, openMember, run, type TestMember } from "./member.ts";
 
@@ -112,4 +114,18 @@ test("the files of a replaced snapshot are kept for as long as it is offered", a
   leader.offered.pop();
   leader.files.maintain(leader.machine.store());
   await expect.poll(() => leader.list(".index")).not.toContain(offeredIndex);
+});
+
+test("a follower leaves no file of an index that its full disk has refused", async () => {
+  const { leader, snapshot } = await startLeader();
+  const [sent = ""] = leader.list(".index");
+  const disk = faultyDisk(realDisk("none"));
+  const follower = await openMember({ disk });
+  const strikes = (path: string) => path.endsWith(".index") && !path.endsWith(sent);
+  disk.fail({ code: "ENOSPC", arrivingBytes: 0, strikes });
+  expect(await fetch(follower, leader, snapshot)).toBeNull();
+  expect(follower.list(".index")).toEqual([sent]);
+  disk.heal();
+  await fetch(follower, leader, snapshot);
+  await expectSameStore(follower, leader, snapshot);
 });
