@@ -27,7 +27,13 @@ function listRanges(command: Command, path: string): readonly Range[] {
     return [findError("?") ?? "", input.description].flatMap((statement) => {
       const [, min = "0.000001", max] = rangePattern.exec(statement) ?? [];
       if (max === undefined) return [];
-      return { name: `${path} ${input.name()}`, min: Number(min), max: Number(max), findError };
+      const units = statement.includes("a unit (s, m, h or d)") ? ["s", "m", "h", "d"] : [""];
+      return units.map((unit) => ({
+        name: `${path} ${input.name()}`,
+        min: Number(min),
+        max: Number(max),
+        findError: (text: string) => findError(text + unit),
+      }));
     });
   });
   return [...own, ...command.commands.flatMap((sub) => listRanges(sub, `${path} ${sub.name()}`))];
