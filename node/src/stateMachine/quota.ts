@@ -36,10 +36,10 @@ export type Usage = {
 export type ShareUsage = Omit<Usage, "totalBytes">;
 
 /**
- * By what fraction of the memory quota apps and services may exceed it (owners/shares.ts): to grow within their least share,
- * and to free space. A backup of such a store still fits into the margin of a restore.
+ * How far apps and services may exceed the memory quota (owners/shares.ts): to grow within their least share,
+ * and to free space. These are fractions of the margin of a restore, so a backup of such a store still fits.
  */
-export const tenantExcessMax = { growth: 1 / 16, cleanUp: 1 / 10 } as const;
+const tenantExcessMax = { growth: 0.5, cleanUp: 0.8 } as const;
 
 /** Minimum number of old revisions that can be read, and from which a watch can start. */
 const historyRevisions = 100_000;
@@ -96,7 +96,7 @@ export function requireMemory(
   const surplusBytes = liveBytes - quotaBytes - excessBytes;
   if (surplusBytes <= 0) return;
   const tenantBytes = excessBytes === 0 ? 0 : measureTenants(store);
-  if (surplusBytes > Math.min(tenantBytes, quotaBytes * tenantExcessMax.cleanUp))
+  if (surplusBytes > Math.min(tenantBytes, measureTenantExcess(quotaBytes, "cleanUp")))
     throw new EtcdError("noSpace");
 }
 
@@ -105,7 +105,19 @@ export function requireMemory(
  * because internal keys are still written afterwards.
  */
 export function addRestoreMargin(quotaBytes: number): number {
-  return quotaBytes + Math.max(entryBytesMax, quotaBytes / 8);
+  return quotaBytes + measureRestoreMargin(quotaBytes);
+}
+
+function measureRestoreMargin(quotaBytes: number): number {
+  return Math.max(entryBytesMax, quotaBytes / 8);
+}
+
+/** Even under a small quota, this covers the last ordinary put and the stored responses, which exceed the quota too. */
+export function measureTenantExcess(
+  quotaBytes: number,
+  purpose: keyof typeof tenantExcessMax,
+): number {
+  return measureRestoreMargin(quotaBytes) * tenantExcessMax[purpose];
 }
 
 /** The quota for the commands of a restore. It leaves services room to adapt the tables of the largest backup. */

@@ -12,7 +12,13 @@ import type { Store } from "../../store/store.ts";
 import { ownersVersion, readClusterVersion } from "../clusterVersion.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import { createLookup } from "../etcd/rights.ts";
-import { isFull, measureMemory, type Quota, type ShareUsage, tenantExcessMax } from "../quota.ts";
+import {
+  isFull,
+  measureMemory,
+  measureTenantExcess,
+  type Quota,
+  type ShareUsage,
+} from "../quota.ts";
 import { listOwnersWithRows, readAccount } from "./ledger.ts";
 import {
   commonOwners,
@@ -77,7 +83,7 @@ export function measureShare(context: StoreWithQuota, owner: Owner): ShareUsage 
   const bytesMin = isTenant(owner)
     ? Math.min(
         memory.quotaBytes * tenantShareMin,
-        leftBytes + memory.quotaBytes * tenantExcessMax.growth,
+        leftBytes + measureTenantExcess(memory.quotaBytes, "growth"),
       )
     : 0;
   const availableBytes = Math.max(0, bytesMin, mayTakeAll ? leftBytes : leftBytes / 2);
@@ -97,7 +103,8 @@ export function measureCeiling(context: StoreWithQuota, tenant: Tenant): number 
     readFullShare(context, tenant),
     quotaBytes * defaultShares.tenant,
   );
-  const leftBytes = quotaBytes * (1 + tenantExcessMax.cleanUp) - (liveBytes - share.liveBytes);
+  const excessBytes = measureTenantExcess(quotaBytes, "cleanUp");
+  const leftBytes = quotaBytes + excessBytes - (liveBytes - share.liveBytes);
   return Math.min(shareBytes * ceilingFactor, leftBytes);
 }
 

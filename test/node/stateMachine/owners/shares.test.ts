@@ -86,6 +86,15 @@ test("small tenants go on in a store that ordinary keys have filled", async () =
   expect(cluster.call("PUT /pins/:name", secret).status).toBe(204);
 });
 
+test("neither a large last put nor stored responses take the small tenants' room in a full store", async () => {
+  const cluster = createTenants();
+  await fill((nth) => cluster.ask("kv/put", put(`k${nth}`, filler.repeat(100))));
+  for (let nth = 0; nth < 50; nth += 1)
+    cluster.call("PUT /order-notes/:name", order, { idempotencyKey: `${nth}` });
+  await putPrivate(cluster, 1);
+  expect(cluster.call("PUT /pins/:name", secret).status).toBe(204);
+});
+
 test("root can limit ordinary keys and stored responses too", async () => {
   const cluster = createTenants();
   for (const owner of ["clients", "responses"]) await cluster.setShare(owner, 10_000);
