@@ -231,10 +231,13 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       if (isQueued) {
         hosted.blockedBy = null;
         requireRoomForQueued(transaction, tenant, stage);
+        if (stage.term !== transaction.position.term) requireStillValid(hosted, command);
       }
       const admission = isQueued ? stage : admit(hosted, transaction, command);
-      if (stage === "admit" && hasOutsideInput(command))
+      if (stage === "admit" && hasOutsideInput(command)) {
+        requireValidInput(hosted, command);
         return { kind: "applied", result: "", admission };
+      }
       return { kind: "applied", result: run(hosted, transaction, command, admission) };
     } catch (error) {
       if (isQueued && isTemporaryRefusal(error)) {
@@ -265,16 +268,40 @@ function requireRunnable({ service, tenant }: Hosted, { lookup, protection }: Tr
   throw new TemporaryRefusal(503, "drop.unfinished", { detail });
 }
 
+/** @throws Refusal if the service has no such call, or rejects its input */
+function requireValidInput({ service, host, findCommand }: Hosted, command: Command): void {
+  if (command[0] !== "call") return;
+  const [, route, , query, sentBody] = command;
+  const { call, body } = findCommand(route, sentBody);
+  host.runInServiceScope(service, () => parseInputs(call, { query, body }));
+}
+
+/**
+ * An earlier leader may have run a queued call without committing it. If a release that cannot run the call refused it,
+ * that attempt would never be counted.
+ *
+ * @throws TemporaryRefusal
+ */
+function requireStillValid(hosted: Hosted, command: Command): void {
+  try {
+    requireValidInput(hosted, command);
+  } catch {
+    const detail = `the leader's release of ${hosted.service.name} cannot run a queued call of ${command[1]}: let a member lead that has the release which accepted it`;
+    throw new TemporaryRefusal(503, "private.unavailable", { detail });
+  }
+}
+
 /** The checks before a command runs. For a private service, they include all that the operator can make fail. */
 function admit(hosted: Hosted, transaction: Transaction, command: Command): Admission {
   const { service, tenant, findCommand, blockedBy } = hosted;
   const { store, rights } = transaction;
+  const { term } = transaction.position;
   const call = command[0] === "call" ? findCommand(command[1], command[4]).call : null;
   if (call !== null) requireCallPermission(rights, service, call);
   const user = call === null ? null : findUser(transaction);
   const isAnonymous = hasAnonymousCause(transaction, command);
   if (!hasPrivateFields(service) || command[0] === "restored" || command[0] === "reclaim")
-    return { user, isAnonymous, bytesMax: null };
+    return { term, user, isAnonymous, bytesMax: null };
   const request = toCheckedRequest(service, findCommand, command);
   requireReadable(hosted.host.listOtherMembers?.() ?? [], {
     request: request && { ...request, isDryRun: true },
@@ -289,7 +316,7 @@ function admit(hosted: Hosted, transaction: Transaction, command: Command): Admi
   const mayFreeSpace = !isNewWork || (call?.options.freesSpace ?? call?.method === "DELETE");
   if (!mayFreeSpace) requireRoomInSharedTables(transaction, service);
   const bytesMax = requireRoomToRun(transaction, tenant, { mayFreeSpace, isAnonymous });
-  return { user, isAnonymous, bytesMax };
+  return { term, user, isAnonymous, bytesMax };
 }
 
 /** @returns the response */

@@ -25,6 +25,8 @@ const servicePrefix = "service/";
 
 /** What was decided about a call before it was queued. */
 export type Admission = {
+  /** The leader of another term may run another release of the service. */
+  readonly term: number;
   /** null for a caller that is not a user. */
   readonly user: string | null;
   readonly isAnonymous: boolean;

@@ -12,6 +12,7 @@ import {
 } from "../../../../node/src/stateMachine/private/queuedCalls.ts";
 import { reviewChargesService } from "../../../../node/src/stateMachine/shares.ts";
 import { mark, put, owner as root } from "../../../support/privateState.ts";
+import { pinVault } from "../../../support/services/pinVault.ts";
 import { createTenants, fill, filler, restart, type Tenants, toCall } from "../owners/tenants.ts";
 
 const [vault, open, rightPin] = ["services/pin-vault", "POST /pins/:name/open", "9"] as const;
@@ -38,6 +39,12 @@ const rejectsMisses: OtherMember = {
   name: "node3",
   check: ({ writes }) => (writes.some(({ key }) => key.includes("/misses/")) ? "this row" : null),
 };
+
+/** Another release of the vault, whose only command needs one more field. */
+function createOtherRelease(route: typeof open | "POST /unlock") {
+  const body = z.object({ pin: z.string(), device: z.string() });
+  return service("pin-vault", pinVault.fields).command(route, { open: true, body }, () => null);
+}
 
 /** A lever that restarts the members returns the new ones. */
 const levers: Record<
@@ -81,6 +88,10 @@ const levers: Record<
   },
   "a restart": (cluster) => restart(cluster),
   "a leader without the service": (cluster) => restart(cluster, { services: [] }),
+  "a leader whose release lacks the route": (cluster) =>
+    restart(cluster, { services: [createOtherRelease("POST /unlock")] }),
+  "a leader whose release rejects the input": (cluster) =>
+    restart(cluster, { services: [createOtherRelease(open)] }),
   "a member that cannot read the counter": (cluster) =>
     restart(cluster, { listOtherMembers: () => [rejectsMisses] }),
 };
@@ -145,6 +156,13 @@ test("queued calls run in order, also if their caller has lost its permission", 
     .runQueued()
     .map((ran) => ran?.kind === "applied" && readResult(ran.result).status);
   expect(statuses).toEqual([200, 404]);
+});
+
+test("invalid input is not queued, so it cannot make a later leader wait", () => {
+  const first = createVault();
+  first.commitEntry(toCall(open, { pin: 1 }));
+  expect(listCallKeys(first.leader.store().system, "pin-vault")).toEqual([]);
+  expect(restart(first).call(open, { pin: 1 }).status).toBe(400);
 });
 
 test("a stopped vault can still delete, and repeats its stored responses", () => {
