@@ -19,6 +19,13 @@ export const events = [
   "state 2 restored",
   "state 2 converted",
   "lease in an outage",
+  "timer sealed without its service",
+  "guarded without the service",
+  "app at its share",
+  "service at its share",
+  "store full of ordinary keys",
+  "guess evaluated again",
+  "vault locked",
 ] as const;
 
 export type CoveredEvent = (typeof events)[number];

@@ -1,8 +1,6 @@
 /** The faults of a run. Each begins at once, and resolves when it is repaired. Several may overlap. */
 import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { letterAt, memberAt } from "../names.ts";
-import type { Clients } from "./clients/client.ts";
-import { pollRestarted } from "./clients/workloads.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import type { Machine } from "./cluster/machine.ts";
 import {
@@ -15,7 +13,10 @@ import {
 import type { Scenario } from "./scenario.ts";
 import { note, nowMs, outside, post, random, sleep } from "./system/scheduler.ts";
 
-type Fault = (clients: Clients, machine: Machine) => Promise<void>;
+/** What the faults need to know of etcd's clients, or of the tenants. */
+type AnyClients = { readonly cluster: Cluster; onRestart(machine: Machine): void };
+
+type Fault = (clients: AnyClients, machine: Machine) => Promise<void>;
 
 const faults: Readonly<Record<string, Fault>> = {
   kill: (clients, machine) => restart(clients, [machine], { isPowerFailure: false }),
@@ -133,13 +134,13 @@ const favoured = [
 ];
 
 /** A run that ends waiting for an operator skips the checks of the files. */
-function mayLoseLog({ cluster: { machines } }: Clients, machine: Machine): boolean {
+function mayLoseLog({ cluster: { machines } }: AnyClients, machine: Machine): boolean {
   const damaged = machines.filter((each) => each.isDamaged || each === machine);
   return damaged.length <= machines.length / 2;
 }
 
 /** Isolates a member until it probably needs a snapshot. */
-async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
+async function lag({ cluster }: AnyClients, { site }: Machine): Promise<void> {
   cluster.network.isolated.add(memberAt(site));
   await sleep(random().integer(3_000, 4_000));
   cluster.network.isolated.delete(memberAt(site));
@@ -147,7 +148,7 @@ async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
 
 /** Lets a member lag, and causes damage so shortly before it returns that nobody has repaired it. */
 async function comeBackAfter(
-  clients: Clients,
+  clients: AnyClients,
   machine: Machine,
   damage: () => void,
 ): Promise<void> {
@@ -162,7 +163,7 @@ async function comeBackAfter(
 }
 
 /** Waits until the member fetches files, and then causes a fault there or at the leader. */
-async function interruptFetch(clients: Clients, machine: Machine): Promise<void> {
+async function interruptFetch(clients: AnyClients, machine: Machine): Promise<void> {
   // Otherwise the few files would arrive at once.
   const { extraDelayMs } = clients.cluster.network;
   extraDelayMs.set(memberAt(machine.site), 30);
@@ -196,12 +197,12 @@ function waitForWrite({ disk }: Machine, ending: string, msMax = 2_000): Promise
   });
 }
 
-export function findLeader({ cluster: { machines, chain } }: Clients): Machine | undefined {
+export function findLeader({ cluster: { machines, chain } }: AnyClients): Machine | undefined {
   return machines.find(({ site }) => memberAt(site) === chain.ledger.leader);
 }
 
 /** Restarts the members one by one with the newest release. */
-export async function upgrade(clients: Clients, withinMs: number): Promise<void> {
+export async function upgrade(clients: AnyClients, withinMs: number): Promise<void> {
   await sleep(random().integer(withinMs >> 2, withinMs - 2_000));
   for (const machine of clients.cluster.machines) {
     note(() => `${letterAt(machine.site)} is updated`);
@@ -213,7 +214,7 @@ export async function upgrade(clients: Clients, withinMs: number): Promise<void>
 /** The number of faults in each cluster that are not repaired yet. */
 const activeFaults = new WeakMap<Cluster, number>();
 
-async function trackFault({ cluster }: Clients, repaired: Promise<void>): Promise<void> {
+async function trackFault({ cluster }: AnyClients, repaired: Promise<void>): Promise<void> {
   activeFaults.set(cluster, (activeFaults.get(cluster) ?? 0) + 1);
   cluster.calmSinceMs = Number.POSITIVE_INFINITY;
   await repaired;
@@ -223,7 +224,7 @@ async function trackFault({ cluster }: Clients, repaired: Promise<void>): Promis
 
 /** Causes faults for `faultsMs`, half of them at the leader. Resolves when all are repaired. */
 export async function causeFaults(
-  clients: Clients,
+  clients: AnyClients,
   { faultsMs, hasDamagedTransfers }: Scenario,
 ): Promise<void> {
   const { machines } = clients.cluster;
@@ -265,8 +266,8 @@ type RestartOptions = {
   readonly damage?: (machine: Machine) => void;
 };
 
-async function restart(
-  clients: Clients,
+export async function restart(
+  clients: AnyClients,
   machines: readonly Machine[],
   { isPowerFailure, damaged = [], damage = flipJournalBit }: RestartOptions,
 ): Promise<void> {
@@ -275,7 +276,7 @@ async function restart(
   const starts = machines.map(async (machine) => {
     await sleep(random().integer(10, 1_500));
     clients.cluster.start(machine);
-    void pollRestarted(clients, machine);
+    clients.onRestart(machine);
   });
   await Promise.all(starts);
 }

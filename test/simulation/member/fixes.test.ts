@@ -1,14 +1,17 @@
 import { describe, expect, test } from "vitest";
 import { fixes } from "./fixes.ts";
 import { type Run, runSeeds } from "./runs.ts";
+import { tenantsEvery } from "./scenario.ts";
 
 describe("the simulation finds a violation when this rule is removed", () => {
   test.each(fixes)(
     "the simulation finds a violation without the rule: $name",
-    async ({ name, protects }) => {
+    async ({ name, protects, needsTenants }) => {
       const isFound = ({ violation }: Run) => violation?.invariant === protects;
+      const stride = needsTenants ? tenantsEvery : 1;
       const runs = await runSeeds({
-        first: 1,
+        first: stride,
+        stride,
         count: 300,
         workerCount: 1,
         without: name,

@@ -1,5 +1,6 @@
 /** Faults that releases have had, as edits that bring them back. The simulation must find each of them. */
 import type { Edit } from "../rules/rule.ts";
+import { guardsHold, nothingLeaks, ownersAreApart, threeGuesses } from "./tenants/invariants.ts";
 
 export type Fix = {
   /** The rule that the fix keeps. */
@@ -8,6 +9,8 @@ export type Fix = {
   readonly edits: readonly Edit[];
   /** The invariant that breaks without it. */
   readonly protects: string;
+  /** Only runs with tenants can find the fault. */
+  readonly needsTenants?: true;
 };
 
 export const fixes: readonly Fix[] = [
@@ -152,6 +155,85 @@ export const fixes: readonly Fix[] = [
         file: "storage/storeFiles/retention.ts",
         find: "[durable, ...kept,",
         replace: "[...kept,",
+      },
+    ],
+  },
+  {
+    name: "a member that lacks a private service still seals its timers",
+    protects: nothingLeaks,
+    needsTenants: true,
+    edits: [
+      {
+        file: "runtime/backup/privateRecords.ts",
+        find: "known.get(name)?.isPrivate !== false",
+        replace: "declareProtection(services).get(name)?.isPrivate === true",
+      },
+    ],
+  },
+  {
+    name: "a leader that lacks a service still guards its tables",
+    protects: guardsHold,
+    needsTenants: true,
+    edits: [
+      {
+        file: "stateMachine/owners/protection.ts",
+        find: "[...services.values()]",
+        replace: "[...declared.values()]",
+      },
+    ],
+  },
+  {
+    name: "an app cannot fill the store",
+    protects: ownersAreApart,
+    needsTenants: true,
+    edits: [
+      {
+        file: "stateMachine/owners/shares.ts",
+        find: "if (addedBytes <= 0) return;",
+        replace:
+          'if (addedBytes <= 0) return;\nif (owner.startsWith("apps/") && !isFull(context.store, context.quota)) return;',
+      },
+    ],
+  },
+  {
+    name: "the effects of a dead webhook cannot fill the store",
+    protects: ownersAreApart,
+    needsTenants: true,
+    edits: [
+      {
+        file: "framework/charging.ts",
+        find: "const { space, key, value } = write;",
+        replace:
+          'const { space, key, value } = write;\nif (key.startsWith("service/effect/")) continue;',
+      },
+    ],
+  },
+  {
+    name: "a private service's call is committed before it runs",
+    protects: threeGuesses,
+    needsTenants: true,
+    edits: [
+      {
+        file: "runtime/memberStore.ts",
+        find: "queuesCalls: true",
+        replace: "queuesCalls: false",
+      },
+    ],
+  },
+  {
+    name: "a private service's call is refused for lack of space only before it runs",
+    protects: threeGuesses,
+    needsTenants: true,
+    edits: [
+      {
+        file: "framework/charging.ts",
+        find: "if (liveBytes >= bytesMax) throw createShareError(transaction, tenant);",
+        replace: "if (liveBytes >= bytesMax) return null;",
+      },
+      {
+        file: "framework/command.ts",
+        find: "const isPublic = !hasPrivateFields(service);",
+        replace: "const isPublic = true;",
       },
     ],
   },

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { readWholeNumber, seed } from "../../support/seed.ts";
 import { commonEvents } from "./coverage.ts";
 import { describeFailure, describeRuns, type Run, runSeeds } from "./runs.ts";
+import { tenantsEvery } from "./scenario.ts";
 
 const count = readWholeNumber("MEMBER_SEEDS", 100);
 
@@ -16,12 +17,24 @@ test(`fully simulated nodes respond like etcd in ${count} random fault runs`, as
   expect(runs.flatMap(({ covered }) => covered)).toEqual(expect.arrayContaining([...commonEvents]));
 });
 
-test("a seed gives the same run, whichever seeds the process has run before", async () => {
-  const [, second] = await runSeeds({ first: 1, count: 2, workerCount: 1, keepsTrace: true });
-  const [alone] = await runSeeds({ first: 2, count: 1, keepsTrace: true });
-  expect(alone?.trace.length).toBeGreaterThan(100);
-  expect(alone).toEqual(second);
-});
+test.each([
+  ["etcd's clients", 1],
+  ["tenants", tenantsEvery],
+])(
+  "a seed gives the same run with %s, whichever seeds the process has run before",
+  async (_kind, stride) => {
+    const [, second] = await runSeeds({
+      first: stride,
+      stride,
+      count: 2,
+      workerCount: 1,
+      keepsTrace: true,
+    });
+    const [alone] = await runSeeds({ first: 2 * stride, count: 1, keepsTrace: true });
+    expect(alone?.trace.length).toBeGreaterThan(100);
+    expect(alone).toEqual(second);
+  },
+);
 
 test("the model of etcd imports nothing outside its own folder", () => {
   const imported = ["api.ts", "etcdModel.ts"].flatMap((name) => {

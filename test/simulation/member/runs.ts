@@ -22,6 +22,8 @@ export type Run = {
 export type RunOptions = {
   readonly first: number;
   readonly count: number;
+  /** The distance between two seeds; by default 1. */
+  readonly stride?: number;
   readonly keepsTrace?: boolean;
   /** The name of a fix to take out of the code: see fixes.ts. */
   readonly without?: string;
@@ -39,12 +41,17 @@ export type Task = Pick<RunOptions, "first" | "keepsTrace" | "without"> & {
 
 /** @throws Error if a worker fails; its own message goes to standard error */
 export async function runSeeds(options: RunOptions): Promise<readonly Run[]> {
-  const { first, count, isEnough } = options;
-  const step = Math.min(options.workerCount ?? availableParallelism(), count);
+  const { first, count, stride = 1, isEnough } = options;
+  const workerCount = Math.min(options.workerCount ?? availableParallelism(), count);
   const runs: Run[] = [];
   let isOver = false;
-  const workers = Array.from({ length: step }, (_, nth) => {
-    const task: Task = { ...options, first: first + nth, last: first + count - 1, step };
+  const workers = Array.from({ length: workerCount }, (_, nth) => {
+    const task: Task = {
+      ...options,
+      first: first + nth * stride,
+      last: first + (count - 1) * stride,
+      step: workerCount * stride,
+    };
     return fork(new URL("worker.ts", import.meta.url), [JSON.stringify(task)], {
       execArgv: searchFlags,
       env: { ...process.env, ...compileCacheEnvironment },

@@ -24,10 +24,17 @@ export type Scenario = {
   readonly hasSmallDisks: boolean;
   /** Most faults damage values while a member lags, and the log is so short that it then needs a snapshot. */
   readonly hasDamagedTransfers: boolean;
-  /** The members begin with cluster version 2, and are updated one by one during the faults. */
-  readonly isUpgraded: boolean;
+  /** The members begin with this cluster version, and are updated one by one during the faults; null for no update. */
+  readonly upgradedFrom: number | null;
   readonly protocol: Partial<Setup>;
 };
+
+/** The multiples of this number are the seeds of runs with tenants. */
+export const tenantsEvery = 5;
+
+export function hasTenants(seed: number): boolean {
+  return seed % tenantsEvery === 0;
+}
 
 export function drawScenario(random: Random): Scenario {
   const memberCount = random.pick([1, 3, 3, 3, 3, 3, 3, 5]);
@@ -49,7 +56,7 @@ export function drawScenario(random: Random): Scenario {
     faultsMs: random.integer(8_000, 16_000),
     hasOneBadDisk,
     hasSmallDisks,
-    isUpgraded: !hasSmallDisks && !hasOneBadDisk && random.chance(0.25),
+    upgradedFrom: !hasSmallDisks && !hasOneBadDisk && random.chance(0.25) ? 2 : null,
     protocol: {
       heartbeatMs: 150,
       suspectAfterMs: random.pick([600, 1_000]),

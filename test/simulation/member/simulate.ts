@@ -2,12 +2,12 @@
  * One run of the simulation of whole members: see ../README.md. Import this only after `installSimulatedSystem`.
  *
  * `system/` is the operating system: time, timers and files. `cluster/` starts the node's real code on it, with a
- * network and a chain. `clients/` call etcd's API, and `oracle/` compares each response with `model/`.
+ * network and a chain. `clients/` call etcd's API, and `oracle/` compares each response with `model/`. Some runs
+ * have `tenants/` in their place.
  */
-import { letterAt } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
 import { outlastBadDisk } from "./badDisk.ts";
-import { type Clients, call, connect, isResult } from "./clients/client.ts";
+import { type Clients, call, isResult } from "./clients/client.ts";
 import { watchForAWhile } from "./clients/watcher.ts";
 import {
   allKeys,
@@ -18,23 +18,25 @@ import {
   holdLease,
   hotKeys,
   listWhileCompacting,
+  pollRestarted,
   putColdKey,
   type Workload,
 } from "./clients/workloads.ts";
 import { startCluster } from "./cluster/cluster.ts";
-import type { Machine } from "./cluster/machine.ts";
 import { takeCovered } from "./coverage.ts";
 import { requireEventually } from "./eventually.ts";
 import { causeFaults, upgrade } from "./faults.ts";
+import { requireRecovery, requireStart } from "./health.ts";
 import { checkLeasesInOutages } from "./leaseOutage.ts";
 import { findMissingValues, findWaste } from "./oracle/fileChecks.ts";
 import { Oracle } from "./oracle/oracle.ts";
 import { WatchCheck } from "./oracle/watchCheck.ts";
 import { createWitness } from "./oracle/witness.ts";
 import type { Run } from "./runs.ts";
-import { drawScenario } from "./scenario.ts";
+import { drawScenario, hasTenants } from "./scenario.ts";
 import { fillSmallDisks } from "./smallDisks.ts";
-import { note, nowMs, outside, post, random, runSimulated, sleep } from "./system/scheduler.ts";
+import { note, nowMs, random, runSimulated, sleep } from "./system/scheduler.ts";
+import { playTenants } from "./tenants/playTenants.ts";
 
 export async function simulate(seed: number, keepsTrace: boolean): Promise<Run> {
   // Refused calls create many errors, and their stacks take time.
@@ -43,9 +45,11 @@ export async function simulate(seed: number, keepsTrace: boolean): Promise<Run> 
   const totals = { calls: 0, restarts: 0, mandates: 0, simulatedMs: 0, waitsForOperator: false };
   try {
     await runSimulated({ seed, lines: keepsTrace ? trace : null }, async () => {
-      const { clients, waitsForOperator } = await play();
-      const { machines, chain } = clients.cluster;
-      totals.calls = clients.oracle.callCount();
+      const { cluster, callCount, waitsForOperator } = await (hasTenants(seed)
+        ? playTenants()
+        : play());
+      const { machines, chain } = cluster;
+      totals.calls = callCount;
       totals.restarts = machines.reduce((sum, { boots }) => sum + boots - 1, 0);
       totals.mandates = chain.ledger.mandate;
       totals.simulatedMs = nowMs();
@@ -61,7 +65,7 @@ export async function simulate(seed: number, keepsTrace: boolean): Promise<Run> 
   }
 }
 
-async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> {
+async function play() {
   const scenario = drawScenario(random());
   note(() => JSON.stringify(scenario));
   const oracle: Oracle = new Oracle({
@@ -72,8 +76,14 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
     scenario,
     createWitness((committed) => oracle.commit(committed)),
   );
-  const clients: Clients = { cluster, oracle, revision: 1, isOver: false };
-  await requireEventually("the cluster starts", () => findUnhealthy(clients));
+  const clients: Clients = {
+    cluster,
+    oracle,
+    revision: 1,
+    isOver: false,
+    onRestart: (machine) => void pollRestarted(clients, machine),
+  };
+  await requireStart(cluster);
 
   const workloads = [contend, contend, listWhileCompacting, holdLease, holdLease, putColdKey];
   if (scenario.quotaBytes < Number.POSITIVE_INFINITY) workloads.push(fillAndEmpty);
@@ -82,7 +92,7 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
   const watches = [allKeys, hotKeys].map((keys) => new WatchCheck(oracle, keys));
   for (const watch of watches) void keepWatching(clients, watch);
   await sleep(random().integer(500, 3_000));
-  const upgraded = scenario.isUpgraded ? upgrade(clients, scenario.faultsMs) : null;
+  const upgraded = scenario.upgradedFrom === null ? null : upgrade(clients, scenario.faultsMs);
   if (scenario.hasOneBadDisk) await outlastBadDisk(clients);
   else if (scenario.hasSmallDisks) await fillSmallDisks(clients);
   else await causeFaults(clients, scenario);
@@ -90,17 +100,12 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
   clients.isOver = true;
   await Promise.all(working);
 
-  note(() => "everything is repaired");
-  let waitsForOperator = false;
-  await requireEventually("the cluster recovers", async () => {
-    const problem = await findUnhealthy(clients);
-    waitsForOperator = problem !== null && mayWaitForOperator(clients, problem);
-    return waitsForOperator ? null : problem;
-  });
-  if (waitsForOperator) return { clients, waitsForOperator };
-  await checkRecovered(clients, watches);
-  if (scenario.memberCount > 1 && random().chance(0.4)) await checkLeasesInOutages(clients);
-  return { clients, waitsForOperator };
+  const { waitsForOperator } = await requireRecovery(cluster);
+  if (!waitsForOperator) {
+    await checkRecovered(clients, watches);
+    if (scenario.memberCount > 1 && random().chance(0.4)) await checkLeasesInOutages(clients);
+  }
+  return { cluster, callCount: oracle.callCount(), waitsForOperator };
 }
 
 async function repeat(clients: Clients, workload: Workload): Promise<void> {
@@ -152,35 +157,5 @@ async function forgetAllValues(clients: Clients): Promise<void> {
     outcomes.push(await call(clients, { ...createPut(clients, "hot/0"), isBlind: true }));
     outcomes.push(await call(clients, { kind: "compact", revision: clients.revision }));
     return outcomes.every(isResult) ? null : JSON.stringify(outcomes);
-  });
-}
-
-/** A cold start must wait if the disks that are damaged may have been a quorum. */
-function mayWaitForOperator({ cluster }: Clients, problem: string): boolean {
-  const damaged = cluster.machines.filter(({ isDamaged }) => isDamaged);
-  return damaged.length > cluster.machines.length / 2 && problem.includes("operator");
-}
-
-/** @returns the members that are not healthy, with their reasons; null if there are none */
-async function findUnhealthy({ cluster }: Clients): Promise<string | null> {
-  const problems = await Promise.all(cluster.machines.map(checkHealth));
-  return problems.filter((problem) => problem !== null).join("; ") || null;
-}
-
-function checkHealth(machine: Machine): Promise<string | null> {
-  return new Promise((resolve) => {
-    let problem: string | null = "no response";
-    const connection = connect(machine, null, () =>
-      resolve(problem === null ? null : `${letterAt(machine.site)}: ${problem}`),
-    );
-    connection.send(({ service }) => {
-      const health = service.health();
-      connection.reply(() => {
-        problem = health.ok ? null : health.reason;
-        machine.isDamaged &&= !health.ok;
-        connection.close();
-      });
-    });
-    post(outside, 1_000, connection.close);
   });
 }

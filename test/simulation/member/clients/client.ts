@@ -15,6 +15,7 @@ export type Clients = {
   revision: number;
   /** Workloads end once this is set. */
   isOver: boolean;
+  onRestart(machine: Machine): void;
 };
 
 export type Connection = {
@@ -60,7 +61,7 @@ export function connect(
 
 const connectionClosed = new Error("the client has closed its connection");
 
-export function pickMachine({ cluster }: Clients): Machine {
+export function pickMachine({ cluster }: Pick<Clients, "cluster">): Machine {
   return random().pick(cluster.machines);
 }
 

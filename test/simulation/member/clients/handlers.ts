@@ -41,11 +41,19 @@ export function describeError(error: unknown): Outcome {
   throw error;
 }
 
+export async function runMethod<Response>(
+  call: Call,
+  name: string,
+  fields: object,
+): Promise<Response> {
+  const method = calls[`etcdserverpb.${name}`];
+  if (method === undefined) throw new Error(`etcd's API has no ${name}`);
+  return (await method.run(call, create(method.request, fields))) as Response;
+}
+
 async function dispatch(call: Call, request: Request): Promise<Outcome> {
   async function run<Response extends Headed>(name: string, fields: object) {
-    const method = calls[`etcdserverpb.${name}`];
-    if (method === undefined) throw new Error(`etcd's API has no ${name}`);
-    const response = (await method.run(call, create(method.request, fields))) as Response;
+    const response = await runMethod<Response>(call, name, fields);
     return { response, revision: response.header?.revision ?? 0 };
   }
 
@@ -85,7 +93,7 @@ async function dispatch(call: Call, request: Request): Promise<Outcome> {
   return { revision, ttl: grantedTTL, leasedKeys: [...keys], remainingSeconds: TTL };
 }
 
-function openStream<Response>(
+export function openStream<Response>(
   name: string,
   call: Call,
   responses: { send(response: Response): boolean; end(error?: unknown): void },

@@ -3,7 +3,12 @@ import { hash } from "node:crypto";
 import { reverted, unreachable } from "../../../../node/src/chain/errors.ts";
 import { type Boot, type MemberId, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Member } from "../../../../node/src/consensus/state/roster.ts";
-import type { Chain, ChainView, MemberRecord } from "../../../../node/src/runtime/ports.ts";
+import type {
+  Chain,
+  ChainView,
+  MemberRecord,
+  WorkloadRole,
+} from "../../../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { type Call, emptyLedger, type Ledger, toContractView } from "../../contract/ledger.ts";
 import {
@@ -20,17 +25,21 @@ import { epochMs } from "../system/timers.ts";
 
 export type SimulatedChain = {
   ledger: Ledger;
+  readonly workloads: readonly WorkloadRole[];
   /** No endpoint responds. */
   isDown: boolean;
 };
 
 /** @param boots the members' first processes, in the order of their sites. Each member's slot is its site. */
-export function createChain(boots: readonly Boot[]): SimulatedChain {
+export function createChain(
+  boots: readonly Boot[],
+  workloads: readonly WorkloadRole[],
+): SimulatedChain {
   let ledger = emptyLedger(boots.length, sha256Chain);
   for (const { member, bootKey } of boots) {
     ledger = register({ id: member, bootKey }, sha256Chain)(ledger, epochMs) ?? ledger;
   }
-  return { ledger, isDown: false };
+  return { ledger, workloads, isDown: false };
 }
 
 export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
@@ -50,7 +59,7 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
   return {
     chainId: 1,
     contract: memberAt(99),
-    read: () => callEndpoint(chain, random().integer(1, 30), () => describeLedger(chain.ledger)),
+    read: () => callEndpoint(chain, random().integer(1, 30), () => describeChain(chain)),
     readColdStartPermit: async () => [],
     readExcusedFormerMembers: async () => [],
     canPayForColdStart: () => true,
@@ -105,14 +114,14 @@ function callEndpoint<Result>(chain: SimulatedChain, delayMs: number, call: () =
   });
 }
 
-function describeLedger(ledger: Ledger): ChainView {
+function describeChain({ ledger, workloads }: SimulatedChain): ChainView {
   const seconds = Math.floor(nowMs() / 1_000);
   return {
     view: toContractView(ledger, true),
     members: ledger.roster.members.map(describeMember),
     pending: [],
     owner: memberAt(98),
-    workloads: [],
+    workloads,
     block: {
       number: BigInt(seconds),
       hash: `0x${seconds}`,

@@ -21,6 +21,7 @@ import {
 } from "../system/scheduler.ts";
 import { createChain, type SimulatedChain } from "./chain.ts";
 import { createFileObserver } from "./fileObserver.ts";
+import { type Hosting, noHosting } from "./hosting.ts";
 import type { Machine, Running } from "./machine.ts";
 import { createNetwork, type Network } from "./network.ts";
 import { startNode } from "./node.ts";
@@ -39,7 +40,11 @@ export type Cluster = {
 };
 
 /** @param onMember called in each new process, before its member gets its first input */
-export function startCluster(scenario: Scenario, onMember: (member: Member) => void): Cluster {
+export function startCluster(
+  scenario: Scenario,
+  onMember: (member: Member) => void,
+  hosting: Hosting = noHosting,
+): Cluster {
   const contents = new Map<string, string>();
   const machines = Array.from({ length: scenario.memberCount }, (_, site): Machine => {
     return {
@@ -53,10 +58,13 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
       mayLackValues: false,
       hadDamagedIndex: false,
       fetchingBoot: null,
-      clusterVersionMax: scenario.isUpgraded ? 2 : newestVersion,
+      clusterVersionMax: scenario.upgradedFrom ?? newestVersion,
     };
   });
-  const chain = createChain(machines.map(({ site }) => nameBoot(site, 1)));
+  const chain = createChain(
+    machines.map(({ site }) => nameBoot(site, 1)),
+    hosting.workloads,
+  );
   const network = createNetwork(scenario.latencyMs);
 
   function start(machine: Machine): void {
@@ -86,6 +94,7 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
       const boot = nameBoot(site, boots);
       running.node = startNode({
         scenario,
+        hosting,
         boot,
         isFirst: boots === 1,
         chain,

@@ -1,3 +1,5 @@
+import type { AnyService } from "../../../../node/src/framework/anyService.ts";
+import type { Backups } from "../../../../node/src/runtime/backup/backups.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import type { Copies } from "../oracle/copies.ts";
@@ -36,6 +38,9 @@ export type Running = {
 
 export type Node = {
   readonly service: NodeApi;
+  readonly backups: Backups;
+  /** The services that this process was started with. */
+  readonly services: readonly AnyService[];
   /** Hands over and closes the journal, as after SIGTERM. */
   stop(): Promise<void>;
 };

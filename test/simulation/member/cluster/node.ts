@@ -5,6 +5,9 @@ import { readConfig } from "../../../../node/src/config/config.ts";
 import { protocolSettings } from "../../../../node/src/config/protocol.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
+import { describeFormats } from "../../../../node/src/framework/formats.ts";
+import { createBackups } from "../../../../node/src/runtime/backup/backups.ts";
+import type { PrivateSeal } from "../../../../node/src/runtime/backup/privateSeal.ts";
 import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
 import { isStable } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import {
@@ -12,6 +15,7 @@ import {
   createClockMonitor,
   fetchMemberTimes,
 } from "../../../../node/src/runtime/clock/clockMonitor.ts";
+import type { SharedWallet } from "../../../../node/src/runtime/hosting/sharedWallet.ts";
 import {
   type ClientWork,
   clientWork,
@@ -39,11 +43,13 @@ import {
   sign,
 } from "./chain.ts";
 import type { FileObserver } from "./fileObserver.ts";
+import type { Hosting } from "./hosting.ts";
 import type { Node } from "./machine.ts";
 import type { Network } from "./network.ts";
 
 export type NodeOptions = {
   readonly scenario: Scenario;
+  readonly hosting: Hosting;
   readonly boot: Boot;
   /** Whether the genesis lists this boot. */
   readonly isFirst: boolean;
@@ -58,6 +64,20 @@ export type NodeOptions = {
 
 const ignore = () => undefined;
 const notModelled = () => Promise.reject(new Error("the simulation has no enclave"));
+
+/** The report on effects lists each service's wallet. */
+const unreachableWallet: SharedWallet = {
+  address: "",
+  chain: null,
+  readAccount: notModelled,
+  sign: notModelled,
+  raiseFee: notModelled,
+  signEmpty: notModelled,
+  isConfirmed: notModelled,
+  send: notModelled,
+  hasSigned: () => false,
+  sendBalance: notModelled,
+};
 
 export function startNode(options: NodeOptions): Node {
   const { bootKey } = options.boot;
@@ -80,13 +100,24 @@ export function startNode(options: NodeOptions): Node {
     count: ignore,
     loopDelayMs: () => null,
   });
-  const joining = join(options, nodeState).catch((error: unknown) => {
+  const services = options.hosting.chooseServices();
+  const privateSeal = createSeal(options.hosting);
+  const joining = join(options, nodeState, services).catch((error: unknown) => {
     if (!(error instanceof StorageError)) throw error;
     options.onHalt(1, error.message);
     return null;
   });
   return {
     service,
+    services,
+    backups: createBackups({
+      service,
+      nodeState,
+      services,
+      recipients: [],
+      privateSeal,
+      sha256: sha256Bytes,
+    }),
     async stop() {
       nodeState.stopping = true;
       const joined = await joining;
@@ -99,8 +130,13 @@ export function startNode(options: NodeOptions): Node {
   };
 }
 
-async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeState>) {
-  const { scenario, boot, observer, onHalt } = options;
+async function join(
+  options: NodeOptions,
+  nodeState: ReturnType<typeof newNodeState>,
+  services: Node["services"],
+) {
+  const { scenario, hosting, boot, observer, onHalt } = options;
+  const log = createLog(hosting);
   const journal = await openJournal({
     directory: dataDirectory,
     digest: sha256Chain,
@@ -128,8 +164,14 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     recoverCheckpointSigner: recoverSigner,
     sha256: sha256Bytes,
     makeSalt: () => toBytes(randomBytes(16).toString("latin1")),
-    rootPassword: null,
-    services: [],
+    rootPassword: hosting.rootPassword,
+    services,
+    ...(hosting.comparesFormats && {
+      formats: {
+        own: describeFormats(services),
+        earlier: { identify: notModelled, readLast: () => [] },
+      },
+    }),
     aliases: [],
     url: "",
     secrets: {
@@ -137,9 +179,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
       former: async () => [],
     },
     sealKeys: { current: () => Buffer.alloc(32, 0x5e), accepted: () => [Buffer.alloc(32, 0x5e)] },
-    shareWallet() {
-      throw new Error("the simulation has no wallets");
-    },
+    shareWallet: async () => unreachableWallet,
     quotaBytes: scenario.quotaBytes,
     diskQuotaBytes: scenario.diskQuotaBytes,
     snapshotEvery: scenario.snapshotEvery,
@@ -202,19 +242,39 @@ function createSetup({ scenario, boot, clusterVersionMax }: NodeOptions): Setup 
   };
 }
 
-function writeLine(fields: object, sentence: string): void {
-  const show = (_name: string, value: unknown) => (value instanceof Error ? value.message : value);
-  note(() => `${sentence} ${JSON.stringify(fields, show)}`);
+/** A node's log goes into the trace. */
+function createLog({ onLog }: Hosting): Log {
+  function writeLine(fields: object, sentence: string): void {
+    const show = (_name: string, value: unknown) =>
+      value instanceof Error ? value.message : value;
+    note(() => `${sentence} ${JSON.stringify(fields, show)}`);
+    onLog(fields, sentence);
+  }
+
+  const log: Log = {
+    debug: onLog,
+    info: writeLine,
+    warn: writeLine,
+    error: writeLine,
+    child: () => log,
+  };
+  return log;
 }
 
-/** A node's log goes into the trace. */
-const log: Log = {
-  debug: ignore,
-  info: writeLine,
-  warn: writeLine,
-  error: writeLine,
-  child: () => log,
-};
+/** The real seal uses WebCrypto, whose threads the seed does not control. This one turns all that it gets into zeros. */
+function createSeal({ onSeal }: Hosting): PrivateSeal {
+  async function encrypt(records: Uint8Array): Promise<Uint8Array> {
+    onSeal(records);
+    return new Uint8Array(records.length);
+  }
+
+  return {
+    createSealer: async () => ({ seal: { recipients: [], signer: "", signature: "" }, encrypt }),
+    readKeys: notModelled,
+    findObstacle: notModelled,
+    decrypt: notModelled,
+  };
+}
 
 const workByProcess = new WeakMap<Process, ClientWork>();
 

@@ -75,6 +75,12 @@ export type Limits = {
   readonly listDisks: () => readonly { readonly nearlyFullMs: number; readonly smallMs: number }[];
 };
 
+/** Whether the members with room were no majority, at any time from `sinceMs` on. */
+export function areDisksFull(disks: ReturnType<Limits["listDisks"]>, sinceMs = nowMs()): boolean {
+  const full = disks.filter(({ nearlyFullMs }) => sinceMs - nearlyFullMs < roomAgeMsMax);
+  return 2 * full.length >= disks.length;
+}
+
 export class Oracle {
   readonly model = new EtcdModel();
   readonly #limits: Limits;
@@ -202,13 +208,6 @@ export class Oracle {
     return !isRefused && operations.some(({ kind }) => kind === "put");
   }
 
-  /** Whether the members with room were no majority. */
-  #areDisksFull(): boolean {
-    const disks = this.#limits.listDisks();
-    const full = disks.filter(({ nearlyFullMs }) => nowMs() - nearlyFullMs < roomAgeMsMax);
-    return 2 * full.length >= disks.length;
-  }
-
   /** Whether history may be compacted to keep the disks from filling. An idle leader checks them every five seconds. */
   #areDisksSmall(): boolean {
     const disks = this.#limits.listDisks();
@@ -230,8 +229,13 @@ export class Oracle {
     }
     const isOverDiskQuota = fileBytes > this.#limits.diskQuotaBytes;
     if (isOverDiskQuota) cover("disk quota reached");
-    if (this.#areDisksFull()) cover("disks nearly full");
-    if (bytes > this.#limits.quotaBytes || isOverDiskQuota || this.#areDisksFull()) return;
+    if (areDisksFull(this.#limits.listDisks())) cover("disks nearly full");
+    if (
+      bytes > this.#limits.quotaBytes ||
+      isOverDiskQuota ||
+      areDisksFull(this.#limits.listDisks())
+    )
+      return;
     const detail = `${describeCall(call)} wrote nothing, with ${held.length} keys in the store`;
     throw new Violation("only a full store refuses a put", detail);
   }

@@ -18,6 +18,8 @@ export type Committed = {
   readonly index: number;
   /** The number of the client's call, which it gives as its user name; null for the cluster's own entries. */
   readonly call: number | null;
+  /** Null if no command made the entry. */
+  readonly request: Request | null;
   readonly changesKeys: boolean;
   /** Whether it puts or deletes anything, including the cluster's own keys. */
   readonly hasWrites: boolean;
@@ -77,6 +79,7 @@ function describeEntry({ index, body }: Entry, request: Request | null): Committ
   return {
     index,
     call: request?.caller ? Number(request.caller) : null,
+    request,
     changesKeys: writes.some((write) => "space" in write && write.space === "data"),
     hasWrites: writes.some((write) => "space" in write),
     expiredLease: isExpiry

@@ -62,6 +62,8 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "stateMachine/stateMachine.ts": { notedAtOnce: 8 },
   "stateMachine/etcd/range.ts": { keysAtOnce: 16 },
   "stateMachine/etcd/leases.ts": { revokedAtOnce: 2 },
+  // All processes share the count of copies, and one that is killed never subtracts its own.
+  "http/etcd/snapshot.ts": { copiesMax: Number.POSITIVE_INFINITY },
   "http/etcd/changeFeed.ts": { pendingChangesMax: 4, workPerStep: 8 },
   "http/etcd/watchEvents.ts": { changesPerStep: 8, eventsMax: 20 },
   "http/etcd/watchProgress.ts": { progressMs: 2_000 },

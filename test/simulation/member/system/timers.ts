@@ -66,6 +66,7 @@ export function replaceGlobals(): void {
     return nowMs() - startedMs;
   };
   Date.now = () => Math.floor(epochMs + nowMs() + currentProcess().wallClock.errorMs);
+  process.threadCpuUsage = () => ({ user: nowMs() * 1_000, system: 0 });
   Math.random = () => random().float();
   AbortSignal.timeout = (delayMs) => {
     const controller = new AbortController();
