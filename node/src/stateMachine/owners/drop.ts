@@ -63,6 +63,7 @@ const effectPrefix = "service/effect/";
 const prefixesByScope: Readonly<Record<DropScope, readonly string[]>> = {
   timers: ["service/timer/"],
   effects: [effectPrefix],
+  calls: ["private/call/"],
   all: ["private/call/", "private/lease/", effectPrefix, "service/timer/"],
 };
 /** Internal keys deleted per round, which takes a few milliseconds. One large lease may exceed it. */

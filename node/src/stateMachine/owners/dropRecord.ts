@@ -4,7 +4,7 @@ import { EtcdError } from "../etcd/errors.ts";
 import type { Lookup } from "../etcd/rights.ts";
 import type { Tenant } from "./rowKinds.ts";
 
-export const dropScopes = ["timers", "effects", "all"] as const;
+export const dropScopes = ["timers", "effects", "calls", "all"] as const;
 export type DropScope = (typeof dropScopes)[number];
 
 export type DropRecord = {

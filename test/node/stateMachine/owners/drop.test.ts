@@ -3,7 +3,7 @@ import { toRequest } from "../../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { dropService } from "../../../../node/src/stateMachine/owners/drop.ts";
 import { app, appOwner, otherApp, prefix, put } from "../../../support/privateState.ts";
-import { createTenants, fill, filler, restart } from "./tenants.ts";
+import { createTenants, fill, filler, restart, toCall } from "./tenants.ts";
 
 const [hook, vault] = ["services/dead-hook", "services/pin-vault"];
 const order = { text: filler };
@@ -57,7 +57,7 @@ test("an app's keys and leases are dropped only with a permit, and each permit w
   await expect(cluster.drop(appOwner, "all")).rejects.toThrow("--number 2");
 });
 
-test.each(["timers", "effects", "all"])(
+test.each(["timers", "effects", "calls", "all"])(
   "a private service needs a permit for the scope %s, also without its code",
   async (scope) => {
     const cluster = createTenants();
@@ -107,4 +107,14 @@ test("a private service cannot fill the store through another owner's table", as
   const cluster = createTenants({ services: [shop] });
   expect(await fill(() => cluster.call("POST /orders"))).toContain("services/shared has reached");
   await expect(cluster.ask("kv/put", put("k", filler))).resolves.toBeDefined();
+});
+
+test("queued calls can be dropped without the service's rows", async () => {
+  const cluster = createTenants();
+  cluster.call("PUT /pins/:name", secret);
+  const rowBytes = cluster.usedBytes(vault);
+  cluster.commitEntry(toCall("DELETE /pins/:name"));
+  cluster.permits.push(`drop:calls:${vault}:1`);
+  await cluster.drop(vault, "calls");
+  expect([cluster.runQueued(), cluster.usedBytes(vault)]).toEqual([[], rowBytes]);
 });
