@@ -268,8 +268,14 @@ function requireRunnable({ service, tenant }: Hosted, { lookup, protection }: Tr
   throw new TemporaryRefusal(503, "drop.unfinished", { detail });
 }
 
-/** @throws Refusal if the service has no such call, or rejects its input */
+/** Throws if the service has no such call or report, or rejects its input */
 function requireValidInput({ service, host, findCommand }: Hosted, command: Command): void {
+  if (command[0] === "report") {
+    const declared = service.reports.get(command[1]);
+    if (declared === undefined)
+      throw new Error(`${service.name} has no report named ${command[1]}`);
+    host.runInServiceScope(service, () => declared.schema.parse(command[2]));
+  }
   if (command[0] !== "call") return;
   const [, route, , query, sentBody] = command;
   const { call, body } = findCommand(route, sentBody);
@@ -286,7 +292,7 @@ function requireStillValid(hosted: Hosted, command: Command): void {
   try {
     requireValidInput(hosted, command);
   } catch {
-    const detail = `the leader's release of ${hosted.service.name} cannot run a queued call of ${command[1]}: let a member lead that has the release which accepted it`;
+    const detail = `the leader's release of ${hosted.service.name} cannot run a queued call of ${command[1]}: let a member lead that has the release which accepted it, or ask root to drop the queued calls`;
     throw new TemporaryRefusal(503, "private.unavailable", { detail });
   }
 }

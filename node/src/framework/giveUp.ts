@@ -32,7 +32,7 @@ export function giveUpAsRoot(draft: Draft, service: AnyService, id: string): voi
   const duty = findDraftDuty(draft, "effect", id);
   if (duty?.service !== service.name) throw createUnknownEffectRefusal();
   if (service.effects.get(duty.name)?.options.mayGiveUp !== "root") {
-    const detail = `root may not give up ${service.name}'s effect ${duty.name}, because it is not declared with mayGiveUp: "root". Fund the wallet, or change the service`;
+    const detail = `root may not give up ${service.name}'s effect ${duty.name}, because it is not declared with mayGiveUp: "root". Fund the wallet, or change the service. To delete its effects that have signed no transaction, run \`dstack-cluster shares services/${service.name} --drop effects\``;
     refuse(409, "effect.protected", { detail });
   }
   draft.put("system", giveUpKey(id), toBytes("1"));
