@@ -2,7 +2,8 @@
 
 import { term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
-import { createHandlers, type Host } from "../../node/src/framework/command.ts";
+import { createHandlers } from "../../node/src/framework/command.ts";
+import type { Host } from "../../node/src/framework/commandTypes.ts";
 import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { StoreAccess } from "../../node/src/runtime/nodeApi.ts";
 import { measureStoreSize } from "../../node/src/runtime/state/replicated.ts";

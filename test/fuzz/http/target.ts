@@ -1,5 +1,5 @@
 /** The real server on a real socket, with its own store. */
-import type { Command } from "../../../node/src/framework/command.ts";
+import type { Command } from "../../../node/src/framework/commandTypes.ts";
 import { httpLimits, startHttp } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
 import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";

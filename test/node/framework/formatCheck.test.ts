@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import {
-  type Command,
   createHandlers,
   readResult,
   toCallCommand,
   toRequest,
 } from "../../../node/src/framework/command.ts";
+import type { Command } from "../../../node/src/framework/commandTypes.ts";
 import { listTimersDueBy } from "../../../node/src/framework/duties.ts";
 import { createFormatCheck, type OtherMember } from "../../../node/src/framework/formatCheck.ts";
 import { describeFormats, type Format } from "../../../node/src/framework/formats.ts";

@@ -8,7 +8,8 @@
 import { once } from "node:events";
 import type { Term } from "../../consensus/state/ids.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { type Host, toRequest } from "../../framework/command.ts";
+import { toRequest } from "../../framework/command.ts";
+import type { Host } from "../../framework/commandTypes.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import { requirePrivateCode } from "../../framework/privateTables.ts";
 import type { EffectContext, Mined } from "../../framework/service.ts";

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { describe } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import type { Host } from "../../framework/command.ts";
+import type { Host } from "../../framework/commandTypes.ts";
 import { concealError } from "../../framework/privateTables.ts";
 import { EtcdError, errors, isDenial } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";

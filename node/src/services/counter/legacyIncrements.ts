@@ -3,7 +3,8 @@
  * and the result were just a number. A client may retry such an increment after the upgrade.
  */
 
-import { type Command, toRequest } from "../../framework/command.ts";
+import { toRequest } from "../../framework/command.ts";
+import type { Command } from "../../framework/commandTypes.ts";
 import type { LegacyRecord } from "../../stateMachine/executeRequest.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";

@@ -1,0 +1,135 @@
+/** The checks before a service's command runs, or is queued (stateMachine/private/queuedCalls.ts). */
+import { isCharged } from "../stateMachine/anonymousShare.ts";
+import { ownersVersion, readClusterVersion } from "../stateMachine/clusterVersion.ts";
+import { EtcdError } from "../stateMachine/etcd/errors.ts";
+import { readDropRecord } from "../stateMachine/owners/dropRecord.ts";
+import type { Tenant } from "../stateMachine/owners/rowKinds.ts";
+import { type Admission, listCallKeys } from "../stateMachine/private/queuedCalls.ts";
+import { isAnonymous, type Transaction } from "../stateMachine/transaction.ts";
+import type { FindCommand } from "./alias.ts";
+import type { AnyService } from "./anyService.ts";
+import { requireRoomInSharedTables, requireRoomToRun } from "./charging.ts";
+import type { Command, Host } from "./commandTypes.ts";
+import { dutyKey } from "./duties.ts";
+import { parseInputs } from "./executeCommand.ts";
+import { type CheckedRequest, requireReadable } from "./formatCheck.ts";
+import { hasPrivateFields, requirePrivateCode, requirePrivateState } from "./privateTables.ts";
+import { type Refusal, TemporaryRefusal } from "./refusal.ts";
+import { requireCallPermission } from "./rights.ts";
+
+/** A loaded service at the leader. */
+export type Hosted = {
+  readonly service: AnyService;
+  readonly tenant: Tenant;
+  readonly host: Host;
+  readonly findCommand: FindCommand;
+  /** Why the oldest queued call could not run. New calls get this refusal, instead of waiting behind it. */
+  blockedBy: Refusal | null;
+};
+
+/** Every other command continues work that is already committed, and is repeated until it succeeds. */
+export function hasOutsideInput([kind]: Command): boolean {
+  return kind === "call" || kind === "report";
+}
+
+/** @throws TemporaryRefusal */
+export function requireRunnable(
+  { service, tenant }: Hosted,
+  { lookup, protection }: Transaction,
+): void {
+  requirePrivateState(service, lookup);
+  requirePrivateCode(service, protection);
+  if (readDropRecord(lookup, tenant).unfinished === null) return;
+  const detail = `the data of ${tenant} are being dropped: ask root to repeat the drop`;
+  throw new TemporaryRefusal(503, "drop.unfinished", { detail });
+}
+
+/** Throws if the service has no such call or report, or rejects its input */
+export function requireValidInput({ service, host, findCommand }: Hosted, command: Command): void {
+  if (command[0] === "report") {
+    const declared = service.reports.get(command[1]);
+    if (declared === undefined)
+      throw new Error(`${service.name} has no report named ${command[1]}`);
+    host.runInServiceScope(service, () => declared.schema.parse(command[2]));
+  }
+  if (command[0] !== "call") return;
+  const [, route, , query, sentBody] = command;
+  const { call, body } = findCommand(route, sentBody);
+  host.runInServiceScope(service, () => parseInputs(call, { query, body }));
+}
+
+/**
+ * An earlier leader may have run a queued call without committing it. If a release that cannot run the call refused it,
+ * that attempt would never be counted.
+ *
+ * @throws TemporaryRefusal
+ */
+export function requireStillValid(hosted: Hosted, command: Command): void {
+  try {
+    requireValidInput(hosted, command);
+  } catch {
+    const detail = `the leader's release of ${hosted.service.name} cannot run a queued call of ${command[1]}: let a member lead that has the release which accepted it, or ask root to drop the queued calls`;
+    throw new TemporaryRefusal(503, "private.unavailable", { detail });
+  }
+}
+
+/** The checks before a command runs. For a private service, they include all that the operator can make fail. */
+export function admit(hosted: Hosted, transaction: Transaction, command: Command): Admission {
+  const { service, tenant, findCommand, blockedBy } = hosted;
+  const { store, rights } = transaction;
+  const { term } = transaction.position;
+  const call = command[0] === "call" ? findCommand(command[1], command[4]).call : null;
+  if (call !== null) requireCallPermission(rights, service, call);
+  const user = call === null ? null : findUser(transaction);
+  const isAnonymous = hasAnonymousCause(transaction, command);
+  if (!hasPrivateFields(service) || command[0] === "restored" || command[0] === "reclaim")
+    return { term, user, isAnonymous, bytesMax: null };
+  const request = toCheckedRequest(service, findCommand, command);
+  requireReadable(hosted.host.listOtherMembers?.() ?? [], {
+    request: request && { ...request, isDryRun: true },
+    writes: [],
+    readStored: () => null,
+    // A member of an earlier release protects only the services that it runs.
+    privateService: readClusterVersion(store) < ownersVersion ? service.name : undefined,
+  });
+  const isNewWork = hasOutsideInput(command);
+  if (blockedBy !== null && isNewWork && listCallKeys(store.system, service.name).length > 0)
+    throw blockedBy;
+  const mayFreeSpace = !isNewWork || (call?.options.freesSpace ?? call?.method === "DELETE");
+  if (!mayFreeSpace) requireRoomInSharedTables(transaction, service);
+  const bytesMax = requireRoomToRun(transaction, tenant, { mayFreeSpace, isAnonymous });
+  return { term, user, isAnonymous, bytesMax };
+}
+
+/** A timer or an effect is charged like the command that has started it. */
+function hasAnonymousCause(transaction: Transaction, [kind, id]: Command): boolean {
+  if (kind === "call") return isAnonymous(transaction);
+  if (kind !== "timer" && kind !== "effect") return false;
+  return isCharged(transaction, { space: "system", key: dutyKey(kind, id) });
+}
+
+export function toCheckedRequest(
+  { name }: AnyService,
+  findCommand: FindCommand,
+  command: Command,
+): CheckedRequest | null {
+  if (command[0] !== "call") return null;
+  const [, route, , query, sentBody] = command;
+  const { call, body } = findCommand(route, sentBody);
+  if (call.options.worksWithOlderMembers === true) return null;
+  return { service: name, route: call.route, query, body, isDryRun: call.options.dryRun === true };
+}
+
+/**
+ * Returns the caller's user name. Returns null for an anonymous caller, and also if the user was deleted, because a
+ * certificate may outlive its user.
+ */
+function findUser({ caller, rights }: Pick<Transaction, "caller" | "rights">): string | null {
+  try {
+    rights.requireUser();
+    return caller;
+  } catch (error) {
+    if (error instanceof EtcdError) return null;
+    throw error;
+  }
+}
