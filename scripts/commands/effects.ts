@@ -30,6 +30,8 @@ const notes = `
 --give-up works only for an effect that its service has declared with mayGiveUp: "root". A transaction that was already
 sent may still be mined. The effect learns whether it was.
 
+To delete all pending effects of a service, such as those of a dead webhook, use \`shares services/NAME --drop effects\`.
+
 With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
 `;
 

@@ -13,7 +13,7 @@ import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import { planRoleChange } from "../operations/deploy/workloadRoles.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
-type ParsedOptions = { readonly number: number; readonly withdraw: boolean };
+type ParsedOptions = { readonly number?: number; readonly withdraw: boolean };
 
 export function command(): Command {
   const baseCommand = newCommand({
@@ -26,8 +26,11 @@ export function command(): Command {
       "Each permit takes one of the 64 places in the list of workloads, until it is withdrawn.\n" +
       "Without --contract it changes the local cluster, whose owner is an unlocked account.",
     examples: [
-      ["permit-drop services/vault effects", "permits it in the local cluster"],
-      ["permit-drop apps/4f0c… all --contract 0x… --account me", "does so for another cluster"],
+      ["permit-drop services/vault effects --number 1", "permits it in the local cluster"],
+      [
+        "permit-drop apps/4f0c… all --number 1 --contract 0x… --account me",
+        "does so for another cluster",
+      ],
       ["permit-drop --withdraw --contract 0x… --account me", "withdraws all permits"],
     ],
   })
@@ -37,7 +40,6 @@ export function command(): Command {
       "--number <n>",
       "1 for this owner's first permitted drop, 2 for its second, and so on",
       (text) => wholeNumber(text, 1, 1_000_000),
-      1,
     )
     .option("--withdraw", "withdraw all permits, used or not", false);
   return withOwnerOptions(baseCommand);
@@ -53,7 +55,11 @@ export async function main(args: readonly string[]): Promise<Result> {
     );
   if (tenant?.startsWith("apps/") && scope !== "all")
     throw new UsageError("an app has no timers or effects: expected the scope all");
-  const role = tenant && scope ? toPermitRole(tenant, scope, number) : null;
+  if (!withdraw && number === undefined)
+    throw new UsageError(
+      "expected --number: `shares OWNER --drop SCOPE --yes` prints the whole command",
+    );
+  const role = tenant && scope && number ? toPermitRole(tenant, scope, number) : null;
   const what =
     role === null
       ? "withdraw all permits to drop data"

@@ -85,7 +85,7 @@ function parseShare(text: string): number | "default" {
 async function drop(etcd: Etcd, owner: string, scope: DropScope): Promise<Result> {
   const response = await etcd.call("/@cluster/shares/drop", { body: { owner, scope } });
   const document = dropSchema.parse(response);
-  const lines = [`Freed ${formatSize(document.freedBytes)} of ${owner}.`];
+  const lines = [`Freed ${formatBytes(document.freedBytes)} of ${owner}.`];
   if (document.keptEffects > 0) {
     lines.push(
       `Effects that stay, because they have signed a transaction: ${document.keptEffects}. \`dstack-cluster effects\` shows what they wait for.`,
@@ -98,13 +98,13 @@ async function list(etcd: Etcd, selected: string | undefined): Promise<Result> {
   const response = await etcd.call("/@cluster/shares", { method: "GET", body: {} });
   const report = reportSchema.parse(response);
   const owners = report.owners.filter(({ owner }) => owner === (selected ?? owner));
-  const header = ["owner", "used", "share", "set to", "largest part"];
+  const header = ["owner", "used", "share", "full", "set to", "largest part"];
   const lines = [
     ...(owners.length === 0
       ? [`${selected ?? "This app"} has no data.`]
       : columns([header, ...owners.map(toRow)])),
     "",
-    `The store uses ${formatSize(report.usedBytes)} of its memory quota of ${formatSize(report.quotaBytes)}.`,
+    `The store uses ${formatBytes(report.usedBytes)} of its memory quota of ${formatBytes(report.quotaBytes)}.`,
   ];
   return { exitCode: exitCodes.success, document: { ...report, owners }, text: lines.join("\n") };
 }
@@ -115,9 +115,14 @@ function toRow(report: z.infer<typeof ownerSchema>): readonly string[] {
   const [largest = "-"] = parts.sort(([, a], [, b]) => b.bytes - a.bytes).map(([group]) => group);
   return [
     owner,
-    formatSize(usedBytes),
-    formatSize(shareBytes),
-    limit === null ? "default" : formatSize(limit),
+    formatBytes(usedBytes),
+    formatBytes(shareBytes),
+    `${Math.min(100, Math.round((100 * usedBytes) / Math.max(1, shareBytes)))} %`,
+    limit === null ? "default" : formatBytes(limit),
     largest === "privateKeys" ? "private keys" : largest,
   ];
+}
+
+function formatBytes(bytes: number): string {
+  return bytes < 1_000 ? `${bytes} B` : formatSize(bytes);
 }

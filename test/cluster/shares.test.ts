@@ -50,7 +50,7 @@ test("a dead webhook stops only its service, and root drops its effects", async 
     /services\/dead-hook.* of its share/,
   );
   expect((await runAsRoot(cluster, "shares")).stdout).toMatch(
-    /services\/dead-hook +2\.0 MB +2\.1 MB +default +effects/,
+    /services\/dead-hook +2\.0 MB +2\.1 MB +9\d % +default +effects/,
   );
   const dropped = await runAsRoot(
     cluster,
@@ -72,7 +72,10 @@ test("an app stops at its share, and its keys are dropped only after a transacti
   expect(await call(`${app.url}/@cluster/shares`)).toMatchObject({ owners: [{ owner }] });
   const drop = () => runAsRoot(cluster, "shares", owner, "--drop", "all", "--yes");
   await expect(drop()).rejects.toThrow(`permit-drop ${owner} all --number 1`);
-  await runCli(["permit-drop", owner, "all", "--yes", ...locate()]);
+  await runCli(["permit-drop", owner, "all", "--number", "1", "--yes", ...locate()]);
+  expect((await tryCli(["verify", "--root", "dev", ...locate()])).stdout).toContain(
+    `drop:all:${owner}:1`,
+  );
   await expect.poll(async () => (await drop()).stdout, patience).toContain("Freed 2.0 MB");
   const allKeys = { key: btoa("\0"), range_end: btoa("\0") };
   expect(await call(`${app.url}/v3/kv/range`, allKeys)).not.toHaveProperty("kvs");

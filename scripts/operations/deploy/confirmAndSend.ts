@@ -36,7 +36,7 @@ export async function confirmAndSend(
   };
   if (steps.length > 0 || operation === null) printLine(formatPlan(steps, price, "To be sent"));
   const sendableSteps = filterSendable(steps, signer);
-  if (signer !== null && steps.length > 0 && sendableSteps.length === 0)
+  if (signer !== null && operation === null && steps.length > 0 && sendableSteps.length === 0)
     printLine(`The signer, ${signer.address}, is not the account that may send this.`);
   if (
     sendableSteps.length > 0 &&

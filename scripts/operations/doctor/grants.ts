@@ -19,5 +19,12 @@ export async function checkGrants(sources: GrantSources): Promise<readonly Diagn
     warning === undefined
       ? healthy(check, describeCoverage(list))
       : doubtful(check, warning.found, warning.remedy),
+    ...list.dropPermits.map((permit) =>
+      doubtful(
+        "permit to drop data",
+        permit,
+        "once it is used, run `dstack-cluster permit-drop --withdraw`",
+      ),
+    ),
   ];
 }

@@ -120,8 +120,12 @@ async function readRootRequest<Body>(
     .then((rights) => rights.requireRoot())
     .catch(createDenialHandler(credentials));
   const parsed = schema.safeParse(await parseJsonBody(await readBody(context.req.raw)));
-  if (!parsed.success)
-    throw invalid("body", `the body: ${z.prettifyError(parsed.error).replaceAll(/\s+/g, " ")}`);
+  if (!parsed.success) {
+    const problems = parsed.error.issues.map(
+      ({ path, message }) => `${path.join(".") || "body"}: ${message}`,
+    );
+    throw invalid("body", problems.join("; "));
+  }
   const version = await service.store.read("local", readClusterVersion);
   if (version < ownersVersion) {
     const reason = `the cluster's version is ${version}, and this needs ${ownersVersion}: upgrade all members first`;

@@ -10,6 +10,7 @@ export function formatGrants(list: PrivateGrants): readonly string[] {
       ...grants.map((grant) => `    ${describeGrant(grant)}`),
     ]),
     `  ${describeCoverage(list)}`,
+    ...list.dropPermits.map((permit) => `Permit for root to drop data once: ${permit}`),
   ];
 }
 

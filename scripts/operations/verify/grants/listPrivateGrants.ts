@@ -4,8 +4,10 @@
  * The contract has the present grants. Past grants come from the chain's events and from the members' record, and the list
  * is complete if either of these is.
  */
+
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
 import type { Unknown } from "../audit/facts.ts";
 import type { ClusterOnChain } from "../contract.ts";
 import { type FetchedRecord, fetchGrantRecord, type RecordSource } from "./fetchGrantRecord.ts";
@@ -20,6 +22,8 @@ export type PrivateGrants = {
   readonly hasAllEvents: boolean;
   /** Why the list may be incomplete. */
   readonly gaps: readonly string[];
+  /** The permits to drop data that the contract lists, used or not, as `drop:SCOPE:OWNER:NUMBER`. */
+  readonly dropPermits: readonly string[];
 };
 
 export type Grant = {
@@ -65,7 +69,11 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
       : []),
   ];
   const apps = groupByApp([...events, ...(record?.grants ?? [])], cluster);
-  return { apps, isComplete: gaps.length === 0, hasAllEvents, gaps };
+  // The owner chooses a role's text, so only what can be a permit is printed.
+  const dropPermits = cluster.workloads
+    .filter(({ user, role }) => user === permitHolder && /^drop:[a-z0-9:/-]+$/.test(role))
+    .map(({ role }) => role);
+  return { apps, isComplete: gaps.length === 0, hasAllEvents, gaps, dropPermits };
 }
 
 function findRecordGaps(
