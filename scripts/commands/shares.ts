@@ -22,6 +22,7 @@ const ownerSchema = z.looseObject({
   usedBytes: z.number(),
   shareBytes: z.number(),
   limit: z.number().nullable(),
+  unfinishedDrop: z.string().nullable(),
   groups: z.record(z.string(), z.looseObject({ bytes: z.number() })),
 });
 const reportSchema = z.looseObject({
@@ -104,6 +105,9 @@ async function list(etcd: Etcd, selected: string | undefined): Promise<Result> {
       ? [`${selected ?? "This app"} has no data.`]
       : columns([header, ...owners.map(toRow)])),
     "",
+    ...owners.flatMap(({ owner, unfinishedDrop: scope }) =>
+      scope === null ? [] : `${owner} is stopped until you repeat --drop ${scope}.`,
+    ),
     `The store uses ${formatBytes(report.usedBytes)} of its memory quota of ${formatBytes(report.quotaBytes)}.`,
   ];
   return { exitCode: exitCodes.success, document: { ...report, owners }, text: lines.join("\n") };

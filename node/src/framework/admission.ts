@@ -1,4 +1,5 @@
 /** The checks before a service's command runs, or is queued (stateMachine/private/queuedCalls.ts). */
+
 import { isCharged } from "../stateMachine/anonymousShare.ts";
 import { ownersVersion, readClusterVersion } from "../stateMachine/clusterVersion.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
@@ -8,11 +9,12 @@ import { type Admission, listCallKeys } from "../stateMachine/private/queuedCall
 import { isAnonymous, type Transaction } from "../stateMachine/transaction.ts";
 import type { FindCommand } from "./alias.ts";
 import type { AnyService } from "./anyService.ts";
-import { requireRoomInSharedTables, requireRoomToRun } from "./charging.ts";
+import { requireRoomForQueued, requireRoomInSharedTables, requireRoomToRun } from "./charging.ts";
 import type { Command, Host } from "./commandTypes.ts";
 import { dutyKey } from "./duties.ts";
 import { parseInputs } from "./executeCommand.ts";
 import { type CheckedRequest, requireReadable } from "./formatCheck.ts";
+import type { Overdraft } from "./overdraft.ts";
 import { hasPrivateFields, requirePrivateCode, requirePrivateState } from "./privateTables.ts";
 import { type Refusal, TemporaryRefusal } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
@@ -25,6 +27,8 @@ export type Hosted = {
   readonly findCommand: FindCommand;
   /** Why the oldest queued call could not run. New calls get this refusal, instead of waiting behind it. */
   blockedBy: Refusal | null;
+  /** They are apart, so that timers which grow the service do not stop its deletions. */
+  readonly overdrafts: Readonly<Record<"calls" | "duties", Overdraft>>;
 };
 
 /** Every other command continues work that is already committed, and is repeated until it succeeds. */
@@ -64,7 +68,7 @@ export function requireValidInput({ service, host, findCommand }: Hosted, comman
  *
  * @throws TemporaryRefusal
  */
-export function requireStillValid(hosted: Hosted, command: Command): void {
+function requireStillValid(hosted: Hosted, command: Command): void {
   try {
     requireValidInput(hosted, command);
   } catch {
@@ -75,7 +79,7 @@ export function requireStillValid(hosted: Hosted, command: Command): void {
 
 /** The checks before a command runs. For a private service, they include all that the operator can make fail. */
 export function admit(hosted: Hosted, transaction: Transaction, command: Command): Admission {
-  const { service, tenant, findCommand, blockedBy } = hosted;
+  const { service, findCommand, blockedBy } = hosted;
   const { store, rights } = transaction;
   const { term } = transaction.position;
   const call = command[0] === "call" ? findCommand(command[1], command[4]).call : null;
@@ -95,10 +99,51 @@ export function admit(hosted: Hosted, transaction: Transaction, command: Command
   const isNewWork = hasOutsideInput(command);
   if (blockedBy !== null && isNewWork && listCallKeys(store.system, service.name).length > 0)
     throw blockedBy;
-  const mayFreeSpace = !isNewWork || (call?.options.freesSpace ?? call?.method === "DELETE");
-  if (!mayFreeSpace) requireRoomInSharedTables(transaction, service);
-  const bytesMax = requireRoomToRun(transaction, tenant, { mayFreeSpace, isAnonymous });
+  const bytesMax = requireRoom(hosted, transaction, command, { isAnonymous, isQueued: false });
   return { term, user, isAnonymous, bytesMax };
+}
+
+/** Only the leader that has admitted a call knows that it has never run, and may still refuse it for lack of space. */
+export function isUntried(
+  { blockedBy }: Hosted,
+  { position }: Transaction,
+  { term }: Admission,
+): boolean {
+  return term === position.term && blockedBy === null;
+}
+
+/** For a queued call that may have run before. @throws TemporaryRefusal if it has to wait */
+export function requireReadyAgain(
+  hosted: Hosted,
+  transaction: Transaction,
+  command: Command,
+  admission: Admission,
+): void {
+  requireRoomForQueued(transaction, hosted.tenant, admission);
+  requireStillValid(hosted, command);
+}
+
+/** @returns `Admission.bytesMax` */
+export function requireRoom(
+  hosted: Hosted,
+  transaction: Transaction,
+  command: Command,
+  options: { readonly isAnonymous: boolean; readonly isQueued: boolean },
+): number {
+  const overdraft = findOverdraft(hosted, command);
+  if (overdraft === null) requireRoomInSharedTables(transaction, hosted.service);
+  return requireRoomToRun(transaction, hosted.tenant, { ...options, overdraft });
+}
+
+/** @returns null for a command that stops at the service's share */
+export function findOverdraft(
+  { service, overdrafts, findCommand }: Hosted,
+  command: Command,
+): Overdraft | null {
+  if (!hasOutsideInput(command)) return overdrafts.duties;
+  if (command[0] !== "call" || !hasPrivateFields(service)) return null;
+  const { options, method } = findCommand(command[1], command[4]).call;
+  return (options.freesSpace ?? method === "DELETE") ? overdrafts.calls : null;
 }
 
 /** A timer or an effect is charged like the command that has started it. */

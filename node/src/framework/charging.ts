@@ -10,17 +10,17 @@ import {
   type Charges,
   computeCharges,
   measureAnonymousShare,
+  measureAnonymousUse,
 } from "../stateMachine/anonymousShare.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import { findChargedOwner, readAccount } from "../stateMachine/owners/ledger.ts";
 import { isTenant, type Owner, type Tenant } from "../stateMachine/owners/rowKinds.ts";
 import {
-  ceilingFactor,
   createShareError,
-  measureCeiling,
   measureShare,
   requireRoom,
   requireWithinShare,
+  tenantShareMin,
 } from "../stateMachine/owners/shares.ts";
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
@@ -28,28 +28,35 @@ import { memorySize, versionBytes } from "../store/keyspace.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Budget } from "./declarations.ts";
 import { type DraftWrite, listFinalWrites } from "./draft.ts";
+import type { Overdraft } from "./overdraft.ts";
 import { TemporaryRefusal } from "./refusal.ts";
 import { fieldKey } from "./tables.ts";
 
 /** How much of the anonymous share may be in use after a command. */
 const usedFractionMax = { share: 0.75, reserve: 1 } as const;
+/** A service may use this fraction of the anonymous share, even if other services have filled it. */
+const ownFractionMin = 0.25;
+/** By what factor a share may be exceeded where a command cannot be refused at the share itself. */
+const ceilingFactor = 1.5;
 
-/**
- * @param isFinishing the command completes work that cannot be taken back
- * @throws EtcdError noSpace
- */
+type WriteOptions = {
+  readonly tenant: Tenant;
+  /** Set if the command completes work that cannot be taken back. */
+  readonly overdraft: Overdraft | null;
+  /** Members report events, and wake their handlers by timers. That must not stop when one handler's service is full. */
+  readonly isReport: boolean;
+};
+
+/** @throws EtcdError noSpace */
 export function requireRoomForWrites(
   transaction: Transaction,
   writes: readonly DraftWrite[],
-  { tenant, isFinishing }: { readonly tenant: Tenant; readonly isFinishing: boolean },
+  { tenant, overdraft, isReport }: WriteOptions,
 ): void {
   for (const [owner, { addedBytes, putsKeys }] of measureGrowth(transaction, writes)) {
-    // A service that wakes another one by a timer must not stop when that one has reached its share.
-    if (isTenant(owner) && (isFinishing || (owner !== tenant && !putsKeys))) {
-      const bytes = readAccount(transaction.store, owner).bytes + addedBytes;
-      if (addedBytes > 0 && bytes > measureCeiling(transaction, owner))
-        throw createShareError(transaction, owner);
-    } else (putsKeys ? requireRoom : requireWithinShare)(transaction, owner, () => addedBytes);
+    const isExempt = owner === tenant ? overdraft?.isAvailable(transaction) : isReport && !putsKeys;
+    if (!isExempt)
+      (putsKeys ? requireRoom : requireWithinShare)(transaction, owner, () => addedBytes);
   }
 }
 
@@ -68,6 +75,14 @@ function measureGrowth({ get, store }: Transaction, writes: readonly DraftWrite[
   return growthByOwner;
 }
 
+type RunOptions = {
+  /** Set if the command may free space. */
+  readonly overdraft: Overdraft | null;
+  readonly isAnonymous: boolean;
+  /** The command is the oldest of the queued calls, so these do not count. */
+  readonly isQueued: boolean;
+};
+
 /**
  * The check for a private service. It depends only on the state before the command.
  *
@@ -77,15 +92,21 @@ function measureGrowth({ get, store }: Transaction, writes: readonly DraftWrite[
 export function requireRoomToRun(
   transaction: Transaction,
   tenant: Tenant,
-  { mayFreeSpace, isAnonymous }: { readonly mayFreeSpace: boolean; readonly isAnonymous: boolean },
+  { overdraft, isAnonymous, isQueued }: RunOptions,
 ): number {
+  const { store, quota } = transaction;
   const { liveBytes, quotaBytes } = measureShare(transaction, tenant);
-  const bytesMax = mayFreeSpace ? measureCeiling(transaction, tenant) : quotaBytes;
-  if (liveBytes >= bytesMax) throw createShareError(transaction, tenant);
-  if (mayFreeSpace) return bytesMax;
-  if (transaction.quota.areDisksFull?.() === true) throw new EtcdError("noSpace");
-  if (isAnonymous) requireAnonymousRoom(transaction, "share", null);
-  return bytesMax * ceilingFactor;
+  const queuedBytes = readAccount(store, tenant).groups.calls?.bytes ?? 0;
+  const isAtShare = liveBytes - (isQueued ? queuedBytes : 0) >= quotaBytes;
+  const queuedBytesMax = (quota.quotaBytes ?? Number.POSITIVE_INFINITY) * tenantShareMin;
+  const mayOverdraw =
+    (isQueued || queuedBytes < queuedBytesMax) && overdraft?.isAvailable(transaction);
+  if (isAtShare && !mayOverdraw) throw createShareError(transaction, tenant);
+  if (overdraft === null) {
+    if (quota.areDisksFull?.() === true) throw new EtcdError("noSpace");
+    if (isAnonymous) requireAnonymousRoom(transaction, "share", null, () => [tenant]);
+  }
+  return Math.max(1, liveBytes, quotaBytes) * ceilingFactor;
 }
 
 /**
@@ -108,7 +129,7 @@ export function requireRoomInSharedTables(
 }
 
 /**
- * Many small calls may be admitted together, and each may write much. This makes the rest of them wait.
+ * For queued calls that can no longer be refused. There may be many, and each may write much, so the rest of them wait.
  * @throws TemporaryRefusal share.full
  */
 export function requireRoomForQueued(
@@ -120,7 +141,7 @@ export function requireRoomForQueued(
   const usedBytes = bytes - (groups.calls?.bytes ?? 0);
   if (bytesMax === null || usedBytes < bytesMax) return;
   if (usedBytes < measureShare(transaction, tenant).quotaBytes) return;
-  const detail = `${tenant} is far beyond its share, so its calls wait: ask root to raise the share`;
+  const detail = `${tenant} is far beyond its share, so its calls wait: ask root to raise the share, or to drop the queued calls`;
   throw new TemporaryRefusal(409, "share.full", { detail });
 }
 
@@ -132,7 +153,11 @@ export function chargeWrites(
 ): Charges["amounts"] {
   const { amounts, addedBytes } = computeCharges(transaction, writes, budget !== "store");
   if (budget !== "store" && addedBytes > 0 && mayRefuse)
-    requireAnonymousRoom(transaction, budget, addedBytes);
+    requireAnonymousRoom(transaction, budget, addedBytes, () =>
+      [...measureGrowth(transaction, writes)].flatMap(([owner, growth]) =>
+        growth.addedBytes > 0 ? owner : [],
+      ),
+    );
   return amounts;
 }
 
@@ -141,10 +166,15 @@ function requireAnonymousRoom(
   { store, quota }: Transaction,
   budget: keyof typeof usedFractionMax,
   addedBytes: number | null,
+  listGrowingOwners: () => readonly Owner[],
 ): void {
   const { liveBytes, quotaBytes } = measureAnonymousShare(store, quota);
   const bytesMax = Math.floor(quotaBytes * usedFractionMax[budget]);
   if (liveBytes + (addedBytes ?? 1) <= bytesMax) return;
+  const isSmall = (owner: Owner) =>
+    isTenant(owner) &&
+    measureAnonymousUse(store, owner) + (addedBytes ?? 1) <= bytesMax * ownFractionMin;
+  if (listGrowingOwners().every(isSmall)) return;
   const need = addedBytes === null ? "may store more" : `would store ${addedBytes}`;
   const detail =
     `this ${need} bytes, and callers without a login have used ${liveBytes} of the ${bytesMax} that are open to this call: ` +

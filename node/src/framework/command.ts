@@ -1,8 +1,10 @@
 /** Turns services into handlers of the state machine, and their commands (commandTypes.ts) into requests. */
+
 import { writeCharges } from "../stateMachine/anonymousShare.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import type { Handler, Handlers, Outcome } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
+import { readAccount } from "../stateMachine/owners/ledger.ts";
 import type { Tenant } from "../stateMachine/owners/rowKinds.ts";
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import { requireMemory } from "../stateMachine/quota.ts";
@@ -12,22 +14,26 @@ import { type Interval, prefixInterval, singleKey, toBytes } from "../store/byte
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
   admit,
+  findOverdraft,
   type Hosted,
   hasOutsideInput,
+  isUntried,
+  requireReadyAgain,
+  requireRoom,
   requireRunnable,
-  requireStillValid,
   requireValidInput,
   toCheckedRequest,
 } from "./admission.ts";
 import { type Alias, createCommandFinder, type FindCommand } from "./alias.ts";
 import type { AnyService } from "./anyService.ts";
-import { chargeWrites, requireRoomForQueued, requireRoomForWrites } from "./charging.ts";
+import { chargeWrites, requireRoomForWrites } from "./charging.ts";
 import type { CallInputs, Command, Host } from "./commandTypes.ts";
 import { createCommandContext } from "./context.ts";
 import type { Budget } from "./declarations.ts";
 import { createDraft, listFinalWrites } from "./draft.ts";
 import { executeCommand } from "./executeCommand.ts";
 import { requireReadable } from "./formatCheck.ts";
+import { createOverdraft } from "./overdraft.ts";
 import { concealError, hasPrivateFields } from "./privateTables.ts";
 import { formatProblem, isRefusal, isTemporaryRefusal, type Refusal } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
@@ -106,7 +112,8 @@ export function readResult(result: string): Result {
 
 function createHandler(service: AnyService, host: Host, findCommand: FindCommand): Handler {
   const tenant: Tenant = `services/${service.name}`;
-  const hosted: Hosted = { service, tenant, host, findCommand, blockedBy: null };
+  const overdrafts = { calls: createOverdraft(tenant), duties: createOverdraft(tenant) };
+  const hosted: Hosted = { service, tenant, host, findCommand, overdrafts, blockedBy: null };
   return (transaction, text, stage) => {
     const command = JSON.parse(fromUtf8(text) ?? "") as Command;
     if (stage === "repeat") {
@@ -123,12 +130,14 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     const description = kind === "call" ? command[1] : `a ${kind}`;
     const startMs = host.nowMs();
     const isQueued = typeof stage === "object";
+    let mayRefuse = !isQueued || isUntried(hosted, transaction, stage);
     try {
       requireRunnable(hosted, transaction);
       if (isQueued) {
         hosted.blockedBy = null;
-        requireRoomForQueued(transaction, tenant, stage);
-        if (stage.term !== transaction.position.term) requireStillValid(hosted, command);
+        if (mayRefuse) requireRoom(hosted, transaction, command, { ...stage, isQueued });
+        else requireReadyAgain(hosted, transaction, command, stage);
+        mayRefuse = false;
       }
       const admission = isQueued ? stage : admit(hosted, transaction, command);
       if (stage === "admit" && hasOutsideInput(command)) {
@@ -137,9 +146,9 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       }
       return { kind: "applied", result: run(hosted, transaction, command, admission) };
     } catch (error) {
-      if (isQueued && isTemporaryRefusal(error)) {
+      if (isQueued && !mayRefuse && isTemporaryRefusal(error)) {
         hosted.blockedBy = error;
-        return { kind: "applied", result: error.message, isTemporary: true };
+        return { kind: "applied", result: error.message, admission: stage };
       }
       if (isRefusal(error)) return toRefusalOutcome(error, command);
       const concealed = concealError(service, error);
@@ -193,22 +202,30 @@ function run(
 
 /** @throws TemporaryRefusal anonymous.full; EtcdError noSpace */
 function applyWithinQuota(
-  { service, tenant }: Hosted,
+  hosted: Hosted,
   transaction: Transaction,
-  [kind]: Command,
+  command: Command,
   { writes, write }: ReturnType<typeof createDraft>,
   budget: Budget,
 ): void {
+  const [{ service, tenant }, [kind]] = [hosted, command];
+  const overdraft = findOverdraft(hosted, command);
+  const beforeBytes = readAccount(transaction.store, tenant).bytes;
   const isPublic = !hasPrivateFields(service);
   // An effect has already happened. If its result were refused, it would happen again.
   const isFinishing = kind === "effect" || kind === "sent" || kind === "give-up";
   const mayRefuse = isPublic && !isFinishing;
   const charges = chargeWrites(transaction, writes, { budget, mayRefuse });
   if (isPublic && kind !== "reclaim" && kind !== "restored")
-    requireRoomForWrites(transaction, writes, { tenant, isFinishing });
+    requireRoomForWrites(transaction, writes, {
+      tenant,
+      overdraft: isFinishing ? overdraft : null,
+      isReport: kind === "report",
+    });
   // Each write takes memory until it is compacted, so reclaiming applies only the last one of each key.
   write(kind === "reclaim" ? listFinalWrites(writes) : writes);
   if (kind === "restored" && writes.length > 0) requireMemory(transaction);
+  overdraft?.record(transaction, readAccount(transaction.store, tenant).bytes - beforeBytes);
   writeCharges(transaction, charges);
   if (writes.length > 0) recordProtection(transaction);
 }

@@ -16,6 +16,8 @@ import type { Store } from "../store/store.ts";
 import { valueSize } from "../store/storedValues.ts";
 import type { Version } from "../store/version.ts";
 import type { SpaceName } from "../store/writes.ts";
+import { readAccount } from "./owners/ledger.ts";
+import { findServiceName, type Tenant, toPrivatePrefix, toServiceKeys } from "./owners/rowKinds.ts";
 import { readFullShare } from "./owners/shares.ts";
 import type { Quota, ShareUsage } from "./quota.ts";
 import type { Transaction } from "./transaction.ts";
@@ -47,6 +49,24 @@ export function measureAnonymousShare(store: Store, quota: Quota): ShareUsage {
     liveBytes: readMeter(store.system, meter).bytes,
     quotaBytes: readFullShare({ store, quota }, "anonymous"),
   };
+}
+
+/** Meters are created only for services that write while the share is full. */
+const tenantMeters = new Map<Tenant, readonly Meter[]>();
+
+/** At least the part of the share that one service takes. All of its timers and effects count, whoever has caused them. */
+export function measureAnonymousUse(store: Store, tenant: Tenant): number {
+  const prefixes = [toPrivatePrefix(tenant), toServiceKeys(findServiceName(tenant) ?? "").from];
+  const meters =
+    tenantMeters.get(tenant) ??
+    prefixes.map((key) => ({
+      ...meter,
+      interval: prefixInterval(toChargeKey({ space: "data", key })),
+    }));
+  tenantMeters.set(tenant, meters);
+  const { timers, effects } = readAccount(store, tenant).groups;
+  const parts = [timers, effects, ...meters.map((each) => readMeter(store.system, each))];
+  return parts.reduce((sum, part) => sum + (part?.bytes ?? 0), 0);
 }
 
 export function isCharged({ get }: Transaction, location: Location): boolean {

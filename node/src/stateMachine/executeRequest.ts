@@ -87,7 +87,7 @@ export function* executeRequest(
 type Identity = {
   readonly storedKey: string;
   readonly fingerprint: string;
-  /** Set if the service has private tables. */
+  /** Set for the request of a service. */
   readonly service?: string | undefined;
 };
 
@@ -100,9 +100,10 @@ export function identifyRequest(
   const { idempotencyKey: key } = request;
   if (key === null) return null;
   const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
-  const service = transaction.protection.services.get(findRequestedService(request) ?? "");
+  const name = findRequestedService(request);
+  const service = transaction.protection.services.get(name ?? "");
   const storedKey = service?.isPrivate ? toPrivateKey(transaction, key, sha256) : key;
-  return { storedKey, fingerprint, service: service?.isPrivate ? request.service : undefined };
+  return { storedKey, fingerprint, service: name === null ? undefined : request.service };
 }
 
 export function* rememberOrUndo(

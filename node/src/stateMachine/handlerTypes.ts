@@ -12,7 +12,7 @@ export type Outcome =
       readonly result: string;
       /** Nothing was written, and a retry may have another result. So it is not stored under the idempotency key. */
       readonly isTemporary?: true;
-      /** Only at the stage `admit`: the command has not run, and is to be queued. */
+      /** The command is to be queued, or stays in its queue. In that case the result is the reason. */
       readonly admission?: Admission;
     }
   | { readonly kind: "refused"; readonly reason: string };
@@ -22,7 +22,7 @@ export type Outcome =
  * undone, so the handler only needs to check whether the caller may make the request.
  *
  * `admit`: the handler may have the command queued (private/queuedCalls.ts). It then runs with its `Admission` as the
- * stage, and a temporary result is the reason why it has to wait.
+ * stage.
  */
 export type Stage = "run" | "repeat" | "admit" | Admission;
 

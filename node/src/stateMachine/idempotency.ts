@@ -11,14 +11,14 @@
 
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { encodeLatin1 } from "../store/codec.ts";
-import { isDeletion, memorySize, versionBytes } from "../store/keyspace.ts";
-import { findRun } from "../store/sortedRuns.ts";
+import { memorySize, versionBytes } from "../store/keyspace.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
 import type { Store } from "../store/store.ts";
 import { toUtf8 } from "../store/utf8.ts";
 import type { Version } from "../store/version.ts";
 import { perCallerKeysVersion, readClusterVersion, sharesVersion } from "./clusterVersion.ts";
+import { type Incoming, takeNextToEvict } from "./evictionOrder.ts";
 import type { Outcome } from "./outcome.ts";
 import { readAccount } from "./owners/ledger.ts";
 import type { Owner } from "./owners/rowKinds.ts";
@@ -38,12 +38,12 @@ export type KeyRecord = {
   /** SHA-256 of the command, to detect a different command with the same key. */
   readonly fingerprint: string;
   readonly outcome: Outcome;
-  /** Set for a service with private tables, which may erase the record. */
+  /** The service that has responded. Earlier releases did not store it. */
   readonly service?: string | undefined;
 };
 
 type Table = {
-  readonly recordPrefix: string;
+  readonly recordPrefix: Bytes;
   readonly orderPrefix: Bytes;
   readonly owner: Owner;
 };
@@ -123,7 +123,7 @@ export function findOutcome(
   return null;
 }
 
-/** Evicts the oldest keys to make room. The new key is stored even if it alone exceeds the share. */
+/** Evicts old keys to make room. The new key is stored even if it alone exceeds the share. */
 export function rememberOutcome(
   transaction: Transaction,
   idempotencyKey: string,
@@ -143,7 +143,8 @@ export function rememberOutcome(
   const bytesMax = Math.max(availableBytes, Math.min(quotaBytes, fullStoreBytesMax));
   // A command makes room only for itself. `trimOutcomes` deletes any further surplus.
   const surplusBytes = Math.min(addedBytes, liveBytes + addedBytes - bytesMax);
-  if (surplusBytes > 0) evict(transaction, table, surplusBytes);
+  const incoming = { service: record.service ?? "", bytes: value.length };
+  if (surplusBytes > 0) evict(transaction, table, surplusBytes, incoming);
   else if (countOutcomes(store, table) >= countMax) evict(transaction, table, 1);
   transaction.put("system", key, value);
   transaction.put("system", order, toBytes(name));
@@ -206,14 +207,14 @@ export function* eraseOutcomes(
   for (const { key, value, modRevision } of stored.slice(0, checkedAtOnce)) {
     if (value === null || modRevision > revision) continue;
     yield;
-    const { index, fingerprint, outcome, service: author = service } = readRecord(value);
-    if (author !== service || fingerprint === erasedFingerprint) continue;
+    const { index, fingerprint, outcome, service: author } = readRecord(value);
+    if ((author ?? service) !== service || fingerprint === erasedFingerprint) continue;
     // The node's own refusals quote nothing private.
     const erased = outcome.kind === "applied" ? { ...outcome, result: erasedResult } : outcome;
     transaction.put(
       "system",
       key,
-      writeRecord({ index, fingerprint: erasedFingerprint, outcome: erased }),
+      writeRecord({ index, fingerprint: erasedFingerprint, outcome: erased, service: author }),
     );
   }
   return stored[checkedAtOnce]?.key ?? null;
@@ -221,43 +222,32 @@ export function* eraseOutcomes(
 
 /** Forgets the keys whose entries come before `index`. */
 export function forgetOutcomes(transaction: Transaction, index: number): void {
-  evict(transaction, usersTable, Number.POSITIVE_INFINITY, index);
+  const orders: Version[] = [];
+  const interval = { from: usersTable.orderPrefix, to: orderKey(usersTable, index) };
+  transaction.visit("system", interval, (order) => orders.push(order) > 0);
+  for (const order of orders) forget(transaction, usersTable, order);
 }
 
-/** Deletes the oldest keys before `endIndex`, until `bytesMin` are free. */
+/** Deletes old keys until `bytesMin` are free. It may stop earlier, and `trimOutcomes` then does the rest. */
 function evict(
   transaction: Transaction,
   table: Table,
   bytesMin: number,
-  endIndex = Number.MAX_SAFE_INTEGER,
+  incoming?: Incoming,
 ): void {
-  const keys: Bytes[] = [];
-  let freedBytes = 0;
-  const interval = { from: skipEvicted(transaction.store, table), to: orderKey(table, endIndex) };
-  transaction.visit("system", interval, (order) => {
-    const recordKey = idempotencyRecordKey(order.value ?? "", table);
-    const record = transaction.get("system", recordKey);
-    keys.push(order.key, recordKey);
-    freedBytes += memorySize(order) + (record === null ? 0 : memorySize(record));
-    return freedBytes < bytesMin;
-  });
-  for (const key of keys) transaction.delete("system", singleKey(key));
+  for (let freedBytes = 0; freedBytes < bytesMin; ) {
+    const order = takeNextToEvict(transaction.store.system, table, incoming);
+    if (order === null) return;
+    freedBytes += forget(transaction, table, order);
+  }
 }
 
-/**
- * While a snapshot is written, evicted keys remain as deletions in front of the oldest key. Visiting them all for each
- * command would take quadratic time, so this skips whole runs of them.
- */
-function skipEvicted({ system }: Store, { orderPrefix }: Table): Bytes {
-  const { runs, bounds } = system.newest;
-  let from = orderPrefix;
-  for (let index = findRun(bounds, orderPrefix); index < runs.length; index += 1) {
-    const last = runs[index]?.at(-1);
-    if (last === undefined || last.key < orderPrefix) continue;
-    if (!isDeletion(last) || !last.key.startsWith(orderPrefix)) break;
-    from = last.key;
-  }
-  return from;
+/** @returns the bytes that this frees */
+function forget(transaction: Transaction, table: Table, order: Version): number {
+  const recordKey = idempotencyRecordKey(order.value ?? "", table);
+  const record = transaction.get("system", recordKey);
+  for (const key of [order.key, recordKey]) transaction.delete("system", singleKey(key));
+  return memorySize(order) + (record === null ? 0 : memorySize(record));
 }
 
 function measureTable(store: Store, quota: Quota, { owner }: Table): ShareUsage {

@@ -6,6 +6,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 const spaceSchema = z.object({
   isFull: z.boolean(),
   nearlyFull: z.array(z.object({ owner: z.string(), percent: z.number() })),
+  unfinishedDrops: z.array(z.object({ owner: z.string(), scope: z.string() })),
 });
 /** Members of earlier releases lack the field. */
 const healthSchema = z.object({ space: spaceSchema.nullish() });
@@ -29,6 +30,10 @@ export async function checkShares(
       "`dstack-cluster shares` shows what it stores, and can raise the share",
     ),
   );
+  for (const { owner, scope } of reports[0]?.unfinishedDrops ?? []) {
+    const remedy = `run \`dstack-cluster shares ${owner} --drop ${scope} --yes\``;
+    problems.push(failure(owner, "is stopped by an unfinished drop", remedy));
+  }
   if (reports.some(({ isFull }) => isFull)) {
     const remedy = "delete keys, or give the members more memory or disk space";
     problems.unshift(failure("space", "the store is full, so puts are refused", remedy));

@@ -227,8 +227,8 @@ export const fixes: readonly Fix[] = [
     edits: [
       {
         file: "framework/charging.ts",
-        find: "if (liveBytes >= bytesMax) throw createShareError(transaction, tenant);",
-        replace: "if (liveBytes >= bytesMax) return null;",
+        find: "if (isAtShare && !mayOverdraw) throw createShareError(transaction, tenant);",
+        replace: "if (isAtShare) return null;",
       },
       {
         file: "framework/command.ts",

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { CallError } from "../../runtime/calls/calls.ts";
 import { ownersVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { type DropResult, type DropRound, dropService } from "../../stateMachine/owners/drop.ts";
-import { dropScopes, readDropRecord } from "../../stateMachine/owners/dropRecord.ts";
+import { dropScopes } from "../../stateMachine/owners/dropRecord.ts";
 import {
   commonOwners,
   findServiceName,
@@ -142,12 +142,7 @@ async function readRootRequest<Body>(
 }
 
 async function requireKnown({ service, services }: AppOptions, owner: Owner): Promise<void> {
-  const isStored = await service.store.read(
-    "local",
-    (store, _moment, lookup) =>
-      listOwners(store).includes(owner) ||
-      (isTenant(owner) && readDropRecord(lookup, owner).unfinished !== null),
-  );
+  const isStored = await service.store.read("local", (store) => listOwners(store).includes(owner));
   if (isStored || services.some(({ name }) => name === findServiceName(owner))) return;
   const message = `owner: ${owner} has no data: expected one that \`dstack-cluster shares\` lists`;
   throw invalid("owner", message);

@@ -1,8 +1,10 @@
 /** The record of the drops that the chain has permitted for a tenant (drop.ts). */
-import { type Bytes, toBytes } from "../../store/bytes.ts";
+import { type Bytes, prefixInterval, toBytes } from "../../store/bytes.ts";
+import { visitKeys } from "../../store/keyspace.ts";
+import type { Store } from "../../store/store.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import type { Lookup } from "../etcd/rights.ts";
-import type { Tenant } from "./rowKinds.ts";
+import { isTenant, type Tenant } from "./rowKinds.ts";
 
 export const dropScopes = ["timers", "effects", "calls", "all"] as const;
 export type DropScope = (typeof dropScopes)[number];
@@ -21,8 +23,10 @@ export function toPermitRole(tenant: Tenant, scope: DropScope, number: number): 
   return `drop:${scope}:${tenant}:${number}`;
 }
 
+const dropPrefix = toBytes("drop/");
+
 export function toDropKey(tenant: Tenant): Bytes {
-  return toBytes(`drop/${tenant}`);
+  return toBytes(dropPrefix + tenant);
 }
 
 export function readDropRecord(lookup: Lookup, tenant: Tenant): DropRecord {
@@ -34,4 +38,16 @@ export function readDropRecord(lookup: Lookup, tenant: Tenant): DropRecord {
 export function requireNoDrop(lookup: Lookup, tenant: Tenant): void {
   if (readDropRecord(lookup, tenant).unfinished !== null)
     throw new EtcdError("beingDropped", `ask root to repeat the drop for ${tenant}`);
+}
+
+export function listUnfinishedDrops({ system }: Store): ReadonlyMap<string, DropScope> {
+  const scopes = new Map<string, DropScope>();
+  visitKeys(system, prefixInterval(dropPrefix), Number.POSITIVE_INFINITY, ({ key, value }) => {
+    // It is not parsed, because every member runs this regularly, and a forged backup must not stop them.
+    const scope = dropScopes.find((each) => value?.includes(`"unfinished":"${each}"`));
+    const owner = key.slice(dropPrefix.length);
+    if (scope !== undefined && isTenant(owner)) scopes.set(owner, scope);
+    return true;
+  });
+  return scopes;
 }

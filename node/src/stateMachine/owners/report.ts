@@ -1,5 +1,7 @@
 /** Each owner's use of the memory quota, as root, the metrics and the log report it. */
+
 import { measureAnonymousShare } from "../anonymousShare.ts";
+import { type DropScope, listUnfinishedDrops } from "./dropRecord.ts";
 import { readAccount } from "./ledger.ts";
 import { isTenant, type Owner, type RowGroup } from "./rowKinds.ts";
 import { listOwners, measureShare, readSetShare, type StoreWithQuota } from "./shares.ts";
@@ -11,11 +13,14 @@ export type ShareReport = {
   readonly shareBytes: number;
   /** The share that root has set; null for the default. */
   readonly limit: number | null;
+  /** The owner is stopped until root repeats this drop. */
+  readonly unfinishedDrop: DropScope | null;
   readonly groups: Partial<Record<RowGroup, { readonly rowCount: number; readonly bytes: number }>>;
 };
 
 export function reportShares(context: StoreWithQuota): readonly ShareReport[] {
   const { store, quota } = context;
+  const drops = listUnfinishedDrops(store);
   return listOwners(store).map((owner) => {
     const { liveBytes, quotaBytes } =
       owner === "anonymous" ? measureAnonymousShare(store, quota) : measureShare(context, owner);
@@ -27,6 +32,7 @@ export function reportShares(context: StoreWithQuota): readonly ShareReport[] {
       usedBytes: liveBytes,
       shareBytes: quotaBytes,
       limit: readSetShare(store, owner),
+      unfinishedDrop: drops.get(owner) ?? null,
       groups: Object.fromEntries(groups),
     };
   });

@@ -6,6 +6,7 @@
  *
  * Ordinary keys can fill it, as in etcd. A tenant then keeps a small share above the quota.
  */
+
 import { type Bytes, prefixInterval, toBytes } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Store } from "../../store/store.ts";
@@ -19,15 +20,9 @@ import {
   type Quota,
   type ShareUsage,
 } from "../quota.ts";
+import { listUnfinishedDrops } from "./dropRecord.ts";
 import { listOwnersWithRows, readAccount } from "./ledger.ts";
-import {
-  commonOwners,
-  fromStoredName,
-  isTenant,
-  type Owner,
-  type Tenant,
-  toStoredName,
-} from "./rowKinds.ts";
+import { commonOwners, fromStoredName, isTenant, type Owner, toStoredName } from "./rowKinds.ts";
 
 export type StoreWithQuota = { readonly store: Store; readonly quota: Quota };
 
@@ -39,9 +34,7 @@ const defaultShares = {
   anonymous: 0.1,
 } as const;
 /** The least that other owners can reduce a tenant's share to. */
-const tenantShareMin = 1 / 64;
-/** Work that is under way, or that frees space, may exceed a share by this factor. */
-export const ceilingFactor = 1.5;
+export const tenantShareMin = 1 / 64;
 
 const unlimited = Number.POSITIVE_INFINITY;
 /** It is followed by the owner's stored name. */
@@ -92,23 +85,6 @@ export function measureShare(context: StoreWithQuota, owner: Owner): ShareUsage 
 }
 
 /**
- * The size up to which a tenant may finish what it has begun, and free space. Neither a lowered share nor a full store
- * prevents that.
- */
-export function measureCeiling(context: StoreWithQuota, tenant: Tenant): number {
-  const { liveBytes, quotaBytes } = measureMemory(context.store, context.quota);
-  const share = measureShare(context, tenant);
-  const shareBytes = Math.max(
-    share.quotaBytes,
-    readFullShare(context, tenant),
-    quotaBytes * defaultShares.tenant,
-  );
-  const excessBytes = measureTenantExcess(quotaBytes, "cleanUp");
-  const leftBytes = quotaBytes + excessBytes - (liveBytes - share.liveBytes);
-  return Math.min(shareBytes * ceilingFactor, leftBytes);
-}
-
-/**
  * Call this before an owner's rows are put. A tenant can always replace its rows by others that are no larger.
  *
  * @param measureGrowth by how many bytes they grow
@@ -146,9 +122,9 @@ export function createShareError(context: StoreWithQuota, owner: Owner): EtcdErr
   return new EtcdError("noSpace", detail);
 }
 
-/** The common owners, and then the tenants that have rows or a share of their own, by name. */
+/** The common owners, and then the tenants that have rows, a share of their own or an unfinished drop, by name. */
 export function listOwners(store: Store): readonly Owner[] {
-  const owners = new Set(listOwnersWithRows(store));
+  const owners = new Set([...listOwnersWithRows(store), ...listUnfinishedDrops(store).keys()]);
   visitKeys(store.system, prefixInterval(sharePrefix), unlimited, ({ key }) => {
     owners.add(fromStoredName(key.slice(sharePrefix.length)));
     return true;

@@ -53,8 +53,8 @@ export function* runQueuedCall(
   let outcome = isRepeated
     ? earlier.outcome
     : yield* runHandler(transaction, request, options, admission);
-  if (outcome.kind === "applied" && outcome.isTemporary) return wait(outcome.result);
-  if (identity !== null && earlier === null && outcome.kind === "applied")
+  if (outcome.kind === "applied" && outcome.admission !== undefined) return wait(outcome.result);
+  if (identity !== null && earlier === null && outcome.kind === "applied" && !outcome.isTemporary)
     outcome = yield* rememberOrUndo(transaction, identity, outcome, options);
   transaction.deleteBeyondLimit("system", singleKey(key));
   const { index, term } = transaction.position;

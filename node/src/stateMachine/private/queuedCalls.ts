@@ -5,8 +5,8 @@
  * cut the leader off, let it check a guess, and then end it, so that the failed attempt is never committed. So the first log
  * entry only admits the call, and stores it in the service's queue. A second entry runs it, at whichever member leads then.
  *
- * Invariant: a queued call runs exactly once, in the order of its queue. The operator can delay that, but can no longer get
- * it refused: permissions and space are checked only at its admission.
+ * Invariant: once any leader may have run a queued call, it takes effect exactly once, in the order of its queue. The operator
+ * can delay that, but can no longer get it refused.
  */
 import { type Bytes, type Interval, prefixInterval, toBytes } from "../../store/bytes.ts";
 import { type Keyspace, visitKeys } from "../../store/keyspace.ts";
@@ -30,7 +30,7 @@ export type Admission = {
   /** null for a caller that is not a user. */
   readonly user: string | null;
   readonly isAnonymous: boolean;
-  /** The call waits while the service is larger than this; null for no limit. */
+  /** At a later leader, the call waits while the service is larger than this; null for no limit. */
   readonly bytesMax: number | null;
 };
 

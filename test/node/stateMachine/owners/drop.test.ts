@@ -77,6 +77,9 @@ test("a drop that is broken off stops the owner until it is finished", async () 
   first.permits.length = 0;
   const cluster = restart(first);
   expect(cluster.call("PUT /pins/:name", secret).body).toContain("drop.unfinished");
+  expect(await (await cluster.app.request("/health?verbose")).json()).toMatchObject({
+    space: { unfinishedDrops: [{ owner: vault, scope: "all" }] },
+  });
   await expect(cluster.drop(vault, "timers")).rejects.toThrow("is unfinished");
   await cluster.drop(vault, "all");
   expect(cluster.usedBytes(vault)).toBe(0);

@@ -143,3 +143,29 @@ test.each(["GET /@cluster/shares", "PUT /@cluster/shares", "POST /@cluster/share
     );
   },
 );
+
+test("callers without a login who fill their share at one service do not stop another", () => {
+  const { call } = createTenants({ rootPassword: "" });
+  const responses = Array.from({ length: 30 }, () => call("POST /orders", order).body);
+  expect(responses.at(-1)).toContain("anonymous.full");
+  for (const name of ["ada", "bob"])
+    expect(call("PUT /pins/:name", secret, { name }).status).toBe(204);
+});
+
+test("one service's stored responses do not evict those of a smaller one, also after a lost entry", () => {
+  const cluster = createTenants();
+  cluster.call("PUT /pins/:name", secret);
+  const guess = () => cluster.call("POST /pins/:name/open", { pin: "0" }, { idempotencyKey: "k" });
+  const first = guess();
+  const flood = (nth: number) =>
+    cluster.call("PUT /order-notes/:name", order, { idempotencyKey: `${nth}` });
+  for (let nth = 0; nth < 100; nth += 1) flood(nth);
+  cluster.loseNextEntry();
+  expect(() => flood(100)).toThrow("leader.lost");
+  for (let nth = 100; nth < 200; nth += 1) flood(nth);
+  expect(guess()).toEqual(first);
+  expect(cluster.usedBytes("responses")).toBeLessThanOrEqual(quotaBytes / 4);
+  expect(cluster.list("system").filter(({ key }) => /^idempotency\/key\/\d\d?$/.test(key))).toEqual(
+    [],
+  );
+});

@@ -180,11 +180,47 @@ test("a limit stops the vault while members of 0.4.0 remain", () => {
   expect(() => cluster.call(open, { pin: rightPin })).toThrow("database space exceeded");
 });
 
-test("small calls that write much wait instead of filling the store", async () => {
-  const greedy = service("pin-vault", { rows: table(z.string(), { private: true }) });
-  greedy.command(open, (c) => c.rows.set(`${c.index}`, filler.repeat(10)));
+test("a try that had to wait after it ran is not refused for lack of space later", () => {
+  const others = [rejectsMisses];
+  const cluster = createVault({ listOtherMembers: () => others });
+  expect(() => cluster.call(open, { pin: "1" })).toThrow("not supported by node3");
+  setShare(cluster, vault, 0);
+  others.pop();
+  cluster.runQueued();
+  expect(release(cluster).call(open, { pin: "2" }).body).toBe('{"triesLeft":1}');
+});
+
+const greedy = service("pin-vault", { rows: table(z.string(), { private: true }) });
+const grow = greedy.timer("grow", z.null(), (c) => c.rows.set(`${c.index}`, filler.repeat(2)));
+greedy
+  .command(open, (c) => c.rows.set(`${c.index}`, filler.repeat(10)))
+  .command("PUT /pins/:name", (c) => c.at(0, grow, null))
+  .command("DELETE /pins/:name", (c) => c.rows.delete(c.rows.entries().next().value?.[0] ?? ""));
+
+function queueBurst(): Tenants {
   const cluster = createTenants({ services: [greedy] });
   for (let nth = 0; nth < 20; nth += 1) cluster.commitEntry(toCall(open));
+  return cluster;
+}
+
+test("a burst of calls that write much stops at the share, and the service can still delete", () => {
+  const cluster = queueBurst();
+  expect(cluster.runQueued().filter((ran) => ran?.kind === "applied")).toHaveLength(7);
+  expect(cluster.call("DELETE /pins/:name").body).toBe("true");
+});
+
+test("timers that write much do not fill a nearly full store, and do not stop deletions", async () => {
+  const cluster = createTenants({ services: [greedy] });
+  for (let nth = 0; nth < 160; nth += 1) await cluster.ask("kv/put", put(`${nth}`, filler));
+  const ids = Array.from({ length: 50 }, () => JSON.parse(cluster.call("PUT /pins/:name").body));
+  const fire = (nth: number) => cluster.execute(toRequest(greedy, ["timer", ids[nth]], origin));
+  expect(await fill(fire)).toContain(`${vault} has reached its share`);
+  await expect(cluster.ask("kv/put", put("more", filler))).resolves.toBeDefined();
+  expect(cluster.call("DELETE /pins/:name").body).toBe("true");
+});
+
+test("a burst that an earlier leader has admitted waits instead of filling the store", async () => {
+  const cluster = restart(queueBurst());
   expect(cluster.runQueued).toThrow();
   expect(cluster.usedBytes(vault)).toBeLessThan(120_000);
   expect(cluster.call(open).body).toContain("share.full");
