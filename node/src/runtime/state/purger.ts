@@ -8,7 +8,7 @@
  * One purge runs at a time, and covers all erasures before it. So however often owners erase, it costs one snapshot a minute.
  * A purge needs no leader and stores no progress: after a restart, or a snapshot from another member, it runs again.
  */
-import { positionAt } from "../../consensus/state/log.ts";
+import { durableIndex } from "../../consensus/replication/replicate.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { getErrorMessage } from "../../errors.ts";
 import { type Erasures, listErasures } from "../../store/erasures.ts";
@@ -48,7 +48,7 @@ export function createPurger({ replicated, replica, journal, nowMs, log }: Purge
   async function purge(erasures: Erasures): Promise<void> {
     const appliedIndex = replicated.appliedIndex();
     // A member may apply an entry before it has written it.
-    await waitUntil(() => isDurable(replica(), appliedIndex));
+    await waitUntil(() => durableIndex(replica()) >= appliedIndex);
     let logIndex = await journal.endSegment();
     const dueMs = nowMs() + graceMs;
     await waitUntil(() => nowMs() >= dueMs);
@@ -88,10 +88,4 @@ export function createPurger({ replicated, replica, journal, nowMs, log }: Purge
         void start(erasures);
     },
   };
-}
-
-function isDurable({ log, durable }: Pick<Replica, "log" | "durable">, index: number): boolean {
-  return (
-    durable.lastIndex >= index && positionAt(log, durable.lastIndex)?.hash === durable.lastHash
-  );
 }
