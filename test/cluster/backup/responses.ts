@@ -20,6 +20,7 @@ const differentRoutes = {
   ],
   "the log is new, and other members sign it": ["/log", "/receipts/*", "/proof"],
   "they are about this cluster's own backups": ["/@cluster/backup*"],
+  "it counts the members' records and the new chain's events too": ["/@cluster/shares"],
   "the keys derive from the app's key": ["/api/v1/jobs/env-key", "/api/v1/deployments/env-key"],
   "they ask the members' containers": [
     "/api/v1/deployments/{name}/output",
