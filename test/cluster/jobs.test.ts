@@ -43,8 +43,9 @@ const [soon, late] = [200, 3_600];
 const cluster = useCluster();
 
 test("doctor reports the local cluster healthy", async () => {
-  const checks = ["local cluster", "contract", ...[1, 2, 3].map((at) => `node${at}: clients`)];
-  checks.push(...[1, 2, 3].map((at) => `node${at}: files`), "restart", "effects");
+  const checks = ["local cluster", "contract", "private grants"];
+  checks.push(...[1, 2, 3].map((at) => `node${at}: clients`));
+  checks.push(...[1, 2, 3].map((at) => `node${at}: files`), "restart", "space", "effects");
   async function runDoctor() {
     const { document } = await doctor(["--data-dir", cluster.layout.dataDir]);
     // A busy machine may cause warnings about speed.
