@@ -1,0 +1,11 @@
+/** Lists the generators of the manual's pages. */
+import type { Pages } from "./files.ts";
+
+type Generator = () => Pages | Promise<Pages>;
+
+const generators: readonly Generator[] = [];
+
+export async function generatePages(): Promise<Pages> {
+  const results = await Promise.all(generators.map((generate) => generate()));
+  return new Map(results.flatMap((pages) => [...pages]));
+}
