@@ -101,6 +101,16 @@ export function withSigner(
     .option("--unlocked <address>", unlockedHelp, address);
 }
 
+/** The options that `withSigner` adds. */
+export const signerFlags = [
+  "--account",
+  "--keystore",
+  "--password-file",
+  "--ledger",
+  "--trezor",
+  "--unlocked",
+];
+
 /** Parses a number of CPU cores, which may be fractional. */
 export function cores(text: string): number {
   const number = Number(text);

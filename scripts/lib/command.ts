@@ -2,8 +2,9 @@
  * The common part of all `dstack-cluster` commands: how they read options, show help, report
  * errors, and end.
  */
-import { Command, Help, type Option } from "commander";
+import { Command, type Option } from "commander";
 import { describeError } from "./failure.ts";
+import { optionOrder } from "./optionGroups.ts";
 import { hideSecrets, printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
@@ -116,7 +117,7 @@ export function newCommand({
     .helpOption("-h, --help", "show this help")
     .helpCommand(false)
     .allowExcessArguments(false)
-    .configureHelp({ visibleOptions: optionsInOrder })
+    .configureHelp(optionOrder)
     .configureOutput({ writeOut: captureHelp, writeErr: captureHelp, outputError: () => undefined })
     .addHelpText("after", `\n${helpFooter.join("\n")}`)
     .exitOverride(({ exitCode, code, message }) => {
@@ -134,14 +135,6 @@ export function newCommand({
 }
 
 const jsonFlag = "--json";
-
-/** Lists a command's own options before the options that all commands share. */
-function optionsInOrder(command: Command) {
-  const options = new Help().visibleOptions(command);
-  const isCommon = ({ long }: { readonly long?: string | undefined }) =>
-    long === jsonFlag || long === "--help";
-  return [...options.filter((option) => !isCommon(option)), ...options.filter(isCommon)];
-}
 
 /**
  * Runs a command and reports its result. With `--json`, it prints exactly one document on the
