@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 
 const guide = readFileSync("docs/services.md", "utf8");
-const steps = guide.slice(0, guide.indexOf("## Commands and queries"));
+const steps = guide.slice(0, guide.indexOf("## Ship it"));
 /** Inside the project, so that imports of its own name work. */
 const folder = ".guide";
 const basePort = await findBasePort(3);

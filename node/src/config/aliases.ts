@@ -30,8 +30,8 @@ const perSourcePrefix = "each source of events has its own";
  * node pay for calls to an unrelated contract.
  */
 const advice: Readonly<Record<string, string>> = {
-  START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/services.md`,
-  CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/services.md`,
+  START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/reference/events.md`,
+  CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/reference/events.md`,
   JOB_MANAGER_CONTRACT_ADDRESS:
     "`dstack-cluster job post` makes the cluster follow its JobBook, see docs/jobs.md",
   ENABLE_EVENT_INDEXING:
@@ -42,7 +42,7 @@ const advice: Readonly<Record<string, string>> = {
   NETWORK: "RPC_URLS chooses the chain",
   ENVIRONMENT: "a node has no modes; LOG_LEVEL=debug logs more",
   ADMIN_WALLET_PRIVATE_KEY: "wallets are derived in the enclave (WALLET_SECRET); remove this key",
-  NATS_URL: "only the NATS bridge connects to NATS, see docs/jobs.md",
+  NATS_URL: "only the NATS bridge connects to NATS, see docs/reference/workers.md",
   BETANET_URL: "members relay requests themselves, see docs/oblivious-requests.md",
 };
 

@@ -133,7 +133,7 @@ export const veriframe: readonly Row[] = [
         capabilities: { memoryMb: 777 },
       });
       const printed = await runExample(
-        "docs/jobs.md",
+        "docs/reference/jobs.md",
         readRecord(cluster.layout.record)?.basePort ?? 0,
       );
       expect(printed).toMatch(/^200 \{.*address: '0x/s);

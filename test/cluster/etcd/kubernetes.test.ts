@@ -1,6 +1,6 @@
 /**
  * Kubernetes' API server, controller manager and scheduler, with their state in this cluster. It is skipped unless they
- * are on the PATH: docs/kubernetes.md says where to get them.
+ * and kubeadm are on the PATH. The conda-forge package `kubernetes-server` has all four.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
