@@ -15,8 +15,8 @@ const examples = [
   { page: "docs/local-cluster.md", has: "order-17", shows: "settled" },
   { page: "docs/http-api.md", has: "order-17", shows: '"consistency":"linearizable"' },
   { page: "docs/store.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
-  { page: "docs/verify.md", has: "/receipts/", shows: "The receipt is valid." },
-  { page: "docs/verify.md", has: "/proof?", shows: 'the key "greeting" had the value "hello"' },
+  { page: "docs/receipts.md", has: "/receipts/", shows: "The receipt is valid." },
+  { page: "docs/receipts.md", has: "/proof?", shows: 'the key "greeting" had the value "hello"' },
 ];
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;

@@ -1,4 +1,4 @@
-/** Follows "Try it" in docs/private-state.md, with the files that the package ships. It needs etcdctl and python3-etcd3. */
+/** Follows docs/private-examples.md, with the files that the package ships. It needs etcdctl and python3-etcd3. */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -13,9 +13,8 @@ import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
 
 const execute = promisify(execFile);
-const page = readFileSync("docs/private-state.md", "utf8");
-const section = page.slice(page.indexOf("## Try it"), page.indexOf("## Threat model"));
-const blocks = [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, block = ""]) => block);
+const page = readFileSync("docs/private-examples.md", "utf8");
+const blocks = [...page.matchAll(/```sh\n(.*?)```/gs)].map(([, block = ""]) => block);
 const folder = sharedFolder();
 const basePort = await findBasePort(3);
 const proxyPort = await freePort();

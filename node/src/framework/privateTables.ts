@@ -1,4 +1,4 @@
-/** The rules for a service that has private tables (docs/private-state.md). */
+/** The rules for a service that has private tables (docs/reference/private-state.md). */
 
 import { ClusterError } from "../errors.ts";
 import { EtcdError, errors } from "../stateMachine/etcd/errors.ts";

@@ -8,7 +8,7 @@
  * The deadline is only as good as the leader's clock. Its host can make that clock run fast, which closes a lot early
  * and shuts out the last bidders, or slow, which lets late bids in. It cannot get a bid accepted once the result is
  * stored. But an operator who can roll back all members, or restore a backup, can go back to before the result and bid
- * again. If that matters, close lots by the chain's time, and read "What remains" in docs/private-state.md.
+ * again. If that matters, close lots by the chain's time, and read "What remains" in docs/security/private-state.md.
  */
 import { service, table, z } from "dstack-cluster/service";
 import { requireSignature, signatureFields } from "dstack-cluster/signed";

@@ -23,7 +23,7 @@ export async function checkStandby(
     doubtful(
       "private state",
       "only a cluster under this contract can restore it, so it is lost with most machines",
-      "name a standby cluster in PRIVATE_BACKUP_RECIPIENTS, as docs/private-state.md describes",
+      "name a standby cluster in PRIVATE_BACKUP_RECIPIENTS, as docs/standby.md describes",
     ),
   ];
 }

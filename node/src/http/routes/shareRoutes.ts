@@ -1,4 +1,4 @@
-/** The routes with which root sees who uses the store, changes shares, and drops an owner's data (docs/store.md). */
+/** The routes with which root sees who uses the store, changes shares, and drops an owner's data (docs/shares.md). */
 import type { Context } from "hono";
 import { z } from "zod";
 import { CallError } from "../../runtime/calls/calls.ts";

@@ -1,4 +1,4 @@
-/** Decides which facts of an audit are weaknesses, and what removes each. docs/verify.md has the same list. */
+/** Decides which facts of an audit are weaknesses, and what removes each. docs/reference/verify.md has the same list. */
 import { findProductionImageName, productionImages } from "../../release/osImages.ts";
 import type {
   ContractFacts,
