@@ -1,4 +1,4 @@
-/** The rules for imports. docs/architecture.md explains the layers. */
+/** The rules for imports. node/README.md and scripts/README.md explain the layers. */
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { describe, expect, test } from "vitest";
