@@ -1,8 +1,16 @@
 /**
  * Builds the files of a restore, and switches to them. Any member can take any request.
  *
- * The member that receives a batch commits its index, and then writes its values. The others copy and verify them
- * (stagedCopies.ts). Until the switch, nothing depends on those files: a batch that gets lost is sent again.
+ * 1. The command sends the keys in batches. The member that receives a batch commits its index, which has the keys,
+ *    revisions, hashes and short values. It then writes the large values straight into value files, past the log.
+ * 2. The others copy the files and verify each value, with the transfer that snapshots use (stagedCopies.ts).
+ * 3. A member computes the state's hash from the indexes, and compares it with the hash that the old members signed.
+ *    A snapshot of etcd's API has no such hash.
+ * 4. One log entry switches to the new keys. It waits for members that are still copying. A member that was down
+ *    fetches the values when it returns.
+ * 5. The uploaded files follow, and the services adapt their tables.
+ *
+ * Until the switch, nothing depends on the value files: a batch that gets lost is sent again.
  *
  * Invariant: the switch is proposed only when the batches have the signed state hash, and a quorum of the roster has
  * reported for each batch that its values are verified and durable.
