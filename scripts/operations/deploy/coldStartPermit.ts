@@ -39,7 +39,7 @@ const permitGas = { base: 120_000n, perMember: 35_000n };
 const nameSearchMsMax = 20_000;
 const wayOut =
   "restart the remaining members once with COLD_START=majority, as " +
-  '"A member is permanently lost" in docs/troubleshooting.md describes';
+  '"Permits for a cold start" in docs/reference/errors.md describes';
 
 /**
  * @returns no step if the contract shows that there is no permit to withdraw. A permit that exists is sent again, which
