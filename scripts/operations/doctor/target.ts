@@ -46,7 +46,9 @@ export async function findTarget(
       `there is no deployment in ${folder}: expected one of \`dstack-cluster deploy\`, a local cluster, or a node's environment`,
     );
   }
-  const { RPC_KEYS, DATABASE_PASSWORD } = await readEnvironment(folder, "node1");
+  // The file of a member that was removed keeps its old secrets.
+  const [member = "node1"] = Object.keys(deployment.members);
+  const { RPC_KEYS, DATABASE_PASSWORD } = await readEnvironment(folder, member);
   const { values, contract } = deployment;
   // These are placeholders, because each member has its own addresses, which are in the contract.
   const addresses = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
@@ -58,7 +60,7 @@ export async function findTarget(
     CONTRACT_ADDRESS: contract ?? "",
   };
   return {
-    config: requireConfig(variables, `${folder} (API keys: RPC_KEYS in node1.env)`),
+    config: requireConfig(variables, `${folder} (API keys: RPC_KEYS in ${member}.env)`),
     deployment,
   };
 }
