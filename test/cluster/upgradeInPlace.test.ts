@@ -1,5 +1,5 @@
 /**
- * Follows "A local cluster" in docs/upgrade.md: the checkout is replaced while its cluster serves, and `fault restart`
+ * Follows docs/upgrade-local.md: the checkout is replaced while its cluster serves, and `fault restart`
  * upgrades one node after the other.
  */
 import { execFile } from "node:child_process";

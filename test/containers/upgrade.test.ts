@@ -1,4 +1,4 @@
-/** Follows "A local cluster" in docs/upgrade.md for a Compose cluster that runs a deployment. */
+/** Follows docs/upgrade-local.md for a Compose cluster that runs a deployment. */
 import { execFileSync } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

@@ -9,7 +9,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
-import { type Address, writeDeployment } from "../../operations/deploy/deployment.ts";
+import { type Address, type Deployment, writeDeployment } from "../../operations/deploy/deployment.ts";
 import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import {
@@ -83,6 +83,7 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
   const missing = stepsToJson(steps, price);
   const settings = { deployment, appCompose, allowed: before };
   const warnings = [
+    ...findForgottenProvider(options, deployment),
     ...findSecrets(deployment.values),
     ...findMissingProtections({ ...settings, otherHashes: options.composeHash }),
     ...(steps.some(({ value }) => value > 0n) || !isDeployed ? fundWarnings : []),
@@ -172,6 +173,15 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
     },
     text: [formatNextSteps(nextStepsContext), ...later, ...proposal].join("\n"),
   };
+}
+
+/** This is not refused, because only a rollout by hand can restart members while another one is lost. */
+function findForgottenProvider(options: DeployOptions, { hosting }: Deployment): readonly string[] {
+  if (hosting === undefined || options.hosting !== undefined) return [];
+  const option = `--${hosting.provider}`;
+  return [
+    `${options.dir} was deployed with ${option}, and this run creates and updates no CVM: add ${option}, or change the CVMs yourself`,
+  ];
 }
 
 /** Reads the folder and the chain, and plans the missing steps. */

@@ -31,7 +31,7 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
   const option = options.phala === true ? "--phala" : "--vmm";
   const recorded = previous?.hosting?.provider;
   if (previous !== null && `--${recorded}` !== option) {
-    const how = recorded === undefined ? "step by step" : `with --${recorded}`;
+    const how = recorded === undefined ? "by hand" : `with --${recorded}`;
     throw new UsageError(
       `${options.dir} was deployed ${how}: go on that way, or use another --dir for a new cluster`,
     );
@@ -44,7 +44,6 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
     "--gateway": typeof options.gateway === "string",
     "--no-gateway": options.gateway === false,
     "--member": Object.keys(options.member).length > 0,
-    "--prune": options.prune,
     // Empty values are refused with all others.
     [`TLS=${TLS}`]: TLS !== "" && TLS !== "attested",
     "ROOT_PASSWORD=off": ROOT_PASSWORD === "off",
@@ -57,7 +56,7 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
     );
   }
   throw new UsageError(
-    `${option} decides that itself: leave out ${conflict}, or follow "Step by step" in docs/dstack.md`,
+    `${option} decides that itself: leave out ${conflict}, or follow docs/deploy-by-hand.md`,
   );
 }
 

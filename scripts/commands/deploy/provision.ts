@@ -55,6 +55,7 @@ type DeployDocument = {
   readonly timelock?: TimelockOperation;
   readonly refusals: readonly string[];
   readonly problems: readonly string[];
+  readonly later: readonly string[];
 };
 
 const dryRunSchema = z.object({
@@ -98,7 +99,9 @@ async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
     listNewcomers(plan).map((name, at) => [name, `0x${`${at + 1}`.padStart(40, "a")}`]),
   );
   const priceMax = 2n * (await createViemActions(rpc).getGasPrice());
-  const dryRun = await deploy({ ...options, member, priceMax, dryRun: true });
+  // A former hash cannot be removed until its members are upgraded.
+  const prune = options.prune && formerHashes.length === 0;
+  const dryRun = await deploy({ ...options, member, priceMax, prune, dryRun: true });
   if (dryRun.exitCode !== exitCodes.success)
     throw new Error("nothing is done until the errors above are fixed");
   const { missing, warnings } = dryRunSchema.parse(dryRun.document);
@@ -172,11 +175,11 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   };
   // The first call has saved the choices. Only the KMS needs finality, and it has all that it reads by then.
   const sendMore = (change: Partial<DeployOptions>) =>
-    send({ ...plan.options, hosting, remove: [], wait: false, ...change });
+    send({ ...plan.options, hosting, remove: [], wait: false, prune: false, ...change });
 
   printLine("\nContract");
   await storeSecrets(dir, plan.secrets);
-  let waitLines = await send(plan.options);
+  let waitLines = await send({ ...plan.options, prune: false });
 
   const newNames = listNewcomers(plan);
   if (newNames.length > 0) printLine("\nCVMs");
@@ -205,7 +208,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     await updateMembers(rollout, hosting.members);
   }
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
-  if (formerHashes.length > 0) {
+  if (formerHashes.length > 0 || plan.options.prune) {
     const pruning = { ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true };
     waitLines = await send(pruning);
   }
@@ -251,14 +254,14 @@ function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions
 }
 
 /**
- * @returns the lines about a handover or a pruning that waits for a timelock. The cluster serves without these.
+ * @returns the lines about what a later run has to do, such as a pruning that waits for a timelock
  * @throws Error unless all other transactions are mined
  */
 async function send(options: DeployOptions): Promise<readonly string[]> {
   const { exitCode, document } = await deploy({ ...options, yes: true });
-  const { timelock = null, refusals, problems } = document as DeployDocument;
+  const { timelock = null, refusals, problems, later } = document as DeployDocument;
+  if (exitCode === exitCodes.success) return later;
   const waitLines = refusals.length + problems.length === 0 ? formatOperation(timelock) : [];
-  if (exitCode === exitCodes.success) return waitLines;
   if (waitLines.length === 0) throw new Error("the contract is not ready, as the lines above say");
   if (options.prune) return waitLines;
   printLine(waitLines.join("\n"));

@@ -37,7 +37,7 @@ export function planKmsRoots(
     prune,
     deployment,
   }: Pick<DesiredState, "prune"> & {
-    readonly deployment: Pick<DesiredState["deployment"], "lost">;
+    readonly deployment: Pick<DesiredState["deployment"], "lost" | "hosting">;
   },
   { kmsRoot, membership, runningMembers }: KmsRootState,
 ): KmsRootPlan {
@@ -58,7 +58,7 @@ export function planKmsRoots(
   const calls = isAllowed ? [] : [toCall("addKmsRoot", kmsRoot, "also accept keys of")];
   const remaining = runningMembers
     .filter((member) => member.kmsRoot !== kmsRoot)
-    .map(describeMember);
+    .map((member) => describeMember(member, deployment.hosting !== undefined));
   // Members that are being replaced count towards the quorum, and may hold secrets that the others have not got yet.
   const isLeaving = (wallet: Address) => membership.nodes.get(wallet)?.standing === "active";
   if (deployment.lost.some(isLeaving))
@@ -101,10 +101,13 @@ function findEarlyRemoval(
     : `the contract lists the KMS root of ${misplaced.join(", ")} after the new root, so new members would not get the cluster's secrets`;
 }
 
-function describeMember({ name, measurements }: RunningMember): string {
+function describeMember({ name, measurements }: RunningMember, hasProvider: boolean): string {
+  const remedy = hasProvider
+    ? `run this with --remove ${name}, and with the present number of --members`
+    : `start a new CVM for it, and run this with --member ${name}=…`;
   return "unknown" in measurements
     ? `${name} does not report its root: ${measurements.unknown}`
-    : `${name} has keys of an old root: start a new CVM for it, and run this with --member ${name}=…`;
+    : `${name} has keys of an old root: ${remedy}`;
 }
 
 function toCall(

@@ -166,7 +166,7 @@ async function fetchSettings({ environment }: VmmOptions, url: string) {
   const { kms, gateway } = settings.value;
   if (kms.url !== "" && gateway.url !== "" && gateway.base_domain !== "") return settings.value;
   throw new UsageError(
-    `the VMM at ${url} names no KMS or no gateway: set both in its vmm.toml, or follow "Step by step" in docs/dstack.md`,
+    `the VMM at ${url} names no KMS or no gateway: set both in its vmm.toml, or follow docs/deploy-by-hand.md`,
   );
 }
 

@@ -10,7 +10,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * The values that a provider may give these fields; null stands for leaving one out. All are dstack's defaults, labels,
- * or older names for what the release turns on anyway. docs/dstack.md has the same list.
+ * or older names for what the release turns on anyway. docs/reference/deploy.md has the same list.
  */
 const harmlessValues: Readonly<Record<string, readonly unknown[]>> = {
   name: [""],

@@ -45,6 +45,16 @@ test("deploy allows a new root, and names the members to replace", () => {
   });
 });
 
+test("deploy --phala names the members to replace with an option that it accepts", () => {
+  const hosting = { provider: "phala", members: {}, kmsRoot: first, hasServed: true } as const;
+  const membership = { kmsRoot: first, kmsRoots: [first], mandate: 1, nodes: new Map() };
+  const { later } = planKmsRoots(
+    { prune: false, deployment: { lost: [], hosting } },
+    { kmsRoot: third, membership, runningMembers: [member(first)] },
+  );
+  expect(later.join()).toContain("--remove node1");
+});
+
 test("deploy --prune removes the oldest root last", () => {
   expect(plan({}).calls).toEqual(
     [second, first].map((root) => `no longer accept keys of the KMS root ${root}`),
