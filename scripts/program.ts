@@ -1,5 +1,6 @@
 /** Finds the command that the user names, and loads nothing of the others. */
 import { readFileSync } from "node:fs";
+import { isatty } from "node:tty";
 import { Command } from "commander";
 import { commandGroups, commands } from "./commands/table.ts";
 import { exitCodes, type Result, runAndReport, UsageError } from "./lib/command.ts";
@@ -26,10 +27,25 @@ async function carryOut([name, ...args]: readonly string[]): Promise<Result> {
   if (row === undefined) throw new UsageError(unknownCommand(name));
   const { command } = await row.options();
   const kept = optionsThatNpmKept(command(), process.env);
-  if (kept.length === 0) return (await row.program()).main(args, commands);
+  if (kept.length === 0)
+    return (await row.program()).main(await adaptToRehearsal(name, args), commands);
   throw new UsageError(
     `npm kept ${kept.join(", ")} to itself; expected \`npx dstack-cluster ${name}\` with it`,
   );
+}
+
+/** Changes the arguments only in a terminal that has entered a rehearsal. */
+async function adaptToRehearsal(name: string, args: readonly string[]): Promise<readonly string[]> {
+  const { DSTACK_CLUSTER_REHEARSAL: file = "" } = process.env;
+  if (file === "" || args[0] === "--help") return args;
+  const { adaptCommand } = await import("./commands/rehearsal/adaptCommand.ts");
+  return adaptCommand(file, {
+    name,
+    args,
+    cwd: process.cwd(),
+    environment: process.env,
+    isInteractive: isatty(0),
+  });
 }
 
 function unknownCommand(name: string): string {

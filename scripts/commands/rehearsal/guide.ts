@@ -1,4 +1,4 @@
-/** Follows "Step by step" in docs/dstack.md from step 3 to the end of an upgrade, and prints each step. */
+/** Follows docs/deploy-by-hand.md from step 3 to the end of an upgrade, and prints each step. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";

@@ -1,11 +1,14 @@
 /** `deploy --rehearse` with `--phala` or `--vmm`: the real command, against a simulated provider. */
+import assert from "node:assert";
 import { once } from "node:events";
-import { cp, rm, writeFile } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { cp, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { z } from "zod";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { unusableValues } from "../../local/rehearsal/options.ts";
@@ -23,7 +26,9 @@ import {
   toPackageVersion,
   writeReleases,
 } from "../../operations/release/records.ts";
+import { formatProvider } from "./adaptCommand.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
+import { closeWorkspace, createWorkspace } from "./workspace.ts";
 
 type Provision = (options: DeployOptions, environment: NodeJS.ProcessEnv) => Promise<Result>;
 
@@ -51,7 +56,7 @@ export async function rehearseProvider(
   const signal = abortOnStopRequest();
   const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0);
   const lock = lockDirectory(join(dir, "logs"));
-  const close = () => providers.close().finally(() => lock.release());
+  const close = () => closeWorkspace(dir).finally(providers.close).finally(() => lock.release());
   try {
     const adapted = await adaptOptions({ ...options, dir }, providers);
     // The user's own credentials must not reach even a simulated provider.
@@ -60,16 +65,15 @@ export async function rehearseProvider(
       provision(adapted, { PATH, HOME, ...providers.environment }),
       rejectOnAbort(signal),
     ]);
-    if (options.keep !== true || result.exitCode !== exitCodes.success) {
+    if (options.keep !== true || options.dryRun || result.exitCode !== exitCodes.success) {
       await close();
       return {
         ...result,
         text: `\nThis was a rehearsal: its chain and its machines are gone, and its files are in ${dir}. With --keep they stay.`,
       };
     }
-    const text = [result.text ?? "", "", await describeKeptRehearsal(adapted, providers)].join(
-      "\n",
-    );
+    const { later } = z.object({ later: z.array(z.string()).default([]) }).parse(result.document);
+    const text = [...later, await keepRehearsal(adapted, providers)].join("\n");
     return {
       ...result,
       text,
@@ -143,27 +147,27 @@ async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">,
   return { release, record: await recordPlaceholderRelease(dir, release) };
 }
 
-async function describeKeptRehearsal(
+/** Prepares the rehearsal for the commands of the guides. @returns how to use it */
+async function keepRehearsal(
   options: DeployOptions,
-  { environment, operator, root, kms }: SimulatedProviders,
+  providers: SimulatedProviders,
 ): Promise<string> {
-  const { dir, vmm, record } = options;
-  const file = join(dir, "rehearsal.sh");
-  await writeFile(
-    file,
-    Object.entries(environment)
-      .map(([name, value]) => `export ${name}=${shellWord(value)}\n`)
-      .join(""),
-  );
-  const next = await makeUpRelease(options, "0.0.1-rehearsal");
-  const { contract } = (await readDeployment(dir)) ?? {};
-  const trust = `--record ${shellWord(record)} --root ${shellWord(root)}`;
-  const provider = vmm === undefined ? "--phala" : `--vmm ${vmm.join(" ")}`;
+  const { dir } = options;
+  const contract = (await readDeployment(dir))?.contract;
+  assert(contract != null);
+  const { release: nextRelease } = await makeUpRelease(options, "0.0.1-rehearsal");
+  const bucket = await providers.startBucket().catch((error: unknown) => {
+    printLine(`\nThere is no bucket for scheduled backups, which needs MinIO (${describeError(error)}).`);
+    return null;
+  });
+  const script = await createWorkspace({ dir, providers, contract, nextRelease, bucket });
   return [
-    `This is a rehearsal. It runs until Ctrl-C. In each other terminal, first run: . ${shellWord(resolve(file))}`,
-    `  npx dstack-cluster verify ${contract} --rpc "$ETH_RPC_URL" --kms ${kms} ${trust}`,
-    `  npx dstack-cluster doctor --dir ${shellWord(dir)}`,
-    `  npx dstack-cluster deploy ${provider} --dir ${shellWord(dir)} --unlocked ${operator} --wait ${trust}`,
-    `Add a change to the last one, such as NAME=value, --members 4, or the made-up --release ${next.release}.`,
+    "",
+    `The cluster ${contract} serves. This is a rehearsal, and it runs until Ctrl-C.`,
+    "In each other terminal, first run:",
+    `  . ${shellWord(script)}`,
+    "There the commands of docs/dstack.md and the other guides work on the rehearsal, for example:",
+    '  npx dstack-cluster verify "$CONTRACT" --rpc "$ETH_RPC_URL"',
+    `  npx dstack-cluster deploy ${formatProvider(providers.vmmUrls)} --account operator --release "$RELEASE"`,
   ].join("\n");
 }

@@ -1,5 +1,5 @@
 /**
- * The Node.js processes of a rehearsal. They inherit nothing from the user's environment, which may name a real chain,
+ * The processes of a rehearsal. They inherit nothing from the user's environment, which may name a real chain,
  * cluster or proxy.
  */
 import { execFile } from "node:child_process";
@@ -21,7 +21,12 @@ export type Processes = {
   start(
     name: string,
     args: readonly string[],
-    options?: { readonly env: Variables; readonly restartCode: number },
+    options?: {
+      readonly env: Variables;
+      readonly restartCode?: number;
+      /** By default, Node.js. */
+      readonly program?: string;
+    },
   ): Promise<void>;
   /** Runs a process until it exits, or until the time limit. */
   run(args: readonly string[], env?: Variables): Promise<Exit>;
@@ -45,7 +50,8 @@ export function createProcesses(programs: Programs, logDir: string): Processes {
     start(name, args, options) {
       const env = { ...compileCacheEnvironment, ...options?.env };
       const logFile = getLogFile(name);
-      const command = { program: programs.node, args, env, inheritsEnv: false, logFile };
+      const program = options?.program ?? programs.node;
+      const command = { program, args, env, inheritsEnv: false, logFile };
       return supervisor.start({ name, command, restartCode: options?.restartCode ?? null });
     },
     run(args, env) {

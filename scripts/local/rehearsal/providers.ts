@@ -16,6 +16,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "../../operations/deploy/deployment.ts";
 import { startChain } from "../../operations/deploy/rehearse.ts";
 import { findPrograms } from "../programs.ts";
+import { type Bucket, startBucket } from "./bucket.ts";
 import { type Cvms, createCvms } from "./cvms.ts";
 import { startGateway } from "./gateway.ts";
 import { localhostNamesModule, resolveLocalhostNames } from "./localhostNames.ts";
@@ -41,6 +42,8 @@ export type SimulatedProviders = {
   readonly cvms: Cvms;
   /** How the simulated Phala Cloud cheats from now on. */
   readonly dishonesty: Set<Dishonesty>;
+  /** @throws Error without MinIO */
+  startBucket(): Promise<Bucket>;
   /** Leaves no process and no disk behind. */
   close(): Promise<void>;
 };
@@ -118,6 +121,7 @@ export async function startSimulatedProviders(
       environment,
       cvms,
       dishonesty,
+      startBucket: () => startBucket(processes, join(scratch, "s3"), getPccsPort(basePort) + 1),
       close,
     };
   } catch (error) {

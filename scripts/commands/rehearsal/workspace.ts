@@ -1,0 +1,139 @@
+/**
+ * The workspace of a rehearsal that keeps running: a folder that looks like the clone, so that the guides' commands work
+ * in it as printed. Its `deployment` is the rehearsal's folder, and its releases are the rehearsal's. A terminal enters
+ * it by sourcing a script, which also sets the guides' variables. `adaptCommand.ts` deals with the commands there.
+ */
+import { existsSync } from "node:fs";
+import { cp, realpath, rm, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { foundryProgram } from "../../lib/foundry.ts";
+import { projectRoot } from "../../lib/projectRoot.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import type { Bucket } from "../../local/rehearsal/bucket.ts";
+import type { SimulatedProviders } from "../../local/rehearsal/providers.ts";
+import type { RunningRehearsal } from "./adaptCommand.ts";
+
+type Variables = Readonly<Record<string, string>>;
+
+type WorkspaceOptions = {
+  /** The rehearsal's folder. */
+  readonly dir: string;
+  readonly providers: Pick<
+    SimulatedProviders,
+    "rpc" | "kms" | "operator" | "root" | "vmmUrls" | "values" | "environment"
+  >;
+  readonly contract: string;
+  /** The made-up release to upgrade to. */
+  readonly nextRelease: string;
+  readonly bucket: Bucket | null;
+};
+
+const runningFile = "running.json";
+
+/** A terminal may have these for a real cluster. */
+const realVariables = [
+  "BACKUP_S3_CREDENTIALS CONTRACT_ADDRESS DATABASE_PASSWORD RPC_KEYS RPC_URLS S3_ENDPOINT S3_REGION S3_URL",
+  "DSTACK_CLUSTER_DATA_DIR DSTACK_CLUSTER_TOKEN FROM_PASSWORD FROM_TOKEN TO_PASSWORD TO_TOKEN",
+  "DSTACK_VMM_AUTH_PASSWORD DSTACK_VMM_AUTH_USER DSTACK_VMM_TOKEN DSTACK_VMM_URL",
+  "ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_ENDPOINTS ETCDCTL_KEY ETCDCTL_PASSWORD ETCDCTL_USER",
+  "ETH_KEYSTORE ETH_KEYSTORE_ACCOUNT ETH_PASSWORD PHALA_CLOUD_API_KEY PHALA_CLOUD_API_PREFIX",
+];
+
+/** Replaces the workspace of an earlier rehearsal. @returns the path of the script that enters it */
+export async function createWorkspace(options: WorkspaceOptions): Promise<string> {
+  const dir = await realpath(options.dir);
+  const workspace = `${dir}-workspace`;
+  await rm(workspace, { recursive: true, force: true });
+  await makeFolder(join(workspace, "compose"));
+  await writeFile(join(workspace, ".gitignore"), "*\n");
+  await symlink(dir, join(workspace, "deployment"));
+  for (const name of ["releases.json", "releases"])
+    await symlink(join(dir, name), join(workspace, "compose", name));
+  const monitoring = join(projectRoot, "compose/monitoring");
+  if (existsSync(monitoring))
+    await cp(monitoring, join(workspace, "compose/monitoring"), { recursive: true });
+
+  const { rpc, kms, operator, root, vmmUrls, values, environment } = options.providers;
+  const running: RunningRehearsal = {
+    workspace,
+    script: join(dir, "enter.sh"),
+    rpc,
+    kms,
+    operator,
+    root,
+    vmmUrls,
+    pccsUrl: values.PCCS_URL,
+    environment,
+  };
+  const marker = { DSTACK_CLUSTER_REHEARSAL: join(dir, runningFile) };
+  await writeFile(marker.DSTACK_CLUSTER_REHEARSAL, JSON.stringify(running));
+  await writePrograms(workspace, marker);
+  await writeFile(running.script, formatScript(options, workspace, marker), { mode: 0o600 });
+  // For scripts that stay in their own folder, and pass the rehearsal's options themselves.
+  await writeFile(join(dir, "rehearsal.sh"), `${formatExports(environment).join("\n")}\n`);
+  return running.script;
+}
+
+/** From now on, the terminals that have entered the workspace refuse all commands. Its files stay. */
+export function closeWorkspace(dir: string): Promise<void> {
+  return rm(join(dir, runningFile), { force: true });
+}
+
+/** With a package.json here, npx runs these programs, and npm does not reach the scripts of the clone. */
+async function writePrograms(workspace: string, marker: Variables): Promise<void> {
+  const folder = join(workspace, "node_modules/.bin");
+  await makeFolder(folder);
+  await writeFile(join(workspace, "package.json"), '{ "private": true }\n');
+  function write(name: string, variables: Variables, words: readonly string[]): Promise<void> {
+    const lines = [...formatExports(variables), `exec ${words.map(shellWord).join(" ")} "$@"`];
+    return writeFile(join(folder, name), `#!/bin/sh\n${lines.join("\n")}\n`, { mode: 0o755 });
+  }
+  await write("dstack-cluster", marker, process.argv.slice(0, 2));
+  // `cast` keeps its keystores in the home folder.
+  await write("cast", { HOME: workspace }, findCast());
+}
+
+/** An installed package may lack `cast`, which the rehearsal itself does not need. */
+function findCast(): readonly string[] {
+  try {
+    return [foundryProgram("cast")];
+  } catch {
+    return ["sh", "-c", "echo 'error: cast is missing: install @foundry-rs/cast' >&2; exit 1"];
+  }
+}
+
+function formatScript(
+  { providers, contract, nextRelease, bucket }: WorkspaceOptions,
+  workspace: string,
+  marker: Variables,
+): string {
+  const exported = {
+    ...marker,
+    ...providers.environment,
+    ...(bucket && { BACKUP_S3_CREDENTIALS: bucket.credentials }),
+  };
+  const ofGuides = {
+    RPC_URLS: providers.values.RPC_URLS,
+    CONTRACT: contract,
+    RELEASE: nextRelease,
+    ...(bucket && { S3_URL: bucket.url, S3_ENDPOINT: bucket.endpoint, S3_REGION: bucket.region }),
+  };
+  return [
+    "# Source this file to work on the rehearsal. To leave it, close the terminal.",
+    `[ -n "\${DSTACK_CLUSTER_REHEARSAL-}" ] || PS1="(rehearsal) \${PS1-}"`,
+    ...realVariables.map((names) => `unset ${names}`),
+    ...formatExports(exported),
+    ...formatAssignments(ofGuides),
+    `cd ${shellWord(workspace)}`,
+    "",
+  ].join("\n");
+}
+
+function formatExports(variables: Variables): readonly string[] {
+  return formatAssignments(variables).map((line) => `export ${line}`);
+}
+
+function formatAssignments(variables: Variables): readonly string[] {
+  return Object.entries(variables).map(([name, value]) => `${name}=${shellWord(value)}`);
+}

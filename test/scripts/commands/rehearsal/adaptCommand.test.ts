@@ -1,0 +1,74 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { adaptCommand, type Invocation, type RunningRehearsal } from "../../../../scripts/commands/rehearsal/adaptCommand.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const rpc = "http://127.0.0.1:1";
+const environment = {
+  ETH_RPC_URL: rpc,
+  PHALA_CLOUD_API_PREFIX: "http://127.0.0.1:2",
+  PHALA_CLOUD_API_KEY: "simulated",
+};
+
+function adapt(line: string, change: Partial<Invocation> = {}, vmmUrls: readonly string[] = []): string {
+  const rehearsal: RunningRehearsal = {
+    workspace: "/clone/workspace",
+    script: "/clone/enter.sh",
+    rpc,
+    kms: "KMS",
+    operator: "OPERATOR",
+    root: "ROOT",
+    vmmUrls,
+    pccsUrl: "PCCS",
+    environment,
+  };
+  const file = join(temporaryFolder(), "running.json");
+  writeFileSync(file, JSON.stringify(rehearsal));
+  const [name = "", ...args] = line.split(" ");
+  const invocation = { name, args, cwd: rehearsal.workspace, environment, isInteractive: true };
+  return adaptCommand(file, { ...invocation, ...change }).join(" ");
+}
+
+test.each([
+  ["deploy --phala --account me --dir next", "--phala --unlocked OPERATOR --dir next --root ROOT --kms KMS --wait PCCS_URL=PCCS"],
+  ["guardian --account=me", "--unlocked OPERATOR"],
+  ["verify --root mine", "--root mine --kms KMS"],
+  [`connect --rpc ${rpc}`, `--rpc ${rpc} --root ROOT`],
+  ["connect --strict", "--strict --root ROOT --kms KMS"],
+  ["backup --url https://a.prod1.localhost:3", "--url https://a.prod1.localhost:3"],
+  ["app -- program --account=me", "-- program --account=me"],
+])("a rehearsal runs `%s` with `%s`", (line, expected) => {
+  expect(adapt(line)).toBe(expected);
+});
+
+test.each([
+  ["verify --rpc https://eth.example", "its own chain"],
+  ["connect --rpc=http://127.0.0.1:8545", "its own chain"],
+  ["deploy --phala RPC_URLS=https://eth.example", "its own chain"],
+  ["deploy --vmm http://127.0.0.1:9080", "expected --phala"],
+  ["deploy --phala BACKUP_S3_ENDPOINT=https://s3.example", "does not contact s3.example"],
+  ["restore --cluster http://127.0.0.1:3,https://real.example", "does not contact real.example"],
+  ["deploy --phala --dir ../workspace2", "expected a folder in /clone/workspace"],
+  ["doctor --dir=/clone/deployment", "expected a folder in /clone/workspace"],
+  ["deploy --phala --keystore=key.json", "cannot use --keystore"],
+  ["guardian --ledger", "cannot use --ledger"],
+  ["release --push", "skip this step"],
+])("a rehearsal refuses `%s`", (line, message) => {
+  expect(() => adapt(line)).toThrow(message);
+});
+
+test("a rehearsal with hosts accepts only its own", () => {
+  const hosts = ["http://127.0.0.1:4"];
+  expect(adapt(`deploy --vmm ${hosts[0]}`, {}, hosts)).toContain("--root ROOT");
+  for (const line of ["deploy --phala", "deploy --vmm http://127.0.0.1:9080"])
+    expect(() => adapt(line, {}, hosts)).toThrow(`expected --vmm ${hosts[0]}`);
+});
+
+test.each(Object.keys(environment))("a rehearsal refuses commands once %s has changed", (name) => {
+  expect(() => adapt("doctor", { environment: { ...environment, [name]: "real" } })).toThrow(name);
+});
+
+test("a rehearsal refuses commands outside its workspace, and names the way back", () => {
+  expect(() => adapt("doctor", { cwd: "/clone" })).toThrow(". /clone/enter.sh");
+});
