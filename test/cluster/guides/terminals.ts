@@ -1,0 +1,72 @@
+/** The terminals of a reader. Each block gets a new one, in a folder that stands in for the clone. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { shellWord } from "../../../scripts/lib/shellWord.ts";
+import { program } from "../../support/commandLine.ts";
+
+export type Terminal = {
+  /** Resolves with the standard output. @throws Error with all output if a command fails */
+  readonly ended: Promise<string>;
+  /** @throws Error if the commands end before they print this */
+  waitFor(pattern: RegExp): Promise<void>;
+  pressCtrlC(): Promise<void>;
+};
+
+/** Makes `npx dstack-cluster` work in the folder. */
+export function prepareClone(clone: string): void {
+  const programs = join(clone, "node_modules/.bin");
+  mkdirSync(programs, { recursive: true });
+  writeFileSync(join(clone, "package.json"), "{}");
+  const command = [process.execPath, resolve(program)].map(shellWord).join(" ");
+  writeFileSync(join(programs, "dstack-cluster"), `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
+}
+
+/** The folder is also the reader's home. */
+export function openTerminal(clone: string, commands: string): Terminal {
+  const inherited = Object.entries(process.env).filter(([name]) => !/^npm_/i.test(name));
+  const env = {
+    ...Object.fromEntries(inherited),
+    HOME: clone,
+    no_proxy: "127.0.0.1",
+    npm_config_offline: "true",
+    npm_config_update_notifier: "false",
+  };
+  const shell = spawn("bash", ["-euo", "pipefail", "-c", commands], {
+    cwd: clone,
+    env,
+    stdio: ["ignore", "pipe", "pipe"],
+    // Ctrl-C goes to a whole process group.
+    detached: true,
+  });
+  let [stdout, output] = ["", ""];
+  const streams = [shell.stdout, shell.stderr];
+  shell.stdout.on("data", (chunk) => {
+    stdout += chunk;
+  });
+  for (const stream of streams)
+    stream.on("data", (chunk) => {
+      output += chunk;
+    });
+  const closed = once(shell, "close");
+  const describeEnd = () => new Error(`${commands}\nexited with ${shell.exitCode}:\n${output}`);
+  const ended = closed.then(([code]) => (code === 0 ? stdout : Promise.reject(describeEnd())));
+  // Nobody waits for the result of a command that runs until Ctrl-C.
+  ended.catch(() => undefined);
+  return {
+    ended,
+    waitFor: (pattern) =>
+      new Promise((found, reject) => {
+        const check = () => pattern.test(output) && found();
+        check();
+        for (const stream of streams) stream.on("data", check);
+        closed.then(() => reject(describeEnd()), reject);
+      }),
+    async pressCtrlC() {
+      if (shell.pid !== undefined && shell.exitCode === null && shell.signalCode === null)
+        process.kill(-shell.pid, "SIGINT");
+      await closed;
+    },
+  };
+}
