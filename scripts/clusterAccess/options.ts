@@ -55,6 +55,16 @@ export function withClusterOptions(command: Command, overrides: OptionOverrides 
   return command;
 }
 
+/** The options that `withClusterOptions` adds. */
+export const clusterFlags = [
+  "--url",
+  "--cluster",
+  "--rpc",
+  "--contract",
+  "--data-dir",
+  "--compose",
+];
+
 /** For commands that work on the processes or containers of this machine. */
 export function withLocalOptions(command: Command): Command {
   return withClusterOptions(command, { url: null, cluster: null, rpc: null, contract: null });

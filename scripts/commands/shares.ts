@@ -3,13 +3,18 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
 import { readSize } from "../../node/src/config/sizes.ts";
 import { type DropScope, dropScopes } from "../../node/src/stateMachine/owners/dropRecord.ts";
-import { withClusterOptions } from "../clusterAccess/options.ts";
+import { clusterFlags, withClusterOptions } from "../clusterAccess/options.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../lib/optionGroups.ts";
 import { formatSize } from "../lib/progress.ts";
 import type { Etcd } from "../operations/store/etcd.ts";
 import { withStore } from "./shared/openStore.ts";
-import { type StoreAccessOptions, withStoreAccessOptions } from "./shared/storeAccess.ts";
+import {
+  type StoreAccessOptions,
+  storeAccessFlags,
+  withStoreAccessOptions,
+} from "./shared/storeAccess.ts";
 
 type ParsedOptions = StoreAccessOptions & {
   readonly set?: number | "default";
@@ -39,6 +44,12 @@ tables, it needs a permit on the chain: see permit-drop.
 With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
 `;
 
+const optionGroups: OptionGroups = {
+  Changes: ["--set", "--drop", "--yes"],
+  "Finding the cluster": clusterFlags,
+  "Signing in and TLS": storeAccessFlags,
+};
+
 export function command(): Command {
   const shares = newCommand({
     name: "shares",
@@ -56,7 +67,8 @@ export function command(): Command {
     .option("--set <size>", 'set its share, such as 200MiB, or "default"', parseShare)
     .addOption(new Option("--drop <scope>", "delete its data").choices(dropScopes).conflicts("set"))
     .option("--yes", "confirm --drop", false);
-  return withStoreAccessOptions(withClusterOptions(shares));
+  withStoreAccessOptions(withClusterOptions(shares));
+  return groupOptions(shares, optionGroups);
 }
 
 export async function main(args: readonly string[]): Promise<Result> {

@@ -16,6 +16,8 @@ const commonFlags = ["--json", "--help"];
  * @throws Error if a group names an option that the command does not have
  */
 export function groupOptions(command: Command, groups: OptionGroups): Command {
+  // A subcommand shares its parent's help option, whose heading must not change.
+  command.helpOption("-h, --help", "show this help");
   const options = new Help().visibleOptions(command);
   for (const option of options) option.helpGroup("Other options:");
   const rows = Object.entries(groups).flatMap(([heading, flags]) =>

@@ -1,8 +1,10 @@
 /** The options of `adapter`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { cid, description } from "../../../node/src/services/jobs/schema.ts";
+import { clusterFlags } from "../../clusterAccess/options.ts";
 import { wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { Program } from "../../operations/adapter/program.ts";
 import type { SigningJobsOptions } from "../../operations/jobs/open.ts";
 import { withCluster } from "../shared/clientOptions.ts";
@@ -49,6 +51,12 @@ token, as one coin. Under /fog, responses have Fog Compute's form even where our
 kept in <key>.fog.json.
 `;
 
+const optionGroups: OptionGroups = {
+  "The local server": ["--port", "--ipfs-port", "--origin"],
+  "Jobs and payments": ["--key", "--budget", "--payments", "--image", "--module"],
+  "Finding the cluster": [...clusterFlags, "--token"],
+};
+
 export function command(): Command {
   const adapter = newCommand({
     name: "adapter",
@@ -62,7 +70,7 @@ export function command(): Command {
     ],
     exitMeanings: ["stopped", "failed to start"],
   });
-  return withCluster(adapter)
+  withCluster(adapter)
     .option("--key <file>", "the owner's private key; created if missing", "adapter.key")
     .option("--port <port>", "the port to listen on", (text) => wholeNumber(text, 1, 65_535), 8_000)
     .option(
@@ -94,6 +102,7 @@ export function command(): Command {
         .argParser(collectOrigins)
         .default([], "none"),
     );
+  return groupOptions(adapter, optionGroups);
 }
 
 function parseBudget(text: string): bigint {

@@ -1,11 +1,13 @@
 /** Defines and checks the options of `backup`. */
 import type { Command } from "commander";
 import { newCommand, UsageError } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import {
   type BackupFileOptions,
   requireContractWithRpc,
   withBackupFileOptions,
 } from "../shared/backupOptions.ts";
+import { storeAccessFlags } from "../shared/storeAccess.ts";
 
 export type BackupOptions = BackupFileOptions & {
   readonly check: boolean;
@@ -23,6 +25,20 @@ local one, writes a backup without them, unencrypted.
 With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token. Reach a cluster in CVMs through
 \`connect\`. --check needs no cluster and no password.
 `;
+
+const optionGroups: OptionGroups = {
+  "Taking a backup": ["--last-signed"],
+  "Checking a backup": [
+    "--check",
+    "--identity",
+    "--rpc",
+    "--contract",
+    "--roster",
+    "--save-roster",
+  ],
+  "Finding the cluster": ["--url", "--cluster", "--data-dir", "--compose"],
+  "Signing in and TLS": storeAccessFlags,
+};
 
 export function command(): Command {
   const backup = newCommand({
@@ -48,7 +64,8 @@ export function command(): Command {
       "--save-roster <file>",
       "with --check: save the members, to check without the chain later",
     );
-  return withBackupFileOptions(backup, "with --check: ");
+  withBackupFileOptions(backup, "with --check: ");
+  return groupOptions(backup, optionGroups);
 }
 
 /** @throws UsageError; HelpWanted for `--help` */

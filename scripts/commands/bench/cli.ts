@@ -5,6 +5,7 @@ import type { ChainCondition } from "../../lab/bench/recovery/chain.ts";
 import { type Part, parts } from "../../lab/bench/scale/plan.ts";
 import { blockTime } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 
 export type BenchOptions = {
   /** Duration of each load. */
@@ -60,6 +61,19 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
   }
   return options;
 }
+
+const optionGroups: OptionGroups = {
+  Loads: ["--seconds", "--warm-up", "--loads", "--connections", "--failovers"],
+  Clusters: ["--vs-etcd", "--production", "--tls", "--token"],
+  "Tests that run alone": [
+    "--recovery",
+    "--chains",
+    "--round-trip",
+    "--overload",
+    "--scale",
+    "--size",
+  ],
+};
 
 export function command(): Command {
   const bench = newCommand({
@@ -150,7 +164,7 @@ export function command(): Command {
       .default(defaultChains, defaultChains.join(",")),
   ];
   for (const option of options) bench.addOption(option);
-  return bench;
+  return groupOptions(bench, optionGroups);
 }
 
 function roundTripOption(): Option {

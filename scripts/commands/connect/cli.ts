@@ -2,13 +2,21 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { appSecretNamePattern } from "../../../node/src/runtime/secrets/appSecretPaths.ts";
+import { clusterFlags } from "../../clusterAccess/options.ts";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import type { ConnectOptions } from "../../operations/connect/options.ts";
 import { findPlaintextProblem } from "../../operations/connect/rpcQuorum.ts";
 import type { AuditSources } from "../../operations/verify/audit/audit.ts";
-import { readVerifyOptions, withAuditOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
+import {
+  attestationFlags,
+  auditFlags,
+  readVerifyOptions,
+  withAuditOptions,
+  withVerifyOptions,
+} from "../shared/verifyOptions.ts";
 
 type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;
@@ -144,6 +152,15 @@ function collectSecretNames(text: string, previous: readonly string[]): readonly
   );
 }
 
+const optionGroups: OptionGroups = {
+  "Finding the cluster": [...clusterFlags, "--rpc-plaintext"],
+  "What it serves": ["--port", "--metrics"],
+  "Signing in": ["--attest", "--namespace", "--agent", "--cert", "--key"],
+  "Accepted quotes": attestationFlags,
+  "Refusing a weak cluster": ["--strict", ...auditFlags],
+  "Beside a node, in a member's CVM": ["--own", "--secret", "--secrets-dir"],
+};
+
 export function command(): Command {
   const connect = newCommand({
     name: "connect",
@@ -169,7 +186,7 @@ export function command(): Command {
   withVerifyOptions(connect, "a majority")
     .option("--rpc-plaintext", "trust RPC endpoints on other machines that have no TLS")
     .option("--strict", "forward nothing while `verify --strict` would find a weakness");
-  return withAuditOptions(connect)
+  withAuditOptions(connect)
     .option(
       "--port <port>",
       "the port to listen on",
@@ -212,4 +229,5 @@ export function command(): Command {
         "with --attest or --own: the guest agent's endpoint (default: dstack's socket)",
       ).env("DSTACK_SIMULATOR_ENDPOINT"),
     );
+  return groupOptions(connect, optionGroups);
 }

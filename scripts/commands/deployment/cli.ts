@@ -1,8 +1,9 @@
 /** Defines and checks the options of `deployment` and of `run IMAGE`. */
 import type { Command } from "commander";
-import { withClusterOptions } from "../../clusterAccess/options.ts";
+import { clusterFlags, withClusterOptions } from "../../clusterAccess/options.ts";
 import { address, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { OpenClusterOptions } from "../../operations/deployments/open.ts";
 import {
   addSpecOptions,
@@ -87,6 +88,43 @@ const usage = {
   exitMeanings: ["done, or the check passed", "the command or the check failed"],
 } as const;
 
+const specGroups: OptionGroups = {
+  "What to run": [
+    "--file",
+    "--name",
+    "--entrypoint",
+    "--command",
+    "--env",
+    "--secret",
+    "--registry-auth",
+    "--adopt",
+    "--no-adopt",
+  ],
+  Replicas: [
+    "--replicas",
+    "--cpu",
+    "--memory",
+    "--health",
+    "--restart",
+    "--stop-grace",
+    "--at-most-once",
+  ],
+  Network: ["--port", "--front", "--uses", "--egress"],
+  "Files and permissions": [
+    "--volume",
+    "--writable",
+    "--executable",
+    "--capability",
+    "--login",
+    "--no-login",
+  ],
+};
+
+const runGroups: OptionGroups = {
+  ...specGroups,
+  "Finding the cluster": [...clusterFlags, "--token"],
+};
+
 type OnTask = (task: Task) => void;
 
 function addNamedCommand(deployment: Command, verb: string, description: string): Command {
@@ -163,7 +201,7 @@ function addWriteCommands(deployment: Command, onTask: OnTask): void {
       onTask({ kind: "scale", name, replicas, timeout }),
     );
   const addDryRunCommand = (kind: "plan" | "diff", description: string) =>
-    addSpecOptions(deployment.command(kind))
+    groupOptions(addSpecOptions(deployment.command(kind)), specGroups)
       .description(description)
       .action((image: string | undefined, options: SpecOptions) =>
         onTask({ kind, specOptions: options, ...(image !== undefined && { image }) }),
@@ -244,7 +282,7 @@ export function imageCommand(): Command {
       "a replica is unhealthy or failed",
     ],
   });
-  return withTimeout(withCluster(addSpecOptions(deploy)));
+  return groupOptions(withTimeout(withCluster(addSpecOptions(deploy))), runGroups);
 }
 
 function withCluster(command: Command): Command {

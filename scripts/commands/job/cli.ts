@@ -15,6 +15,7 @@ import {
   wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { SigningJobsOptions } from "../../operations/jobs/open.ts";
 import type { JobRequest, JobSpec } from "../../operations/jobs/post.ts";
 import type { ScheduleRequest, Series } from "../../operations/jobs/schedule.ts";
@@ -165,8 +166,24 @@ function addReviewCommands(job: Command, onTask: (task: Task) => void): void {
     .action((id: string) => onTask({ kind: "cancel", id }));
 }
 
+const postGroups: OptionGroups = {
+  "What to run": ["--module", "--image", "--input", "--command", "--env"],
+  "Reward and deadlines": ["--reward", "--hours", "--review"],
+  Workers: ["--cpu", "--memory", "--network", "--verified-only", "--replication"],
+  "When to start": [
+    "--tier",
+    "--after",
+    "--after-state",
+    "--not-before",
+    "--every",
+    "--time-zone",
+    "--times",
+  ],
+};
+
 function addPostCommand(job: Command, onTask: (task: Task) => void): void {
-  withJobSpecOptions(job.command("post").description("fund a job and offer it to workers"))
+  const post = job.command("post").description("fund a job and offer it to workers");
+  withJobSpecOptions(post)
     .requiredOption("--reward <coins>", "the reward in the chain's native coin, such as 0.5", wei)
     .option(
       "--after <id>",
@@ -212,6 +229,7 @@ function addPostCommand(job: Command, onTask: (task: Task) => void): void {
         });
       }
     });
+  groupOptions(post, postGroups);
 }
 
 function addScheduleCommands(job: Command, onTask: (task: Task) => void): void {

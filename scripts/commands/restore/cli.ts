@@ -2,11 +2,13 @@
 import type { Command } from "commander";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import {
   type BackupFileOptions,
   requireContractWithRpc,
   withBackupFileOptions,
 } from "../shared/backupOptions.ts";
+import { storeAccessFlags } from "../shared/storeAccess.ts";
 
 export type RestoreOptions = BackupFileOptions & {
   readonly bumpRevision?: number;
@@ -32,6 +34,13 @@ on in the new one first.
 
 If the new cluster has permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
 `;
+
+const optionGroups: OptionGroups = {
+  "Opening and checking the file": ["--identity", "--rpc", "--contract", "--roster"],
+  Restoring: ["--start-over", "--without-private", "--bump-revision", "--lease-ttl"],
+  "Finding the new cluster": ["--url", "--cluster", "--data-dir", "--compose"],
+  "Signing in and TLS": storeAccessFlags,
+};
 
 export function command(): Command {
   const restore = newCommand({
@@ -61,7 +70,8 @@ export function command(): Command {
     )
     .option("--start-over", "discard an unfinished restore, also that of another file", false)
     .option("--without-private", "leave out private state that this cluster cannot open");
-  return withBackupFileOptions(restore);
+  withBackupFileOptions(restore);
+  return groupOptions(restore, optionGroups);
 }
 
 /** @throws UsageError; HelpWanted for `--help` */

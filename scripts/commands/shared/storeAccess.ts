@@ -27,6 +27,9 @@ export function withStoreAccessOptions(command: Command): Command {
     .option("--key <file>", "the certificate's private key");
 }
 
+/** The options that `withStoreAccessOptions` adds. */
+export const storeAccessFlags = ["--user", "--token", "--pin", "--cacert", "--cert", "--key"];
+
 function parsePin(text: string): string {
   if (text.split(";").every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin))) return text;
   throw new InvalidArgumentError("Expected sha256// and a hash in base64.");

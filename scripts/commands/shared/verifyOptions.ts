@@ -124,6 +124,18 @@ export function withAttestationOptions(command: Command): Command {
     );
 }
 
+/** The options that `withAttestationOptions` adds. */
+export const attestationFlags = [
+  "--root",
+  "--pccs",
+  "--tcb-policy",
+  "--tcb-grace-days",
+  "--measurements",
+  "--compose-hash",
+  "--max-age",
+  "--timeout",
+];
+
 /** The options that say what an audit compares a cluster with. @see AuditSources */
 export function withAuditOptions(command: Command): Command {
   return command
@@ -144,6 +156,9 @@ export function withAuditOptions(command: Command): Command {
       collectStandbyKeys,
     );
 }
+
+/** The options that `withAuditOptions` adds. */
+export const auditFlags = ["--record", "--kms", "--standby"];
 
 function collectStandbyKeys(text: string, previous: readonly string[] = []): readonly string[] {
   if (/^(age1[0-9a-z]{58,}|[0-9a-f]{64})$/i.test(text)) return [...previous, text.toLowerCase()];

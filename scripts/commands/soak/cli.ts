@@ -57,7 +57,10 @@ export function command(): Command {
     new Option("--base-port <port>", "node1's port (default: any free ports)").argParser((text) =>
       wholeNumber(text, 1_024, 65_000),
     ),
-    new Option("--out <dir>", "the folder for the samples").default(resolve(".soak", timestamp)),
+    new Option("--out <dir>", "the folder for the samples").default(
+      resolve(".soak", timestamp),
+      "a new one in .soak",
+    ),
   ];
   for (const option of options) soak.addOption(option);
   return soak;

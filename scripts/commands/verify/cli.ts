@@ -1,10 +1,18 @@
 /** Defines and checks the options of `verify`. */
 
 import type { Command } from "commander";
+import { clusterFlags } from "../../clusterAccess/options.ts";
 import { newCommand } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { AuditSources } from "../../operations/verify/audit/audit.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
-import { readVerifyOptions, withAuditOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
+import {
+  attestationFlags,
+  auditFlags,
+  readVerifyOptions,
+  withAuditOptions,
+  withVerifyOptions,
+} from "../shared/verifyOptions.ts";
 
 export function parseVerifyOptions(args: readonly string[]): {
   readonly options: VerifyOptions;
@@ -14,6 +22,13 @@ export function parseVerifyOptions(args: readonly string[]): {
   const { record, kms, standby } = verify.opts<AuditSources>();
   return { options: readVerifyOptions(verify), sources: { record, kms, standby } };
 }
+
+const optionGroups: OptionGroups = {
+  "Finding the cluster": clusterFlags,
+  "The verdict": ["--strict", "--quorum", "--verbose"],
+  "Accepted quotes": attestationFlags,
+  "What you trust": auditFlags,
+};
 
 export function command(): Command {
   const verify = newCommand({
@@ -35,8 +50,9 @@ export function command(): Command {
       "a member failed, --strict found a weakness, or the chain is unreachable",
     ],
   });
-  return withAuditOptions(withVerifyOptions(verify))
+  withAuditOptions(withVerifyOptions(verify))
     .option("--strict", "fail if there is a warning", false)
     .option("--quorum", "succeed if a quorum of members passes", false)
     .option("--verbose", "show every check, not only those that fail", false);
+  return groupOptions(verify, optionGroups);
 }

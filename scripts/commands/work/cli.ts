@@ -1,9 +1,14 @@
 /** The options of `work`. */
 import { availableParallelism, totalmem } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type ClusterOptions, withClusterOptions } from "../../clusterAccess/options.ts";
+import {
+  type ClusterOptions,
+  clusterFlags,
+  withClusterOptions,
+} from "../../clusterAccess/options.ts";
 import { cores, percent, tokenOption, wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { Policy } from "../../operations/worker/device/policy.ts";
 
 export type WorkOptions = ClusterOptions & {
@@ -33,8 +38,30 @@ export type WorkOptions = ClusterOptions & {
 
 const mebibyte = 1_048_576;
 
+const optionGroups: OptionGroups = {
+  Jobs: [
+    "--docker",
+    "--wasm",
+    "--network",
+    "--min-reward",
+    "--jobs",
+    "--share-failures",
+    "--share-output",
+  ],
+  Resources: ["--cpu", "--memory", "--share", "--gpu-model", "--vram"],
+  "Working only while idle": [
+    "--when-idle",
+    "--busy-max",
+    "--battery-min",
+    "--celsius-max",
+    "--hours",
+  ],
+  "The worker's identity": ["--key", "--agent", "--wallet-secret", "--contact", "--token"],
+  "Finding the cluster": clusterFlags,
+};
+
 export function command(): Command {
-  return withIdlePolicyOptions(baseCommand());
+  return groupOptions(withIdlePolicyOptions(baseCommand()), optionGroups);
 }
 
 function baseCommand(): Command {
@@ -81,11 +108,10 @@ function baseCommand(): Command {
       "publish the output of paid jobs while they run; a creator could read the result and cancel",
       false,
     )
-    .option(
-      "--cpu <cores>",
-      "the CPU cores to offer",
-      cores,
-      Math.max(1, availableParallelism() - 1),
+    .addOption(
+      new Option("--cpu <cores>", "the CPU cores to offer")
+        .argParser(cores)
+        .default(Math.max(1, availableParallelism() - 1), "all but one, and at least one"),
     )
     .addOption(
       new Option("--memory <size>", "the memory to offer, such as 8g or 512m")

@@ -94,7 +94,7 @@ test("--restart never runs a task once, and an unknown policy is refused", async
 });
 
 test("`deploy --help` points to `run` for containers, before its own options", () => {
-  expect(() => parseDeployOptions(["--help"])).toThrow(/run --help.*Options:/s);
+  expect(() => parseDeployOptions(["--help"])).toThrow(/run --help.*Main options:/s);
 });
 
 test("volumes and a stop grace period are sent, and a bind mount of a member's folder is refused", async () => {
