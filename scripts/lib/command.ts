@@ -87,17 +87,18 @@ class StrictCommand extends Command {
 }
 
 const exampleWidth = 44;
+const declarations = new WeakMap<Command, Required<CommandHelp>>();
 
 export function newCommand({
   name,
   description,
   examples,
-  notes,
-  exitMeanings,
+  notes = "",
+  exitMeanings = ["done", "refused or failed"],
 }: CommandHelp): Command {
-  const [done, notDone] = exitMeanings ?? ["done", "refused or failed"];
+  const [done, notDone] = exitMeanings;
   const helpFooter = [
-    ...(notes === undefined ? [] : [notes.trim(), ""]),
+    ...(notes === "" ? [] : [notes.trim(), ""]),
     "Examples:",
     ...examples.map(
       ([usage, effect]) => `  dstack-cluster ${`${usage} `.padEnd(exampleWidth)} ${effect}`,
@@ -111,7 +112,9 @@ export function newCommand({
   const captureHelp = (text: string) => {
     help += text;
   };
-  return new StrictCommand(`dstack-cluster ${name}`)
+  const command = new StrictCommand(`dstack-cluster ${name}`);
+  declarations.set(command, { name, description, examples, notes, exitMeanings });
+  return command
     .description(description)
     .option(jsonFlag, "print one JSON document, even on failure")
     .helpOption("-h, --help", "show this help")
@@ -132,6 +135,11 @@ export function newCommand({
       printError(help);
       throw new UsageError("expected one of these commands");
     });
+}
+
+/** @returns the texts that `newCommand` was given; undefined for an ordinary subcommand */
+export function findCommandHelp(command: Command): Required<CommandHelp> | undefined {
+  return declarations.get(command);
 }
 
 const jsonFlag = "--json";

@@ -33,8 +33,8 @@ const nodeLayers: Layers = [
 const scriptLayers: Layers = [
   ["dstack-cluster"],
   ["main"],
-  ["program", "examples"],
-  ["commands", "build"],
+  ["program", "examples", "build"],
+  ["commands"],
   ["lab", "testbed"],
   ["local"],
   ["operations"],
