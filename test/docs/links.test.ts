@@ -12,15 +12,20 @@ test("every link between the project's files leads to a file, and to a heading i
   expect(pages.flatMap(brokenLinks)).toEqual([]);
 });
 
-test("the npm package includes every file that the README links to", () => {
+test("the npm package includes every file that the README links to, and every page that the manual links to", () => {
   const { files }: { files: readonly string[] } = JSON.parse(readFileSync("package.json", "utf8"));
   // npm always packs these two files.
   const packed = [...files, "README.md", "LICENSE"];
   const linked = listLocalLinks("README.md").map((target) => target.split("#")[0] || "README.md");
+  const linkedPages = pages
+    .filter((page) => page.startsWith("docs/"))
+    .flatMap((page) => listLocalLinks(page).map((target) => join(dirname(page), target)))
+    .map((target) => target.replace(/#.*/, ""))
+    .filter((file) => file.endsWith(".md"));
   const isPacked = (file: string) =>
     packed.some((path) => file === path || file.startsWith(`${path}/`));
   expect(linked.length).toBeGreaterThan(5);
-  expect(linked.filter((file) => !isPacked(file))).toEqual([]);
+  expect([...linked, ...linkedPages].filter((file) => !isPacked(file))).toEqual([]);
 });
 
 function brokenLinks(page: string): readonly string[] {
