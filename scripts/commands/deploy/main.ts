@@ -144,6 +144,8 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
     ...(await sendSteps(rpc, others, { signer, log: printLine, plan: steps })),
     ...governanceSteps,
   ];
+  // The command that runs the CVMs does not show this function's closing text.
+  if (options.hosting !== undefined) for (const line of proposal) printLine(line);
   const contractExists = isDeployed || signer !== null;
   // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show
   // it.
