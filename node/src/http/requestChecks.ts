@@ -1,10 +1,12 @@
 /** Checks every HTTP/1.1 request before any of its body is read. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { Count } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
 import { applyCors } from "./message/cors.ts";
+import { createMemberOriginCheck } from "./message/memberOrigins.ts";
 import { problemResponse, type RequestError } from "./message/problem.ts";
 import { assignRequestId, writeResponse } from "./message/requestId.ts";
 
@@ -29,7 +31,7 @@ export function createRequestChecks({
   origins = [],
   rateLimit,
 }: RequestCheckOptions): RequestChecks {
-  const originPolicy = { service, origins };
+  const originPolicy = { service, origins, isMemberOrigin: createMemberOriginCheck(service) };
   return (request, response, next) => {
     assignRequestId(request, response);
     if (applyCors(originPolicy, request, response)) return;

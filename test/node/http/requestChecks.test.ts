@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { HttpOptions } from "../../../node/src/http/server.ts";
 import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import { services } from "../../../node/src/services/registry.ts";
-import { fixture, status } from "./fixture.ts";
+import { fixture, live, status } from "./fixture.ts";
 import { host, start as startWith } from "./wire.ts";
 
 const endpoint = "https://node.example";
@@ -46,6 +46,26 @@ test.each(writeRequests)(
     for (const other of others) expect(await statusFor(other)).toEqual([403, null]);
   },
 );
+
+test("the pages of admitted members may write, and those of other registered nodes may not", async () => {
+  const members = [
+    { endpoint: "https://admitted.example" },
+    { endpoint: "http://127.0.0.1:2" },
+    { endpoint: "https://pending.example", role: "pending" },
+    { endpoint: "https://refused.example", attestation: "refused" },
+    { endpoint: "https://revoked.example", slot: 3 },
+    { endpoint: "data:,x" },
+  ];
+  const report = { ...live, members, contract: { revoked: [3] } } as unknown as typeof live;
+  const { ask } = await start({}, { live: () => report });
+  const statusFor = async (origin: string) =>
+    (await ask("/increment", { method: "POST", headers: { origin } })).status;
+  for (const origin of ["https://admitted.example", "http://127.0.0.1:2", "http://localhost:2"])
+    expect(await statusFor(origin), origin).toBe(200);
+  const others = ["pending", "refused", "revoked"].map((name) => `https://${name}.example`);
+  for (const origin of [...others, "null", "http://admitted.example", "http://localhost:3"])
+    expect(await statusFor(origin), origin).toBe(403);
+});
 
 test("a page under a DNS-rebound name is refused, whatever it sends", async () => {
   const { open, server } = await start();

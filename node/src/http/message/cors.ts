@@ -2,16 +2,19 @@
  * CORS and cross-site request protection: web pages of other sites may read, but not change anything.
  *
  * Browsers let any page send, without a preflight request, whatever an HTML form could send. They name the page's site
- * in `Origin`, which other programs leave out. A site may make changes if it is listed, or if it is this node.
+ * in `Origin`, which other programs leave out. A site may make changes if it is listed, or if it is this node or
+ * another admitted member. That member's pages can already make the same changes through the member itself.
  *
  * Safety assumes: the operator trusts all content on a listed site.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 import { quoted } from "../../errors.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { getConnection } from "../streamSocket.ts";
+import { findTunnel } from "../tunnelProtocol.ts";
 import { RequestError } from "./problem.ts";
 
 const allowOriginHeader = "access-control-allow-origin";
@@ -20,6 +23,7 @@ export type OriginPolicy = {
   readonly service: Pick<NodeApi, "status">;
   /** Origins such as "https://app.example". */
   readonly origins: readonly string[];
+  readonly isMemberOrigin: (origin: string) => boolean;
 };
 
 /**
@@ -28,13 +32,13 @@ export type OriginPolicy = {
  * @returns whether this was a preflight request, which is now answered
  */
 export function applyCors(
-  { service, origins }: OriginPolicy,
+  { service, origins, isMemberOrigin }: OriginPolicy,
   request: IncomingMessage,
   response: ServerResponse,
 ): boolean {
   const { origin } = request.headers;
   if (origin === undefined) return false;
-  const isListed = origins.includes(origin);
+  const isListed = origins.includes(origin) || isMemberOrigin(origin);
   if (!isListed && !isOwnOrigin(origin, request, service)) return false;
   response.setHeader(allowOriginHeader, origin);
   response.setHeader("access-control-expose-headers", "x-request-id, retry-after, location");
@@ -60,7 +64,10 @@ function isOwnOrigin(
   { headers, socket }: IncomingMessage,
   service: OriginPolicy["service"],
 ): boolean {
-  const scheme = getConnection(socket) instanceof TLSSocket ? "https" : "http";
+  const connection = getConnection(socket);
+  // A browser reaches `connect` over plain HTTP.
+  const scheme =
+    connection instanceof TLSSocket && findTunnel(connection) === null ? "https" : "http";
   const host = URL.parse(origin)?.hostname.replace(/^\[|\]$/g, "") ?? "";
   const isAddress = host === "localhost" || isIP(host) !== 0;
   if (isAddress && origin === `${scheme}://${headers.host}`) return true;
@@ -73,7 +80,7 @@ export function findOriginRefusal(
   response?: ServerResponse,
 ): string | null {
   if (origin === undefined || response?.hasHeader(allowOriginHeader) === true) return null;
-  return `Origin: expected none, this node's endpoint or one of CORS_ORIGINS, got ${quoted(origin)}`;
+  return `Origin: expected none, a member's endpoint or one of CORS_ORIGINS, got ${quoted(origin)}`;
 }
 
 /** @throws RequestError request.origin */

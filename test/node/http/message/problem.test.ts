@@ -121,7 +121,7 @@ test("a body that is not UTF-8 is refused", async () => {
 });
 
 test("a request from another site's page is refused, whatever its content type", async () => {
-  const detail = `Origin: expected none, this node's endpoint or one of CORS_ORIGINS, got "${page.origin}"`;
+  const detail = `Origin: expected none, a member's endpoint or one of CORS_ORIGINS, got "${page.origin}"`;
   for (const headers of [page, { ...page, ...json }, { ...page, "content-type": "text/plain" }]) {
     const problem = await fetchProblem("/increment", increment('{"by": 1}', headers));
     expect(problem).toMatchObject({ status: 403, code: "request.origin", detail });
