@@ -96,7 +96,7 @@ export type EtcdResponses = {
   "lease/timetolive": { TTL?: string; grantedTTL?: string; keys?: string[] };
   "kv/range": { header: { revision: string }; kvs?: KeyValue[]; count?: string };
   "kv/txn": { succeeded?: boolean };
-  "cluster/member/list": { members: { ID: string; clientURLs: string[] }[] };
+  "cluster/member/list": { members: { ID: string; peerURLs: string[] }[] };
   "maintenance/transfer-leadership": object;
 };
 

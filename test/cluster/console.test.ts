@@ -163,6 +163,97 @@ test("the console fails over to another member, and returns to its own node", as
   await expect.poll(source, patience).toBe(new URL(url(first)).host);
 });
 
+test.each([
+  ["SIGKILL", "127.0.0.1"],
+  ["SIGSTOP", "localhost"],
+] as const)("all tabs work after the page's node gets %s, at %s", async (signal, host) => {
+  const first = await leader();
+  const other = url(pickFollower(first));
+  const page = await browser.newPage();
+  await page.goto(url(first).replace("127.0.0.1", host));
+  const shown = page.locator(".counter .value", { hasText: /\d/ });
+  await shown.waitFor();
+  const { value } = await getJson<{ value: number }>(`${other}/counter`);
+  await cluster.kill(first, signal);
+  try {
+    await page.getByRole("button", { name: "Increment" }).click();
+    await expect.poll(() => shown.textContent(), patience).toBe(String(value + 1));
+    await page.getByRole("heading", { name: /^1 of 3 down/ }).waitFor();
+    await expect.poll(() => page.locator(".token img:visible").count(), patience).toBe(3);
+    await page.evaluate(`location.hash = '#store/${signal}'`);
+    await page.getByText("This key does not exist yet").waitFor();
+    await page.getByLabel("Value").fill("saved elsewhere");
+    await page.getByRole("button", { name: "Save" }).click();
+    await page.getByRole("link", { name: signal }).waitFor();
+    const proof = page.getByRole("button", { name: "Download proof" });
+    await Promise.all([page.waitForEvent("download"), proof.click()]);
+    const loadedTexts = {
+      leases: /no leases/i,
+      users: /Permissions are off/,
+      jobs: /There are no jobs yet/,
+      deployments: /No member can run containers/,
+      governance: /Governance is not set up/,
+      services: /^2 routes$/,
+    };
+    for (const [view, text] of Object.entries(loadedTexts)) {
+      await page.evaluate(`location.hash = '#${view}'`);
+      await page.getByText(text).filter({ visible: true }).first().waitFor();
+    }
+    const link = await page.getByRole("link", { name: "Try them out" }).getAttribute("href");
+    expect(link).toBe(`${await page.locator("#source a").getAttribute("href")}/docs`);
+  } finally {
+    await (signal === "SIGKILL" ? cluster.restart(first) : cluster.kill(first, "SIGCONT"));
+  }
+  await cluster.waitUntilServing(patienceMs);
+  expect(await getJson(`${other}/counter`)).toMatchObject({ value: value + 1 });
+});
+
+test("the first screen has the leader, the button, the members and the votes, even after a failover", async () => {
+  const first = await leader();
+  const page = await open(first);
+  await page.getByRole("button", { name: "Increment" }).waitFor();
+  await cluster.kill(first, "SIGKILL");
+  await page.getByRole("heading", { name: /^1 of 3 down/ }).waitFor();
+  for (const size of [
+    { width: 1_280, height: 720 },
+    { width: 390, height: 664 },
+  ]) {
+    await page.setViewportSize(size);
+    for (const selector of ["h1", ".counter button", ".members", ".changes li"]) {
+      const box = await page.locator(selector).first().boundingBox();
+      expect(box && box.y + box.height, selector).toBeLessThan(size.height);
+    }
+  }
+  await page.getByRole("button", { name: "Details" }).first().click();
+  expect(await page.locator('.members [data-name="Wallet"]:visible').count()).toBe(1);
+  await cluster.restart(first);
+});
+
+test("the overview has no button if the node reports no counter", async () => {
+  const page = await open(0);
+  const button = page.getByRole("button", { name: "Increment" });
+  await button.waitFor();
+  await page.route("**/status", (route) => route.fulfill({ json: {} }));
+  await expect.poll(() => button.count(), patience).toBe(0);
+});
+
+test("characters that reverse text are shown as escapes, and an edit keeps them", async () => {
+  const encode = (text: string) => Buffer.from(text).toString("base64");
+  const [key, value] = ["bill\u202efdp.exe", "a\u2067b \\u202e"];
+  await postV3("kv/put", { key: encode(key), value: encode(value) });
+  const page = await open(0, "#store");
+  await page.getByRole("link", { name: "bill\\u202efdp.exe" }).click();
+  const editable = "a\\u2067b \\u005cu202e";
+  await expect.poll(() => page.getByLabel("Value").inputValue(), patience).toBe(editable);
+  await page.getByLabel("Value").fill(`${editable}!`);
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Written.").waitFor();
+  expect(await page.content()).not.toMatch(/\p{Bidi_Control}/u);
+  const body = JSON.stringify({ key: encode(key) });
+  const stored = await fetch(`${url(0)}/v3/kv/range`, { method: "POST", body });
+  expect(await stored.json()).toMatchObject({ kvs: [{ value: encode(`${value}!`) }] });
+});
+
 test("leadership can be transferred from the leader's console", async () => {
   // On a busy machine, another member may lead before the page has loaded.
   const [first, page] = await vi.waitFor(async () => {
@@ -495,7 +586,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
 
 test("the Deployments tab shows a setup hint if no member has Docker", async () => {
   const page = await open(0, "#deployments");
-  await page.getByText(/^No member can run containers.* DOCKER_SOCKET=/).waitFor();
+  await page.getByText(/^No member can run containers.*workloads\.yaml.* DOCKER_SOCKET=/).waitFor();
   const view = page.locator("#main > div:visible");
   expect(await view.locator("h2:visible, table:visible, form:visible").count()).toBe(0);
 });

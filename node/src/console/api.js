@@ -1,5 +1,8 @@
-/** Calls services at the node that served the page. */
+/** Calls services for the signed-in user. */
+import { request } from "./request.js";
 import { credentials } from "./session.js";
+
+/** @import { RequestOptions } from "./request.js" */
 
 /** An error response from the node. Its message is meant for the user. */
 export class ApiError extends Error {
@@ -25,10 +28,10 @@ export const isDenial = (error) => error instanceof ApiError && error.status ===
  * @param {string} path from the node's root
  * @returns {Promise<Body>}
  */
-export const get = async (path) => (await call("GET", path)).json();
+export const get = async (path) => (await call(path)).json();
 
 /**
- * Fetches JSON from below `/api/v1/`. Rejects with an ApiError, or with an Error if the node is unreachable.
+ * Fetches JSON from below `/api/v1/`. Rejects with an ApiError, or with an Error if no member responds.
  *
  * @template Body
  * @param {string} path
@@ -41,10 +44,10 @@ export const read = (path) => get(`api/v1/${path}`);
  *
  * @param {string} path
  */
-export const readText = async (path) => (await call("GET", `api/v1/${path}`)).text();
+export const readText = async (path) => (await call(`api/v1/${path}`)).text();
 
 /**
- * Sends a request that changes something. An empty response gives null.
+ * Sends a request that changes something. It is never repeated. An empty response gives null.
  *
  * @template Body
  * @param {string} method
@@ -54,22 +57,34 @@ export const readText = async (path) => (await call("GET", `api/v1/${path}`)).te
  *
  */
 export async function change(method, path, body) {
-  const text = await (await call(method, path, body)).text();
+  const text = await (await call(path, { method, body })).text();
   return JSON.parse(text || "null");
 }
 
 /**
- * @param {string} method
- * @param {string} path
- * @param {object} [body]
+ * Posts a request that changes nothing, such as one for a plan.
+ *
+ * @template Body
+ * @param {string} path from the node's root
+ * @param {object} body
+ * @returns {Promise<Body>}
  */
-async function call(method, path, body) {
-  /** @type {Record<string, string>} */
-  const type = body === undefined ? {} : { "content-type": "application/json" };
-  const init = { method, headers: { ...credentials(), ...type }, body: JSON.stringify(body) };
-  const response = await fetch(path, init).catch(() => {
-    throw new Error("This node is unreachable.");
-  });
+export const query = async (path, body) =>
+  (await call(path, { method: "POST", body, kind: "read" })).json();
+
+/**
+ * Posts a service's command, which is applied once even if the member or the leader fails meanwhile.
+ *
+ * @param {string} path from the node's root
+ */
+export const command = (path) => call(path, { method: "POST", kind: "command" });
+
+/**
+ * @param {string} path
+ * @param {RequestOptions} [options]
+ */
+async function call(path, options) {
+  const response = await request(path, { ...options, credentials });
   if (response.ok) return response;
   const { detail, code } = await response.json();
   throw new ApiError(detail, response.status, code);

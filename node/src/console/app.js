@@ -1,5 +1,7 @@
 /** The page: its views, and the stream that keeps them up to date. */
+
 import { simulatedNote } from "./attestation.js";
+import { escapeBidi } from "./bidi.js";
 import { deployments } from "./deployments.js";
 import { h, setAttribute, setText } from "./dom.js";
 import { drills } from "./drills.js";
@@ -26,6 +28,7 @@ const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const main = byId("main");
 /** @type {Report | null} */
 let report = null;
+let hasKnownMembers = false;
 const reports = pollMembers(() => report?.members ?? []);
 /** @type {Record<string, View>} */
 const views = {
@@ -60,7 +63,8 @@ hideUnavailableViews().catch(() => undefined);
 function onReport(newReport, origin) {
   // Reload, because the list of addresses that this page may connect to was fixed when it was served, and the node did
   // not know the members then.
-  if (report?.members === null && newReport.members !== null) location.reload();
+  if (report !== null && !hasKnownMembers && newReport.members !== null) location.reload();
+  hasKnownMembers ||= newReport.members !== null;
   report = withNames(newReport);
   byId("simulated").hidden = report.status.attestationRoot !== "other";
   waiting.hidden = true;
@@ -91,7 +95,7 @@ function onUnreachable() {
  */
 function announce(text) {
   setText(byId("spoken"), text);
-  document.title = `${text} · dstack-cluster`;
+  document.title = `${escapeBidi(text)} · dstack-cluster`;
 }
 
 /** Hides the links to the views whose service this node does not run. */

@@ -1,9 +1,9 @@
-/** The counter's value, beside the overview's headline. */
-import { get } from "./api.js";
-import { h, tile } from "./dom.js";
-import { count } from "./format.js";
+/** The counter's value and the button that increments it, beside the overview's headline. */
+import { ApiError, command, get } from "./api.js";
+import { h, setText, tile } from "./dom.js";
+import { count, errorMessage } from "./format.js";
 import { serialize } from "./serialize.js";
-import { userName } from "./session.js";
+import { askToSignIn, endSession, onSession, userName } from "./session.js";
 
 /** @import { Panel } from "./dom.js" */
 
@@ -11,7 +11,15 @@ import { userName } from "./session.js";
 export function counter() {
   const figure = tile("Counter");
   figure.element.className = "";
-  const element = h("dl", { class: "counter", hidden: "" }, figure.element);
+  const button = h("button", { type: "button", class: "main", click: increment }, "Increment");
+  const problem = h("p", { class: "problem", role: "alert" });
+  const element = h(
+    "div",
+    { class: "counter", hidden: "" },
+    h("dl", {}, figure.element),
+    button,
+    problem,
+  );
   let isHealthy = false;
 
   // Unlike `/counter`, `/status` needs neither a login nor a leader. It lacks the field if the service is off.
@@ -22,10 +30,27 @@ export function counter() {
       element.hidden = value === undefined;
       figure.show(...describeCounter(value ?? null, { isHealthy, user: userName() }));
     } catch {
-      figure.show("", "this node is unreachable");
+      figure.show("", "no member responds");
     }
   });
 
+  async function increment() {
+    setText(problem, "");
+    try {
+      await command("increment");
+      await load();
+    } catch (error) {
+      if (error instanceof ApiError && error.status === 401) {
+        endSession();
+        askToSignIn();
+      } else setText(problem, errorMessage(error));
+    }
+  }
+
+  onSession(() => {
+    setText(problem, "");
+    void load();
+  });
   return {
     element,
     update({ health }) {

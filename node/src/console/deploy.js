@@ -3,6 +3,7 @@
 import { change } from "./api.js";
 import { h, setText } from "./dom.js";
 import { errorMessage } from "./format.js";
+import { sourceLink } from "./source.js";
 
 /** @import { Confirmation } from "./confirmDialog.js" */
 
@@ -30,7 +31,7 @@ export function deployForm({ confirm, onChange }) {
     "details",
     {},
     h("summary", {}, "More, as JSON"),
-    h("label", {}, "As ", h("a", { href: "docs" }, "POST /deploy"), " accepts it", extraFields),
+    h("label", {}, "As ", sourceLink("docs", "POST /deploy"), " accepts it", extraFields),
   );
   const element = h(
     "form",

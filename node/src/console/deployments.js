@@ -1,6 +1,6 @@
 /** The Deployments tab: replicas, their health and recent events, and controls for users who may change it. */
 
-import { ApiError, change, read } from "./api.js";
+import { ApiError, query, read } from "./api.js";
 import { confirmDialog } from "./confirmDialog.js";
 import { deployForm } from "./deploy.js";
 import { deploymentView } from "./deployment.js";
@@ -74,7 +74,7 @@ const isDenial = (error) => error instanceof ApiError && [401, 403].includes(err
 /** Checks the permission with a write request that has no effect. */
 function checkWritePermission() {
   const noOpSpec = { image: "any", replicas: 0 };
-  return change("POST", "api/v1/deployments/any/plan", noOpSpec).then(
+  return query("api/v1/deployments/any/plan", noOpSpec).then(
     () => true,
     (error) => !isDenial(error),
   );
@@ -124,5 +124,5 @@ function contentView({ onChange }) {
 function setupHint(machines) {
   const reasons = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
   const reasonSuffix = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
-  return `No member can run containers${reasonSuffix}. To enable this, start nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
+  return `No member can run containers${reasonSuffix}. With Compose, run "docker compose -f compose.yaml -f compose/workloads.yaml up". Otherwise start the nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
 }

@@ -1,5 +1,9 @@
-/** DOM helpers. Elements are created once, and updated only when their content changes. */
+/**
+ * DOM helpers. Elements are created once, and updated only when their content changes. All text reaches the page through
+ * these functions, which escape it with bidi.js.
+ */
 
+import { escapeBidi } from "./bidi.js";
 import { abbreviate } from "./format.js";
 
 /** @import { Report, Reports } from "../../browser/responses.ts" */
@@ -37,7 +41,9 @@ export function h(tag, attributes = {}, ...children) {
     if (typeof value === "function") element.addEventListener(name, value);
     else setAttribute(element, name, value);
   }
-  element.append(...children.filter((child) => child !== null));
+  for (const child of children) {
+    if (child !== null) element.append(typeof child === "string" ? escapeBidi(child) : child);
+  }
   return /** @type {ReturnType<typeof h<Tag>>} */ (element);
 }
 
@@ -47,8 +53,10 @@ export function h(tag, attributes = {}, ...children) {
  * @param {unknown} value
  */
 export function setAttribute(element, name, value) {
+  // A link must keep its target, and browsers show that percent-encoded.
+  const text = name === "href" ? String(value) : escapeBidi(String(value));
   if (value === null || value === undefined || value === false) element.removeAttribute(name);
-  else if (element.getAttribute(name) !== String(value)) element.setAttribute(name, String(value));
+  else if (element.getAttribute(name) !== text) element.setAttribute(name, text);
 }
 
 /**
@@ -58,7 +66,8 @@ export function setAttribute(element, name, value) {
  * @param {string} text
  */
 export function setText(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+  const escaped = escapeBidi(text);
+  if (element.textContent !== escaped) element.textContent = escaped;
 }
 
 /**

@@ -1,10 +1,13 @@
 /** Drills: hand over the leadership, and measure the cluster's write throughput. */
+
 import { benchmark } from "./benchmark.js";
+import { escapeBidi } from "./bidi.js";
 import { admittedMembers } from "./clusterState.js";
 import { h, panel, setText } from "./dom.js";
 import { callEtcd } from "./etcd.js";
 import { errorMessage, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
+import { isBehindConnect } from "./source.js";
 
 /** @import { Member, Report, Status } from "../../browser/responses.ts" */
 /** @import { Component, View } from "./dom.js" */
@@ -56,7 +59,7 @@ function handOver() {
       const { members: etcdMembers } = await callEtcd("cluster/member/list", {});
       const endpoint =
         members.find(({ wallet }) => wallet === successorSelect.value)?.endpoint ?? "";
-      const target = etcdMembers.find(({ clientURLs }) => clientURLs.includes(endpoint));
+      const target = etcdMembers.find(({ peerURLs }) => peerURLs.includes(endpoint));
       if (target === undefined)
         throw new Error("That member has left the cluster. Choose another.");
       await callEtcd("maintenance/transfer-leadership", { targetID: target.ID });
@@ -70,7 +73,8 @@ function handOver() {
   /** @param {readonly Member[]} others */
   function updateChoices(others) {
     const offered = [...successorSelect.options].map(({ value, text }) => [value, text]);
-    if (offered.join() === others.map(({ wallet, name }) => [wallet, name]).join()) return;
+    if (offered.join() === others.map(({ wallet, name }) => [wallet, escapeBidi(name)]).join())
+      return;
     successorSelect.replaceChildren(
       ...others.map(({ wallet, name }) => h("option", { value: wallet }, name)),
     );
@@ -88,8 +92,10 @@ function handOver() {
       members = admittedMembers(report);
       const { leader, role } = report.status;
       updateChoices(members.filter(({ wallet }) => wallet !== leader?.wallet));
-      form.hidden = role !== "leader";
-      leaderLink.hidden = role === "leader";
+      // `connect` may send each request to another member.
+      const canHandOver = role === "leader" && !isBehindConnect();
+      form.hidden = !canHandOver;
+      leaderLink.hidden = canHandOver;
       showLeaderLink(leaderLink, leader);
       if (drill === null || leader === null || leader.wallet === drill.from) return;
       const tookMs = Math.round(performance.now() - drill.sinceMs);
@@ -100,7 +106,7 @@ function handOver() {
 }
 
 /**
- * Links to the leader's console: a page sends writes to the node that served it, and only the leader can hand over.
+ * Links to the leader's console: a page sends writes to one member, and only the leader can hand over.
  *
  * @param {HTMLElement} element
  * @param {Status["leader"]} leader

@@ -1,11 +1,13 @@
-/**
- * Accesses the store through etcd's JSON API at the node that served the page. Keys are bytes: base64 here,
- * percent-encoded in URLs.
- */
+/** Accesses the store through etcd's JSON API. Keys are bytes: base64 here, percent-encoded in URLs. */
+
 import { ApiError } from "./api.js";
+import { request } from "./request.js";
 import { credentials, userName } from "./session.js";
 
 /** @import { EtcdResponses } from "../../browser/responses.ts" */
+
+/** The calls that change nothing, and so may be repeated. */
+const readPaths = /\/(range|status|list|get|leases|timetolive)$/;
 
 /**
  * @template {keyof EtcdResponses} Path
@@ -15,16 +17,8 @@ import { credentials, userName } from "./session.js";
  * @throws Error whose message is for the user
  */
 export async function callEtcd(path, body) {
-  let response;
-  try {
-    response = await fetch(`v3/${path}`, {
-      method: "POST",
-      headers: { "content-type": "application/json", ...credentials() },
-      body: JSON.stringify(body),
-    });
-  } catch {
-    throw new Error("This node cannot serve the store at the moment.");
-  }
+  const kind = readPaths.test(path) ? "read" : "write";
+  const response = await request(`v3/${path}`, { method: "POST", body, kind, credentials });
   const result = await response.json();
   if (response.ok) return result;
   const message = friendlyMessages[result.message] ?? result.message;

@@ -1,7 +1,9 @@
 /** A key's earlier values from the store, with time and author as far back as the log is kept. */
+
 import { h } from "./dom.js";
 import { callEtcd, formatBytes, fromBase64, toBase64 } from "./etcd.js";
 import { count, formatTime } from "./format.js";
+import { request } from "./request.js";
 import { credentials } from "./session.js";
 
 /** @import { KeyValue, LogEntry } from "../../browser/responses.ts" */
@@ -81,7 +83,7 @@ async function entriesBefore(index) {
  * @returns {Promise<{ entries: LogEntry[], lastIndex: number }>}
  */
 async function logPage(range) {
-  const response = await fetch(`log?${range}`, { headers: credentials() });
+  const response = await request(`log?${range}`, { credentials });
   return response.ok ? await response.json() : { entries: [], lastIndex: 0 };
 }
 

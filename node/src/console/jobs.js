@@ -3,6 +3,7 @@
 import { read } from "./api.js";
 import { h, pairs, setAttribute, setText, syncList } from "./dom.js";
 import { abbreviate, amount, cores, count, duration, formatTime, plainOutput } from "./format.js";
+import { sourceLink } from "./source.js";
 import { liveTable } from "./table.js";
 
 /** @import { Job, JobEvent, JobStats } from "../../browser/responses.ts" */
@@ -172,7 +173,7 @@ export function jobView() {
     files,
     ({ cid, name }) => `${cid}/${name}`,
     ({ cid, name }) => ({
-      element: h("li", {}, "Result ", h("a", { href: `ipfs/${cid}`, download: name }, name)),
+      element: h("li", {}, "Result ", sourceLink(`ipfs/${cid}`, name, name)),
       update: () => undefined,
     }),
   );

@@ -1,4 +1,5 @@
 /** The view of one key: an editor that saves with compare-and-swap, the key's history, and its proof. */
+import { fromEditable, hasBidi, toEditable } from "./bidi.js";
 import { h, setText } from "./dom.js";
 import {
   callEtcd,
@@ -14,6 +15,7 @@ import {
 } from "./etcd.js";
 import { count, errorMessage } from "./format.js";
 import { fetchHistory, historyTable } from "./history.js";
+import { request } from "./request.js";
 import { credentials, onSession } from "./session.js";
 
 /** @import { KeyValue } from "../../browser/responses.ts" */
@@ -95,8 +97,9 @@ export function keyView({ onChange }) {
     }
   }
 
-  onSession(() => isUnreadable && show(key));
-  return { element, show, focus: form.focus };
+  const retry = () => isUnreadable && show(key);
+  onSession(retry);
+  return { element, show, retry, focus: form.focus };
 }
 
 /**
@@ -129,14 +132,14 @@ async function replace(key, stored, operation) {
  */
 export async function saveProof(key) {
   try {
-    const response = await fetch(`proof?key=${toPercent(key)}`, { headers: credentials() });
+    const response = await request(`proof?key=${toPercent(key)}`, { credentials });
     if (!response.ok) return (await response.json()).detail;
     const url = URL.createObjectURL(await response.blob());
     h("a", { href: url, download: "proof.json" }).click();
     URL.revokeObjectURL(url);
     return "Saved. To check it: dstack-cluster receipt proof.json";
-  } catch {
-    return "This node is unreachable.";
+  } catch (error) {
+    return errorMessage(error);
   }
 }
 
@@ -155,10 +158,11 @@ function keyForm({ save, remove, proof, reload }) {
   const deleteButton = button("Delete", remove);
   const proofButton = button("Download proof", proof);
   const otherButtons = [deleteButton, proofButton, button("Reload", reload)];
+  let hasEscapes = false;
   /** @param {Event} event */
   const submit = (event) => {
     event.preventDefault();
-    save(toBase64(encodeText(value.value)));
+    save(toBase64(encodeText(hasEscapes ? fromEditable(value.value) : value.value)));
   };
   const actions = h("div", { class: "actions" }, saveButton, ...otherButtons);
   const editor = [state, value, saveButton, deleteButton, proofButton];
@@ -181,7 +185,9 @@ function keyForm({ save, remove, proof, reload }) {
       for (const part of editor) part.hidden = false;
       setText(title, formatBytes(key));
       setText(state, describe(stored, bytes));
-      value.value = formatBytes(bytes);
+      const text = formatBytes(bytes);
+      hasEscapes = hasBidi(text);
+      value.value = hasEscapes ? toEditable(text) : text;
       // A textarea turns carriage returns into line feeds, so saving would change such a value.
       const isEditable = decodeText(bytes) !== null && !bytes.includes(carriageReturn);
       value.readOnly = !isEditable;
@@ -206,5 +212,9 @@ function describe(stored, bytes) {
   if (decodeText(bytes) === null) parts.push("not valid UTF-8, so it is shown as hex");
   else if (bytes.includes(carriageReturn))
     parts.push("read-only here, as editing would change its line ends");
+  if (hasBidi(decodeText(bytes) ?? ""))
+    parts.push(
+      "characters that change the direction of text are shown as escapes, and saved as characters",
+    );
   return `${parts.join("; ")}.`;
 }

@@ -12,6 +12,7 @@ import { livePage } from "./livePage.js";
 import { placement } from "./placement.js";
 import { scheduleList } from "./schedules.js";
 import { settlement } from "./settlement.js";
+import { onSource, sourceUrl } from "./source.js";
 import { workerList, workerView } from "./workers.js";
 
 /** @import { JobStats } from "../../browser/responses.ts" */
@@ -71,12 +72,13 @@ function watchJobs() {
   const markChanged = () => {
     changed = true;
   };
+  onSource(() => source?.close());
   return (isVisible) => {
     if (!isVisible) {
       source?.close();
       source = null;
     } else if (source === null || source.readyState === EventSource.CLOSED) {
-      source = new EventSource("api/v1/jobs/live");
+      source = new EventSource(sourceUrl("api/v1/jobs/live"));
       for (const kind of ["state", "change"]) source.addEventListener(kind, markChanged);
     }
     const hadChanged = changed;

@@ -4,6 +4,7 @@ import { entriesBehind, isHealthy, isReachable } from "./clusterState.js";
 import { h, setAttribute, setText, shortHash, syncList } from "./dom.js";
 import { ago, count, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
+import { isBehindConnect } from "./source.js";
 import { tokenPicture } from "./tokenPicture.js";
 
 /** @import { Measurements, Member, Report, Reports } from "../../browser/responses.ts" */
@@ -49,7 +50,7 @@ export function membersTable(reports) {
         (members ?? []).map((member) => ({
           member,
           contract,
-          own: reports.get(member.wallet),
+          own: member.attestation === "self" ? report : reports.get(member.wallet),
           verdict: summarizeAttestation(member.wallet, report, reports),
           wallet: member.wallet,
         })),
@@ -69,7 +70,16 @@ function memberRow({ member: { wallet } }) {
   const [token, walletCell, role, contract, own, lastHeardCell, lag, attestation] = cells;
   const link = h("a", { rel: "noreferrer" });
   const name = h("strong");
-  const head = h("th", { scope: "row", role: "rowheader" }, name, " ", link);
+  // In a narrow window a member takes one line, until the user expands it.
+  const expand = h(
+    "button",
+    { type: "button", class: "expand", "aria-expanded": "false" },
+    "Details",
+  );
+  expand.addEventListener("click", () =>
+    setAttribute(expand, "aria-expanded", String(expand.ariaExpanded !== "true")),
+  );
+  const head = h("th", { scope: "row", role: "rowheader" }, name, " ", link, expand);
   const tokenId = h("span");
   const picture = tokenPicture();
   token.append(h("span", { class: "token-cell" }, picture.element, tokenId));
@@ -125,7 +135,8 @@ function contractStatus({ slot, role }, state) {
 /** @param {Report | null | undefined} own */
 function describeReportedLeader(own) {
   if (own === undefined) return "…";
-  if (own === null) return "no response";
+  // Behind `connect`, the browser is not expected to reach the members' own addresses.
+  if (own === null) return isBehindConnect() ? "–" : "no response";
   const { leader, term } = own.status;
   return leader === null || !own.health.ok ? "none" : `${memberName(leader.wallet)}, term ${term}`;
 }

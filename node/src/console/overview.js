@@ -1,26 +1,26 @@
-/** The Overview tab: the leader, the failure tolerance, and each member's state and attestation. */
+/** The Overview tab: the leader, the members and the votes, and below them the cluster's figures. */
 
 import { chainPanel } from "./chain.js";
 import {
   admittedMembers,
   failureTolerance,
   isHealthy,
-  leaderChanges,
   slowestMember,
   warnings,
 } from "./clusterState.js";
 import { counter } from "./counter.js";
-import { h, pairs, panel, setAttribute, setText, shortHash, syncList, tile } from "./dom.js";
+import { h, pairs, panel, setAttribute, setText, syncList, tile } from "./dom.js";
 import { effectWarning } from "./effects.js";
-import { count, duration, formatTime, hostOf, pluralize } from "./format.js";
+import { count, duration, hostOf, pluralize } from "./format.js";
 import { headline } from "./headline.js";
 import { memberFigures } from "./memberFigures.js";
 import { membersTable } from "./members.js";
 import { mesh } from "./mesh.js";
 import { sparkline } from "./sparkline.js";
 import { storageTiles } from "./storage.js";
+import { votes } from "./votes.js";
 
-/** @import { Mandate, Member, Report, Reports, Status } from "../../browser/responses.ts" */
+/** @import { Member, Report, Reports, Status } from "../../browser/responses.ts" */
 /** @import { Panel, View } from "./dom.js" */
 /** @import { Headline } from "./headline.js" */
 
@@ -30,13 +30,21 @@ import { storageTiles } from "./storage.js";
  */
 export function overview(reports) {
   const top = summary();
-  const parts = [top, tiles(), storageTiles(), membersTable(reports), memberFigures(), mesh()];
-  const lower = [changes(), chainPanel(), nodePanel()];
+  const parts = [
+    top,
+    membersTable(reports),
+    votes(),
+    tiles(),
+    storageTiles(),
+    memberFigures(),
+    mesh(),
+  ];
+  const lower = [chainPanel(), nodePanel()];
   const element = h(
     "div",
     {},
     ...parts.map((part) => part.element),
-    h("div", { class: "columns" }, ...lower.map((part) => part.element)),
+    h("div", { class: "columns two" }, ...lower.map((part) => part.element)),
   );
   return {
     element,
@@ -167,49 +175,6 @@ function membersUp(report) {
   if (tolerance < 0)
     return [up, `writes need ${quorum}: ${pluralize(-tolerance, "member")} missing`];
   return [up, `writes need ${quorum}: ${tolerance === 0 ? "no member" : tolerance} to spare`];
-}
-
-/** @returns {Panel} */
-function changes() {
-  const list = h("ol", { class: "changes" });
-  /** @type {(changes: ReturnType<typeof leaderChanges>) => void} */
-  const show = syncList(
-    list,
-    ({ mandate, leaderName, how, transaction }) => `${mandate} ${leaderName} ${how} ${transaction}`,
-    ({ leaderName, how, timeMs, block, mandate, transaction }) => ({
-      element: h(
-        "li",
-        {},
-        timeMs === null
-          ? h("span", { class: "when" }, `block ${block}`)
-          : h(
-              "time",
-              { class: "when", datetime: new Date(timeMs).toISOString() },
-              formatTime(timeMs),
-            ),
-        h("span", {}, h("strong", {}, leaderName), ` ${how}`),
-        h("div", { class: "mandate" }, recordOnChain({ block, mandate, transaction })),
-      ),
-      update: () => undefined,
-    }),
-  );
-  const none = h("p", { class: "quiet" }, "None in recent blocks.");
-  return {
-    element: panel("Changes of leader", list, none),
-    update(report) {
-      const all = leaderChanges(report).slice(0, 6);
-      show(all);
-      none.hidden = all.length > 0;
-    },
-  };
-}
-
-/** @param {Pick<Mandate, "block" | "mandate" | "transaction">} change */
-function recordOnChain({ block, mandate, transaction }) {
-  const blockLabel = `Block ${count(block)}, mandate ${mandate}`;
-  // Members of earlier releases do not report the transaction.
-  if (transaction === undefined) return blockLabel;
-  return shortHash(transaction, "transaction ", h("p", {}, blockLabel));
 }
 
 /** @returns {Panel} */

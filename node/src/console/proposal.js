@@ -1,9 +1,10 @@
 /** One proposal, and the way to vote on it. */
 
-import { change } from "./api.js";
+import { query } from "./api.js";
 import { describeCall } from "./describeCall.js";
 import { h, pairs, setAttribute, setText } from "./dom.js";
 import { duration, errorMessage, units } from "./format.js";
+import { sourceLink } from "./source.js";
 import { findRevertReason, hasWallet, sendByWallet } from "./wallet.js";
 
 /** @import { Prepared, Proposal } from "../../browser/responses.ts" */
@@ -57,7 +58,7 @@ const checkVoteWeight = (result) =>
  * @returns {Promise<Prepared>}
  */
 const prepareTransaction = (id, { call, fields }) =>
-  change("POST", `api/v1/governance/${call}`, { proposal: id, ...fields });
+  query(`api/v1/governance/${call}`, { proposal: id, ...fields });
 
 /**
  * @param {Proposal} proposal
@@ -76,7 +77,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
   const incompleteText =
     "The members know only a part of this proposal: it may do more than is shown here.";
   const warning = descriptionHash === null ? h("p", { class: "problem" }, incompleteText) : null;
-  const all = h("a", { href: `api/v1/governance/proposals/${id}` }, "the full proposal");
+  const all = sourceLink(`api/v1/governance/proposals/${id}`, "the full proposal");
   const rest = isCut
     ? h("p", {}, "This page shows only the start of this long proposal. See ", all)
     : null;

@@ -1,8 +1,10 @@
 /** This node's routes, folded by service. */
+
 import { get } from "./api.js";
 import { field } from "./controls.js";
 import { h, panel, setText } from "./dom.js";
 import { errorMessage, pluralize } from "./format.js";
+import { sourceLink } from "./source.js";
 
 /** @import { Route } from "../../browser/responses.ts" */
 
@@ -32,8 +34,8 @@ export function routeList() {
   const search = field({ label: "Route", hint: "Path or words", action: "Find", submit: load });
   const note = h("p", { class: "quiet", role: "status" });
   const list = h("div", { class: "services" });
-  const docs = h("a", { href: "docs" }, "Try them out");
-  const description = h("a", { href: "openapi.json" }, "the OpenAPI document");
+  const docs = sourceLink("docs", "Try them out");
+  const description = sourceLink("openapi.json", "the OpenAPI document");
   const links = h("p", {}, docs, ", or download ", description, ".");
   const tools = h("div", { class: "tools" }, search.element);
   /** @type {string | null} */
@@ -108,7 +110,7 @@ function row({ method, path, about }) {
     "tr",
     {},
     h("td", {}, method),
-    h("th", { scope: "row" }, isLinkable ? h("a", { href: path }, path) : path),
+    h("th", { scope: "row" }, isLinkable ? sourceLink(path.slice(1), path) : path),
     h("td", {}, about),
   );
 }

@@ -1,7 +1,15 @@
-/** The signed-in user. The token stays in this page's memory: a reload signs out. */
-import { h, setText } from "./dom.js";
+/**
+ * The signed-in user. The token stays in this page's memory: a reload signs out.
+ *
+ * The token is valid at every member. But a member's host chooses its address, and a browser cannot verify a quote. So
+ * after a failover to another machine, the page acts as if signed out until the user has accepted that address.
+ */
 
-/** @type {{ name: string, token: string } | null} */
+import { h, setText } from "./dom.js";
+import { request } from "./request.js";
+import { onSource, sourceOrigin } from "./source.js";
+
+/** @type {{ name: string, token: string, machines: Set<string> } | null} */
 let user = null;
 /** @type {Set<() => void>} */
 const listeners = new Set();
@@ -11,10 +19,25 @@ const listeners = new Set();
  *
  * @returns {Record<string, string>}
  */
-export const credentials = () => (user === null ? {} : { authorization: user.token });
+export const credentials = () =>
+  user === null || isSuspended() ? {} : { authorization: user.token };
 
 /** Null while nobody is signed in. */
-export const userName = () => user?.name ?? null;
+export const userName = () => (user === null || isSuspended() ? null : user.name);
+
+const isSuspended = () => user !== null && !user.machines.has(sourceMachine());
+
+/** The current member's origin without its port. */
+function sourceMachine() {
+  const { protocol, hostname } = new URL(sourceOrigin());
+  return `${protocol}//${hostname === "localhost" ? "127.0.0.1" : hostname}`;
+}
+
+/** @type {HTMLDialogElement | null} */
+let signInElement = null;
+
+/** Opens the dialog in which the user signs in, or continues the session at another machine. */
+export const askToSignIn = () => signInElement?.showModal();
 
 /**
  * Calls `listener` whenever somebody has signed in or out.
@@ -22,6 +45,9 @@ export const userName = () => user?.name ?? null;
  * @param {() => void} listener
  */
 export const onSession = (listener) => listeners.add(listener);
+
+/** Forgets a token that the cluster no longer accepts. */
+export const endSession = () => userName() !== null && setUser(null);
 
 /** @param {typeof user} next */
 function setUser(next) {
@@ -31,10 +57,16 @@ function setUser(next) {
 
 /** @param {HTMLElement} button */
 export function sessionButton(button) {
-  const dialog = signInDialog();
-  document.body.append(dialog);
-  button.addEventListener("click", () => (user === null ? dialog.showModal() : setUser(null)));
-  onSession(() => setText(button, user === null ? "Sign in" : `Sign out ${user.name}`));
+  signInElement = signInDialog();
+  document.body.append(signInElement);
+  button.addEventListener("click", () => (userName() === null ? askToSignIn() : setUser(null)));
+  let shownName = userName();
+  onSession(() => {
+    shownName = userName();
+    const action = isSuspended() ? "Continue as" : "Sign out";
+    setText(button, user === null ? "Sign in" : `${action} ${user.name}`);
+  });
+  onSource(() => userName() !== shownName && setUser(user));
 }
 
 function signInDialog() {
@@ -47,31 +79,63 @@ function signInDialog() {
   const problem = h("p", { class: "problem", role: "alert" });
   const cancel = h("button", { type: "button", click: () => dialog.close() }, "Cancel");
   const send = h("button", { class: "main" }, "Sign in");
+  const signOut = h("button", { type: "button", click: () => finish(null) }, "Sign out");
+  const destination = h("p", { class: "quiet" });
+  const fields = h(
+    "fieldset",
+    {},
+    h("label", {}, "User", name),
+    h("label", {}, "Password", password),
+  );
   const form = h(
     "form",
     { submit: signIn },
     h("h2", { id: "sign-in" }, "Sign in"),
-    h("label", {}, "User", name),
-    h("label", {}, "Password", password),
+    destination,
+    fields,
     problem,
-    h("div", { class: "actions" }, cancel, send),
+    h("div", { class: "actions" }, cancel, signOut, send),
   );
   /** @type {HTMLDialogElement} */
   const dialog = h("dialog", { "aria-labelledby": "sign-in" }, form);
+  let machine = sourceMachine();
+
+  function update() {
+    // The user was about to trust another machine than the one that the page talks to now.
+    if (machine !== sourceMachine()) dialog.close();
+    machine = sourceMachine();
+    const { host } = new URL(sourceOrigin());
+    const isResuming = isSuspended();
+    const question = `The page now talks to ${host}. Continue only if you trust that address with your login.`;
+    setText(destination, isResuming ? question : `Your password is sent to ${host}.`);
+    setText(send, isResuming ? "Continue" : "Sign in");
+    fields.hidden = isResuming;
+    fields.disabled = isResuming;
+    signOut.hidden = !isResuming;
+  }
 
   /** @param {Event} event */
   async function signIn(event) {
     event.preventDefault();
+    const machines = new Set([...(user?.machines ?? []), machine]);
+    if (user !== null) return finish({ ...user, machines });
     send.disabled = true;
     const result = await authenticate(name.value, password.value);
     send.disabled = false;
     setText(problem, result.problem ?? "");
-    if (result.token === undefined) return;
-    password.value = "";
-    dialog.close();
-    setUser({ name: name.value, token: result.token });
+    if (result.token !== undefined) finish({ name: name.value, token: result.token, machines });
   }
 
+  /** @param {typeof user} next */
+  function finish(next) {
+    password.value = "";
+    dialog.close();
+    setUser(next);
+  }
+
+  onSource(update);
+  onSession(update);
+  update();
   return dialog;
 }
 
@@ -85,15 +149,15 @@ const noUsers =
  */
 async function authenticate(name, password) {
   try {
-    const response = await fetch("v3/auth/authenticate", {
+    // This is never repeated, so the password goes only to the address that the dialog named.
+    const response = await request("v3/auth/authenticate", {
       method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({ name, password }),
+      body: { name, password },
     });
     const { token, message } = await response.json();
     if (response.ok) return { token };
     return { problem: message.endsWith("is not enabled") ? noUsers : message };
   } catch {
-    return { problem: "This node is unreachable." };
+    return { problem: "The member did not respond. Try again." };
   }
 }

@@ -38,12 +38,25 @@ export function store() {
   const split = h("div", { class: "split" }, list.element, open.element);
   const element = h("div", {}, title, split, owners.element, grants.element);
   onSession(owners.load);
+  let lastLeadership = "";
+
+  function loadLists() {
+    for (const part of [list, owners, grants]) void part.load();
+  }
+
   return {
     element,
+    // This tab does not poll, so it reads again after a failover. A value that the user is editing stays.
+    update({ status, health }) {
+      const leadership = `${status.node.bootKey} ${status.term} ${health.ok}`;
+      const hasChanged = lastLeadership !== "" && leadership !== lastLeadership;
+      lastLeadership = leadership;
+      if (!hasChanged || !health.ok || element.hidden) return;
+      loadLists();
+      void open.retry();
+    },
     async open(key) {
-      void list.load();
-      void owners.load();
-      void grants.load();
+      loadLists();
       await open.show(key === "" ? null : fromPercent(key));
       // In a narrow window the open key is shown above the list.
       if (key !== "") open.focus();

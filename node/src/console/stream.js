@@ -1,8 +1,10 @@
 /**
  * The stream of reports: from the node that served the page, or from another member while that node is unreachable.
  *
- * A member that sends nothing for `silenceMsMax` counts as unreachable. The node that served the page is preferred: only it accepts the page's writes.
+ * A member that sends nothing for `silenceMsMax` counts as unreachable. The node that served the page is preferred,
+ * because the user chose it. Whichever member feeds the stream also gets the page's requests (source.js).
  */
+import { isBehindConnect, setSource } from "./source.js";
 
 /** @import { Report } from "../../browser/responses.ts" */
 
@@ -22,18 +24,24 @@ export function follow({ onReport, onUnreachable }) {
   const home = location.origin;
   let origins = [home];
   let originIndex = 0;
+  let failureCount = 0;
   /** @type {{ close(): void } | null} */
   let current = null;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let retryTimer;
 
   function next() {
     originIndex = (originIndex + 1) % origins.length;
-    if (originIndex === 0) {
+    failureCount += 1;
+    // The address that failed first gets a second attempt, because a proxy then chooses another member.
+    if (failureCount > origins.length) {
       onUnreachable();
-      setTimeout(connect, retryMs);
+      retryTimer = setTimeout(connect, retryMs);
     } else connect();
   }
 
   function connect() {
+    clearTimeout(retryTimer);
     const origin = origins[originIndex];
     current = open(origin, { onDocument: (report) => handleReport(origin, report), onLost: next });
   }
@@ -43,13 +51,17 @@ export function follow({ onReport, onUnreachable }) {
    * @param {Report} report
    */
   function handleReport(origin, report) {
-    const endpoints = (report.members ?? []).flatMap(
-      ({ endpoint }) => URL.parse(endpoint)?.origin ?? [],
-    );
-    const others = new Set(endpoints.length > 0 ? endpoints : origins);
-    others.delete(home);
-    origins = [home, ...others];
-    originIndex = Math.max(0, origins.indexOf(origin));
+    const fallbacks = isBehindConnect() ? [] : listFallbacks(report);
+    // This member is still starting, or no longer belongs to the cluster.
+    if (origin !== home && !fallbacks.includes(origin)) {
+      current?.close();
+      next();
+      return;
+    }
+    if (report.members !== null) origins = [...new Set([home, ...fallbacks])];
+    originIndex = origins.indexOf(origin);
+    failureCount = 0;
+    setSource(origin, { isPreviousLost: true });
     onReport(report, origin);
   }
 
@@ -63,6 +75,7 @@ export function follow({ onReport, onUnreachable }) {
         if (originIndex === 0 || !report.health.ok) return;
         current?.close();
         originIndex = 0;
+        setSource(home, { isPreviousLost: failureCount > 0 });
         onReport(report, home);
         connect();
       },
@@ -70,6 +83,23 @@ export function follow({ onReport, onUnreachable }) {
     });
   }, homeRetryMs);
   connect();
+}
+
+/**
+ * The origins of the admitted members, which are the only ones that the page may change to.
+ *
+ * @param {Report} report
+ */
+export function listFallbacks({ members, contract }) {
+  const admitted = (members ?? []).filter(
+    ({ role, attestation, slot }) =>
+      role !== "pending" && attestation !== "refused" && !contract?.revoked.includes(slot),
+  );
+  const origins = admitted.flatMap(({ endpoint }) => URL.parse(endpoint)?.origin ?? []);
+  // A page that was served over TLS never changes to plain HTTP.
+  return origins.filter(
+    (origin) => origin.startsWith("https:") || origin.startsWith(location.protocol),
+  );
 }
 
 /**

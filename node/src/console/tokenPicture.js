@@ -1,5 +1,7 @@
 /** The picture of a member's token. It is shown as an image, in which a browser runs no scripts and loads nothing. */
+
 import { h, setAttribute } from "./dom.js";
+import { request } from "./request.js";
 
 /** @import { Component } from "./dom.js" */
 
@@ -27,12 +29,15 @@ export function tokenPicture() {
   return {
     element: button,
     async update({ tokenId, standing }) {
-      const request = { key: `${tokenId} ${standing}`, timeMs: performance.now() };
-      if (request.key === latest.key && request.timeMs < latest.timeMs + refreshMs) return;
-      const hasChanged = request.key !== latest.key;
-      latest = request;
+      const wanted = { key: `${tokenId} ${standing}`, timeMs: performance.now() };
+      if (wanted.key === latest.key && wanted.timeMs < latest.timeMs + refreshMs) return;
+      const hasChanged = wanted.key !== latest.key;
+      latest = wanted;
       const picture = await fetchPicture(tokenId);
-      if (latest !== request || (picture === null && !hasChanged)) return;
+      if (latest !== wanted) return;
+      // If no member responded, the next report causes another attempt.
+      if (picture === undefined) latest = { key: "", timeMs: 0 };
+      if (picture === undefined || (picture === null && !hasChanged)) return;
       setAttribute(image, "src", picture);
       setAttribute(image, "alt", `Picture of token ${tokenId}`);
       button.hidden = picture === null;
@@ -42,13 +47,13 @@ export function tokenPicture() {
 
 /**
  * @param {string} tokenId
- * @returns {Promise<string | null>}
+ * @returns {Promise<string | null | undefined>} null if there is no picture; undefined if no member responds
  */
 async function fetchPicture(tokenId) {
   try {
-    const response = await fetch(`@cluster/tokens/${encodeURIComponent(tokenId)}`);
+    const response = await request(`@cluster/tokens/${encodeURIComponent(tokenId)}`);
     return (await response.json()).image ?? null;
   } catch {
-    return null;
+    return undefined;
   }
 }

@@ -16,6 +16,7 @@ const files = {
   "app.js": new URL("../../console/app.js", import.meta.url),
   "attestation.js": new URL("../../console/attestation.js", import.meta.url),
   "benchmark.js": new URL("../../console/benchmark.js", import.meta.url),
+  "bidi.js": new URL("../../console/bidi.js", import.meta.url),
   "chain.js": new URL("../../console/chain.js", import.meta.url),
   "clusterState.js": new URL("../../console/clusterState.js", import.meta.url),
   "confirmDialog.js": new URL("../../console/confirmDialog.js", import.meta.url),
@@ -51,6 +52,7 @@ const files = {
   "members.js": new URL("../../console/members.js", import.meta.url),
   "mesh.js": new URL("../../console/mesh.js", import.meta.url),
   "names.js": new URL("../../console/names.js", import.meta.url),
+  "overview.css": new URL("../../console/overview.css", import.meta.url),
   "overview.js": new URL("../../console/overview.js", import.meta.url),
   "parts.css": new URL("../../console/parts.css", import.meta.url),
   "permissions.js": new URL("../../console/permissions.js", import.meta.url),
@@ -58,12 +60,14 @@ const files = {
   "privateGrants.js": new URL("../../console/privateGrants.js", import.meta.url),
   "privateState.js": new URL("../../console/privateState.js", import.meta.url),
   "proposal.js": new URL("../../console/proposal.js", import.meta.url),
+  "request.js": new URL("../../console/request.js", import.meta.url),
   "routes.js": new URL("../../console/routes.js", import.meta.url),
   "schedules.js": new URL("../../console/schedules.js", import.meta.url),
   "serialize.js": new URL("../../console/serialize.js", import.meta.url),
   "services.js": new URL("../../console/services.js", import.meta.url),
   "session.js": new URL("../../console/session.js", import.meta.url),
   "settlement.js": new URL("../../console/settlement.js", import.meta.url),
+  "source.js": new URL("../../console/source.js", import.meta.url),
   "sparkline.js": new URL("../../console/sparkline.js", import.meta.url),
   "storage.js": new URL("../../console/storage.js", import.meta.url),
   "store.js": new URL("../../console/store.js", import.meta.url),
@@ -72,6 +76,7 @@ const files = {
   "table.js": new URL("../../console/table.js", import.meta.url),
   "tokenPicture.js": new URL("../../console/tokenPicture.js", import.meta.url),
   "users.js": new URL("../../console/users.js", import.meta.url),
+  "votes.js": new URL("../../console/votes.js", import.meta.url),
   "wallet.js": new URL("../../console/wallet.js", import.meta.url),
   "workers.js": new URL("../../console/workers.js", import.meta.url),
 };
@@ -97,7 +102,11 @@ export function wantsPage(accept = ""): boolean {
   return accept.includes("text/html");
 }
 
-export function consolePageResponse(service: Pick<NodeApi, "live">): HttpResponse {
+/** @param isThroughConnect the page then stays with `connect`, and never fails over to an unverified address */
+export function consolePageResponse(
+  service: Pick<NodeApi, "live">,
+  isThroughConnect = false,
+): HttpResponse {
   const page = consoleFileResponse("index.html");
   const headers = {
     ...page.headers,
@@ -105,7 +114,10 @@ export function consolePageResponse(service: Pick<NodeApi, "live">): HttpRespons
     "referrer-policy": "no-referrer",
     vary: "accept",
   };
-  return { ...page, headers };
+  const body = isThroughConnect
+    ? page.body.replace("<body>", "<body data-through-connect>")
+    : page.body;
+  return { ...page, headers, body };
 }
 
 /** @throws RequestError request.unknownPath */

@@ -475,7 +475,10 @@ function consoleFile(_dependencies: RouteDependencies, context: Context): HttpRe
 }
 
 function list({ service, endpoints }: RouteDependencies, context: Context): HttpResponse {
-  if (wantsPage(context.req.header("accept"))) return consolePageResponse(service);
+  if (wantsPage(context.req.header("accept"))) {
+    const tunnel = findTunnel(getConnection(context.env?.incoming?.socket));
+    return consolePageResponse(service, tunnel !== null);
+  }
   const rows = endpoints.map(({ method, path, about }) => ({ method, path, about }));
   return jsonResponse({ endpoints: rows });
 }
