@@ -153,6 +153,13 @@ const options: Readonly<Record<string, string>> = {
   "--web-port": "HTTP_PORT",
 };
 
+/** Maps each alias, and each option that takes a value, to its variable. */
+export const otherNames: Readonly<Record<string, string>> = {
+  ...aliases,
+  ...reputationAliases,
+  ...options,
+};
+
 /** Returns the variables that a node's command line sets. They take precedence over the environment. */
 export function parseArguments(args: readonly string[]): ResolvedVariables {
   const variables: Record<string, string> = {};

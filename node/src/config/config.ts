@@ -13,10 +13,10 @@ import { type BackupScheduleConfig, toBackupSchedule } from "./backupSchedule.ts
 import { findConflicts } from "./conflicts.ts";
 import { findPlaceholderProblems, withGatewayDomain } from "./placeholders.ts";
 import { countKeysNeeded, withKeys } from "./rpcUrls.ts";
-import { type LogLevel, schema } from "./schema.ts";
+import { schema } from "./schema.ts";
 import type { SharedPort } from "./sharedPorts.ts";
 import { findUnknownVariables } from "./unknownVariables.ts";
-import type { Environment } from "./values.ts";
+import type { Environment, LogLevel } from "./values.ts";
 import { withPassword } from "./values.ts";
 
 export type Config = {

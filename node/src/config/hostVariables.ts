@@ -3,35 +3,20 @@
  *
  * The encrypted environment of a CVM is not signed: the encryption key is public, and the host delivers the
  * environment. So it may contain only secrets, and values that differ between members. Everything else is in the
- * compose file, which the compose hash covers. The threat model describes what a hostile host can do with each of these
- * variables.
+ * compose file, which the compose hash covers.
  */
-export const hostSettableVariables: readonly string[] = [
-  "ENDPOINT",
-  "PEER_ENDPOINT",
-  "GATEWAY_DOMAIN",
-  "TOKEN_ID",
-  "RPC_KEYS",
-  "DATABASE_PASSWORD",
-  "LOG_LEVEL",
-  "BACKUP_S3_CREDENTIALS",
-];
+import { declarations } from "./variables.ts";
+
+export const hostDeclarations = declarations
+  .filter((variable) => variable.setBy === "host")
+  .toSorted((a, b) => a.position - b.position);
+
+export const hostSettableVariables: readonly string[] = hostDeclarations.map(({ name }) => name);
 
 /** Variables that must match the compose file's own ports, volumes and mounts. */
-export const containerVariables: readonly string[] = [
-  "HTTP_HOST",
-  "HTTP_PORT",
-  "PEER_HOST",
-  "PEER_PORT",
-  "DATA_DIR",
-  "LOG_DIR",
-  "DSTACK_SIMULATOR_ENDPOINT",
-  "WALLET_SECRET",
-  "TLS_CERT",
-  "TLS_KEY",
-  "ATTESTATION_ROOT",
-  "OS_MEASUREMENTS",
-];
+export const containerVariables: readonly string[] = declarations
+  .filter(({ setBy }) => setBy === "container")
+  .map(({ name }) => name);
 
 /**
  * Returns the variables that a host is allowed to set although it should not be.

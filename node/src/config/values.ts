@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { z } from "zod";
 import { extractPem } from "../lib/textFile.ts";
+import { type TcbStatus, tcbStatuses } from "../runtime/attestation.ts";
 import { formatMebibytes, readSize } from "./sizes.ts";
 
 /** @param read returns undefined for an unexpected value */
@@ -51,12 +52,15 @@ function variable<Value>(
   read: (value: string) => Value | undefined,
   describeValue: (value: string) => string,
 ) {
-  return z.string({ error: `not set; expected ${expected}` }).transform((value, context) => {
-    const parsed = read(value);
-    if (parsed !== undefined) return parsed;
-    context.addIssue({ code: "custom", message: `expected ${expected}${describeValue(value)}` });
-    return z.NEVER;
-  });
+  return z
+    .string({ error: `not set; expected ${expected}` })
+    .transform((value, context) => {
+      const parsed = read(value);
+      if (parsed !== undefined) return parsed;
+      context.addIssue({ code: "custom", message: `expected ${expected}${describeValue(value)}` });
+      return z.NEVER;
+    })
+    .describe(expected);
 }
 
 function quoteValue(value: string): string {
@@ -187,6 +191,45 @@ export function readTokenId(value: string): bigint | undefined {
   if (!/^[0-9]{1,78}$/.test(value)) return undefined;
   const id = BigInt(value);
   return id < 1n << 256n ? id : undefined;
+}
+
+export function readTcbPolicy(value: string): TcbStatus[] | undefined {
+  const matches = value
+    .split(",")
+    .map((entry) => tcbStatuses.find((known) => known === entry.trim()));
+  const statuses = matches.filter((status) => status !== undefined);
+  return statuses.length === matches.length ? statuses : undefined;
+}
+
+export function readDamageIds(value: string): string[] | undefined {
+  const ids = value.split(",").map((id) => id.trim());
+  return ids.every((id) => /^[0-9a-f]{16}$/.test(id)) ? ids : undefined;
+}
+
+export function readServicesOn(value: string): "all" | string[] | undefined {
+  if (value.trim() === "all") return "all";
+  if (value.trim() === "none") return [];
+  const names = value.split(",").map((name) => name.trim());
+  return names.some((name) => ["", "all", "none"].includes(name)) ? undefined : names;
+}
+
+export const logLevels = ["debug", "info", "warn", "error", "silent"] as const;
+
+export type LogLevel = (typeof logLevels)[number];
+
+/** Also accepts Python's level names, `warning` and `critical`. */
+export function readLogLevel(value: string): LogLevel | undefined {
+  const level = value
+    .toLowerCase()
+    .replace(/^warning$/, "warn")
+    .replace(/^critical$/, "error");
+  return logLevels.find((known) => known === level);
+}
+
+/** "none" means that no password is accepted. */
+export function readRootPassword(value: string): string | undefined {
+  if (value === "none") return "";
+  return /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/.test(value) ? value : undefined;
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>;

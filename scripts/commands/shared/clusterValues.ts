@@ -1,7 +1,7 @@
 /** Parses the NAME=VALUE arguments that apply to all nodes of a cluster. */
 
 import { InvalidArgumentError } from "commander";
-import { splitRecipients } from "../../../node/src/config/schema.ts";
+import { splitRecipients } from "../../../node/src/config/backupValues.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
 

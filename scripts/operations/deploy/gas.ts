@@ -5,7 +5,7 @@ import {
   measureStateCosts,
   type StateCosts,
 } from "../../../node/src/chain/wallet/stateCosts.ts";
-import { transactionGweiMax } from "../../../node/src/config/schema.ts";
+import { transactionGweiMax } from "../../../node/src/config/variables.ts";
 import { factory } from "../../contracts/factory.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { ClusterValues } from "../release/appCompose.ts";

@@ -10,7 +10,7 @@
 
 import { parse } from "yaml";
 import { z } from "zod";
-import { splitRecipients } from "../../../node/src/config/schema.ts";
+import { splitRecipients } from "../../../node/src/config/backupValues.ts";
 import { getErrorMessage } from "../../../node/src/errors.ts";
 import { createEncrypter } from "../../../node/src/runtime/backup/encrypt.ts";
 import { UsageError } from "../../lib/command.ts";
