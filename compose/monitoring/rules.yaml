@@ -1,8 +1,11 @@
 # Alerts for a cluster. Metrics that etcd also has use etcd's names, so that rules written for etcd
 # work beside these.
+#
+# The comment above each alert states its condition. `npm run docs` copies it to docs/reference/alerts.md.
 groups:
   - name: service
     rules:
+      # Too few nodes respond to form a quorum.
       - alert: QuorumLost
         expr: sum by (job) (up{job="dstack-cluster"}) < (count by (job) (up{job="dstack-cluster"}) + 1) / 2
         for: 30s
@@ -10,6 +13,7 @@ groups:
         annotations:
           summary: "Fewer than a quorum of the nodes are up: {{ $value }}"
           description: Start the others. After a full outage the cluster waits until all members are back.
+      # A node does not respond.
       - alert: NodeDown
         expr: up{job="dstack-cluster"} == 0
         for: 1m
@@ -17,6 +21,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
           description: Its machine, its process or its network is down. The others keep serving while they are a majority.
+      # A node is not connected to every other member.
       - alert: PeerMissing
         # Every member connects to every other one. This also fires if only the link between two of them is broken.
         expr: >-
@@ -27,6 +32,7 @@ groups:
         annotations:
           summary: "Members that {{ $labels.instance }} is not connected to: {{ $value }}"
           description: Its /members shows which. Restart no other member until all are connected again.
+      # A node has not applied what the cluster had committed a minute earlier.
       - alert: MemberLagging
         # Members are scraped at different moments, so each is compared with where the cluster was a minute earlier.
         expr: >-
@@ -37,6 +43,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is more than a minute behind the cluster"
           description: Its disk or its network is too slow, or it is cut off or fetching a snapshot. Its /health and its log say which.
+      # Prometheus has no target, for example because `connect --metrics` is not running.
       - alert: NoTargets
         # If `connect --metrics` is down when Prometheus starts, there is no target that could fail.
         expr: absent(up{job="dstack-cluster"})
@@ -45,6 +52,7 @@ groups:
         annotations:
           summary: Prometheus knows no member of the cluster
           description: Start `dstack-cluster connect --metrics`, or read its log.
+      # A node cannot reach a leader.
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 1m
@@ -52,6 +60,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not connected to a leader"
           description: Its /health and /status report what it is waiting for.
+      # The cluster does not start because [disks have lost data](docs/recover.md#disks-have-lost-data).
       - alert: DamagedDisksBlockStart
         expr: max by (job) (dstack_cluster_blocking_damaged_disks) > 0
         for: 30s
@@ -59,6 +68,7 @@ groups:
         annotations:
           summary: "Disks that have lost data and keep the cluster from starting: {{ $value }}"
           description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health reports.
+      # The leader has pending entries, but has not committed any in the last minute.
       - alert: WritesStuck
         # A leader that is connected to a quorum can still lack a quorum of disks.
         expr: >-
@@ -70,6 +80,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leads, but commits nothing"
           description: Too few members can write. Check each member's /health for a failing disk or a pending rejoin.
+      # A node is running, but its `/health` fails.
       - alert: NodeUnhealthy
         expr: dstack_cluster_healthy == 0
         for: 5m
@@ -77,6 +88,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs, but is unhealthy"
           description: Its /health gives the reason. Restart no other member until it is healthy again.
+      # An operator has raised the alarm `NOSPACE`.
       - alert: WritesRefusedByAlarm
         expr: max by (job) (dstack_cluster_raised_alarms) > 0
         for: 1m
@@ -84,6 +96,7 @@ groups:
         annotations:
           summary: An operator has raised the alarm NOSPACE, so puts fail
           description: "`etcdctl alarm disarm` clears it."
+      # The leader changed 4 times in 15 minutes.
       - alert: LeaderChangesOften
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         for: 5m
@@ -91,6 +104,7 @@ groups:
         annotations:
           summary: "{{ $value }} changes of leader in 15 minutes"
           description: Each costs gas and about a second. Look for a slow disk, network or event loop.
+      # 5 % of calls fail with a server error.
       - alert: CallsFail
         expr: >-
           sum by (job, instance) (rate(grpc_server_handled_total{grpc_code=~"Unknown|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
@@ -100,6 +114,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls at {{ $labels.instance }} fail"
           description: This counts calls of etcd's API that fail with a server error.
+      # 1 % of calls take more than half a second.
       - alert: CallsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)
@@ -108,14 +123,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The p99 latency of calls at {{ $labels.instance }} is {{ $value | humanizeDuration }}
+      # The last complete backup is more than 30 hours old. Change this limit if your backups are not daily.
       - alert: BackupOld
-        # For daily backups. A member that is behind may not know the last backup, so the lowest age counts.
+        # A member that is behind may not know the last backup, so the lowest age counts.
         expr: min by (job) (dstack_cluster_last_backup_age_seconds) > 30 * 3600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old
           description: Run `dstack-cluster backup`. If backups are scheduled, `backup.failure` in each member's /status gives the cause.
+      # The newest backup [lacks values or uploaded files](docs/reference/backups.md#incomplete-backups).
       - alert: BackupIncomplete
         expr: max by (job) (dstack_cluster_backup_incomplete) == 1
         for: 5m
@@ -123,6 +140,7 @@ groups:
         annotations:
           summary: The newest backup lacks values or uploaded files
           description: Start all members, and back up again. `dstack-cluster backup` names what is still missing.
+      # Old [scheduled backups](docs/reference/s3.md#names-and-pruning) could not be deleted.
       - alert: BackupsNotPruned
         expr: max by (job) (dstack_cluster_backup_pruning_failed) == 1
         for: 5m
@@ -130,6 +148,7 @@ groups:
         annotations:
           summary: Old backups could not be deleted
           description: Look at `backup.pruneFailure` in each member's /status for the cause.
+      # The cluster has never been backed up.
       - alert: NeverBackedUp
         expr: max by (job) (dstack_cluster_last_backup_timestamp_seconds) == 0
         for: 1d
@@ -140,6 +159,7 @@ groups:
 
   - name: machines
     rules:
+      # A disk fails writes, or does not complete them.
       - alert: DiskFailing
         expr: dstack_cluster_disk_healthy == 0
         for: 30s
@@ -147,6 +167,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is full, broken or hung
           description: Its /health has the error. Free some space or replace the disk, and restart no other member until then.
+      # 1 % of log writes take more than half a second.
       - alert: DiskSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
@@ -154,12 +175,14 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync
           description: Writes are this slow whenever a quorum needs this member. Stop other load on the disk, or replace it.
+      # 1 % of round trips between members take more than 150 ms.
       - alert: MembersFarApart
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} waits {{ $value | humanizeDuration }} for member {{ $labels.To }}"
+      # The event loop is delayed by more than 250 ms.
       - alert: EventLoopLate
         expr: dstack_cluster_event_loop_delay_seconds > 0.25
         for: 5m
@@ -167,6 +190,7 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }}
           description: It lacks processor time, or is blocked. A leader that is silent for SUSPECT_AFTER_MS is replaced.
+      # A machine's clock is [wrong](docs/reference/health.md#detecting-a-wrong-clock) by more than a minute.
       - alert: ClockWrong
         expr: abs(dstack_cluster_clock_offset_seconds) > 60
         for: 1m
@@ -174,6 +198,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           description: /health?verbose shows which time source disagrees. Fix the machine's time source before you restart the node.
+      # The store has reached 80 % of [its quota](docs/reference/capacity.md#quotas).
       - alert: StoreNearlyFull
         expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 5m
@@ -181,6 +206,7 @@ groups:
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
           description: Above the quota, writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
+      # The app or service in the label `owner` has used 80 % of [its share of the store](docs/reference/capacity.md#what-clients-can-store).
       - alert: ShareNearlyFull
         expr: max by (owner) (dstack_cluster_store_share_bytes / clamp_min(dstack_cluster_store_share_quota_bytes, 1)) > 0.8
         for: 1m
@@ -188,6 +214,8 @@ groups:
         annotations:
           summary: "{{ $labels.owner }} has used {{ $value | humanizePercentage }} of its share of the store"
           description: At its share, only this owner's writes are refused. The command dstack-cluster shares shows what it stores, and raises the share.
+      # Callers without a login have used 70 % of [their share of the store](docs/reference/capacity.md#what-clients-can-store). New workers
+      # are refused at 75 %.
       - alert: AnonymousShareFull
         expr: dstack_cluster_store_anonymous_bytes / dstack_cluster_store_anonymous_quota_bytes > 0.7 and etcd_server_is_leader == 1
         for: 5m
@@ -195,6 +223,7 @@ groups:
         annotations:
           summary: Callers without a login have nearly used up their share of the store
           description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
+      # An effect of a service was started more than five minutes ago, and [keeps failing](docs/reference/health.md#failing-effects).
       - alert: EffectFailing
         expr: max by (service, effect) (dstack_cluster_effects_failing_age_seconds) > 300
         for: 1m
@@ -202,18 +231,21 @@ groups:
         annotations:
           summary: The effect {{ $labels.effect }} of the service {{ $labels.service }} keeps failing
           description: The command dstack-cluster effects shows its last error, and the balance of the service's wallet.
+      # The store has reached [its quota](docs/reference/capacity.md#quotas), or most disks are nearly full.
       - alert: StoreFull
         expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1
         labels: { severity: critical }
         annotations:
           summary: The store at the leader {{ $labels.instance }} is full, so puts fail
           description: Delete keys, or give the nodes more memory or disk. Puts then work again by themselves.
+      # A disk has [damaged values](docs/troubleshooting.md#values-are-damaged-or-lost).
       - alert: ValuesDamaged
         expr: increase(dstack_cluster_values_damaged_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.instance }} has damaged values
           description: The node fetches them from the other members. Its log names the files. Replace the disk if it recurs.
+      # No member can supply an intact copy of [damaged values](docs/troubleshooting.md#values-are-damaged-or-lost).
       - alert: ValuesUnavailable
         expr: dstack_cluster_values_unavailable > 0
         for: 1m
@@ -221,6 +253,7 @@ groups:
         annotations:
           summary: No member supplies the values that are damaged at {{ $labels.instance }}
           description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys, and compact.
+      # A member has [unchecked values](docs/reference/storage.md#background-checks), or has finished no check for a day.
       - alert: ValuesUnchecked
         expr: dstack_cluster_values_unchecked_bytes > 0 or dstack_cluster_store_check_age_seconds > 86400
         for: 15m
@@ -228,6 +261,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not finish checking its values"
           description: Its disk is slow, or keeps failing. Do not restart or remove any other member until the check has finished.
+      # A node uses more than 80 % of its file descriptors.
       - alert: FilesRunOut
         expr: process_open_fds / process_max_fds > 0.8
         for: 5m
@@ -237,6 +271,7 @@ groups:
 
   - name: trust
     rules:
+      # A node rejects another node's attestation.
       - alert: AttestationRefused
         expr: dstack_cluster_refused_members > 0
         for: 1m
@@ -244,6 +279,8 @@ groups:
         annotations:
           summary: "Attestations that {{ $labels.instance }} rejects: {{ $value }}"
           description: Its /members lists them with the reasons. Run `dstack-cluster verify` to check them yourself.
+      # The [certificate in `TLS_CERT`](docs/reference/access.md#an-ordinary-certificate) expires within a week. Lower this limit if your
+      # certificates are short-lived.
       - alert: CertificateExpiring
         expr: dstack_cluster_certificate_remaining_seconds < 7 * 86400
         for: 5m
@@ -251,6 +288,7 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.instance }} has less than a week left
           description: Renew the files TLS_CERT and TLS_KEY. If you have, the node's log says why it cannot use them.
+      # An [authority in `CLIENT_CA`](docs/access.md#replace-an-authority) expires within 30 days.
       - alert: ClientAuthorityExpiring
         expr: dstack_cluster_client_ca_remaining_seconds < 30 * 86400
         for: 5m
@@ -258,6 +296,8 @@ groups:
         annotations:
           summary: An authority in CLIENT_CA at {{ $labels.instance }} has less than 30 days left
           description: Add its successor, issue new client certificates, and then remove it.
+      # A node has not read the chain for five minutes. It restarts only if [a quorum of the others confirms its
+      # view](docs/reference/elections.md#restarts-without-the-chain).
       - alert: ChainOutOfSight
         expr: dstack_cluster_chain_age_seconds > 300
         for: 2m
@@ -265,12 +305,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
           description: Writes go on, but it sees no changes of members or revocations. Check its RPC endpoints.
+      # The contract has [not recorded the leader](docs/reference/elections.md#leaders-that-are-not-recorded-yet) for five minutes.
       - alert: LeaderNotRecorded
         expr: dstack_cluster_leader_unrecorded_seconds > 300
         labels: { severity: warning }
         annotations:
           summary: "The leader of {{ $labels.instance }} has not been recorded on the chain for {{ $value | humanizeDuration }}"
           description: Writes go on, but members cannot join or leave. `unrecorded.reason` in its /status gives the cause.
+      # A dependency other than the chain is unreachable. The label `part` names it.
       - alert: PartAway
         expr: dstack_cluster_part_away{part!="chain"} == 1
         for: 5m
@@ -278,6 +320,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach the {{ $labels.part }}"
           description: "{{ $labels.affects }}. /health?verbose gives the reason."
+      # A node's wallet can pay for fewer than 20 changes of leader.
       - alert: WalletNearlyEmpty
         expr: dstack_cluster_wallet_leader_changes < 20
         for: 5m
@@ -285,6 +328,7 @@ groups:
         annotations:
           summary: The wallet of {{ $labels.instance }} can pay for only {{ $value }} more changes of leader
           description: Send funds to `node.wallet` in its /status.
+      # A node's wallet has run out of ether, so it may be unable to record an election or pay for a cold start.
       - alert: WalletEmpty
         expr: dstack_cluster_wallet_leader_changes < 1
         for: 1m
@@ -292,8 +336,9 @@ groups:
         annotations:
           summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
           description: Send funds to `node.wallet` in its /status. If all wallets are empty, no new leader is recorded, and a cold start fails.
+      # `ANCHOR_EVERY_MS` is set, but the log has grown by more than 100 entries without a new anchor.
       - alert: AnchorOld
-        # Only for clusters that use anchors. An idle log grows by a few entries without a new anchor.
+        # An idle log grows by a few entries without a new anchor.
         expr: >-
           etcd_server_proposals_committed_total - dstack_cluster_anchored_index > 100
           and changes(dstack_cluster_anchored_index[1h]) == 0

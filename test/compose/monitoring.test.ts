@@ -65,17 +65,3 @@ withPromtool("alerts fire for what they are about, and not before", () => {
   promtool("test", "rules", join(import.meta.dirname, "rules.yaml"));
   promtool("test", "rules", join(import.meta.dirname, "dailyRules.yaml"));
 });
-
-test("the manual lists every alert, and troubleshooting names only alerts that exist", () => {
-  const page = (name: string) => read(`../../docs/${name}.md`);
-  const names = alerts.map(({ alert }) => alert);
-  expect(names.filter((name) => !page("monitoring").includes(`\`${name}\``))).toEqual([]);
-
-  const [, section = ""] =
-    /## Writes have stopped\n(.*?)\n## /s.exec(page("troubleshooting")) ?? [];
-  const rows = section.split("\n").filter((line) => line.startsWith("| "));
-  const named = rows.slice(2).map((row) => row.split("|")[2]?.match(/(?<=`)\w+(?=`)/g) ?? []);
-  expect(named.length).toBeGreaterThan(10);
-  expect(named.filter((each) => each.length === 0)).toEqual([]);
-  expect(named.flat().filter((name) => !names.includes(name))).toEqual([]);
-});

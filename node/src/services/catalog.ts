@@ -44,6 +44,10 @@ export type ServiceSelection = {
   readonly servicesOff: readonly string[];
 };
 
+export function listDependencies(name: string): readonly string[] {
+  return entries.get(name)?.dependencies ?? [];
+}
+
 export function isClientWritable(name: string): boolean {
   return entries.get(name)?.isClientWritable === true;
 }

@@ -1,10 +1,20 @@
 /** Lists the generators of the manual's pages. */
+import { generateAlertsPage } from "./alerts.ts";
 import { generateCommandPages } from "./commands.ts";
 import type { Pages } from "./files.ts";
+import { generateMetricsPage } from "./metrics.ts";
+import { generateRoutesPage } from "./routes.ts";
+import { generateVariablePages } from "./variables.ts";
 
 type Generator = () => Pages | Promise<Pages>;
 
-const generators: readonly Generator[] = [generateCommandPages];
+const generators: readonly Generator[] = [
+  generateCommandPages,
+  generateVariablePages,
+  generateMetricsPage,
+  generateAlertsPage,
+  generateRoutesPage,
+];
 
 export async function generatePages(): Promise<Pages> {
   const results = await Promise.all(generators.map((generate) => generate()));

@@ -23,7 +23,10 @@ import {
 import { getPathParams } from "./serviceRoutes.ts";
 
 /** The app's own handler for requests. */
-type FetchHandler = (request: Request, env: Bindings["Bindings"]) => Response | Promise<Response>;
+export type FetchHandler = (
+  request: Request,
+  env: Bindings["Bindings"],
+) => Response | Promise<Response>;
 
 /** @param endpoints the routes that aliases may stand for */
 export function aliasRoutes(

@@ -17,6 +17,7 @@ export const effectRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/@cluster/effects",
     about: "the pending effects with their last errors, and the services' wallets; needs root",
+    details: "Every member reports them as the leader knows them.",
     handle: listEffects,
   },
   {

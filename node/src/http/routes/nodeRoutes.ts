@@ -62,18 +62,24 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/status",
     about: "this node and its view of the cluster",
+    details:
+      "It has the node's `name` and `tokenId` (both under `node`), its role, the leader, what the node is waiting for, and any reason why its transactions are failing or will soon fail. `attestationRoot` is `intel`, or `other` if quotes are simulated. While the contract does not name the leader yet, `leader.recorded` is false, and `unrecorded` gives the reason and the votes.",
     handle: (dependencies, context) => statusResponse(dependencies, getCredentials(context)),
   },
   {
     method: "GET",
     path: "/members",
     about: "the members, as this node sees them",
+    details:
+      "Each member is listed with its `name`, token and wallet, and whether this node has accepted its attestation.",
     handle: members,
   },
   {
     method: "GET",
     path: "/@cluster/tokens/{id}",
     about: "the picture of a member's token as a data: URI, or null if the contract draws none",
+    details:
+      "The picture is in `image`, and may be 30 seconds old. It is also null if the contract cannot be read.",
     handle: token,
   },
   {
@@ -92,6 +98,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/transactions",
     about: "the last 100 transactions of this node's wallet since its start, newest first",
+    details: "Each has its hash and its outcome.",
     handle: ({ service }) => jsonResponse(service.transactions()),
   },
   {
@@ -120,6 +127,8 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: "/health",
     about:
       "200 while the node is healthy; `away` lists the dependencies that are unreachable; ?verbose",
+    details:
+      "A node is healthy if it has recently confirmed that it has a leader, and no daemon keeps failing. Otherwise it returns 503 with the reason, and with `ready: true` if it serves requests all the same.",
     query: {
       verbose:
         "adds the services, their failing effects, the clock, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
@@ -138,6 +147,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: "/@cluster/app-compose",
     about:
       "the measured app-compose.json, byte for byte; its SHA-256 is the compose hash in the quote",
+    details: "It returns 403 if the file sets `public_tcbinfo` to `false`.",
     handle: ({ service }) => ({ ...jsonResponse(null), body: service.appCompose() }),
   },
   {
@@ -218,6 +228,8 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: livePath,
     about:
       "the console's data, with the reason for each part that is null; over a WebSocket, once a second",
+    details:
+      "It includes the latest elections, the store's size in `storage`, the roles that the contract grants in `contract.grants`, the leader's `failingEffects`, and recent latencies in `timings`. A WebSocket also gets it whenever the leader changes.",
     handle: live,
   },
   {

@@ -19,6 +19,8 @@ export type RouteDescription = {
   /** Parameters are in braces: `{id}`. */
   readonly path: string;
   readonly about: string;
+  /** Further sentences in Markdown, for OpenAPI and the manual. */
+  readonly details?: string;
   /** The parameters of the URL's query, described in words. */
   readonly query?: Texts;
   /** The fields of the JSON body, described in words. */
@@ -119,10 +121,11 @@ function describeOperation(route: RouteDescription, routes: readonly RouteDescri
   const inPath = names.map((name) => ({ name, in: "path", required: true, schema: text }));
   const parameters = [...inPath, ...routeSchema.parameters];
   const { body, responses } = routeSchema;
+  const details = declared === undefined ? route.details : describePermission(declared);
   return {
     tags: [alias === undefined ? (declared?.definition.name ?? "node") : "aliases"],
     summary: declared?.call.options.about ?? about,
-    ...(declared === undefined ? {} : { description: describePermission(declared) }),
+    ...(details === undefined ? {} : { description: details }),
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(body === null ? {} : { requestBody: body }),
     responses: { ...responses, default: { $ref: "#/components/responses/Problem" } },

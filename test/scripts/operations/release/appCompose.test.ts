@@ -34,13 +34,7 @@ test("the template contains the node's whole compose file, with its image by dig
   expect(findUnpinnedInputs(bytes(template))).toEqual([]);
 });
 
-test("allowed_envs has exactly the host's variables that the documentation lists", async () => {
-  const guide = await readFile(join(root, "docs/reference/deploy.md"), "utf8");
-  const [, listed = ""] = guide.split("the `allowed_envs` of dstack:\n");
-  const [table = ""] = listed.split("\nKeep ");
-  expect([...table.matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name)).toEqual(
-    hostSettableVariables,
-  );
+test("allowed_envs has exactly the host's variables, in their declared order", () => {
   expect(read(template).allowed_envs).toEqual(hostSettableVariables);
 });
 

@@ -1,0 +1,59 @@
+/** Generates the tables of a node's metrics from their help texts. */
+import {
+  counters,
+  exposedName,
+  gauges,
+  histograms,
+  legacyNames,
+} from "../../../node/src/runtime/report/metrics.ts";
+import { type Pages, readText } from "./files.ts";
+import { fillSections, formatTable } from "./markdown.ts";
+import { escapeText, formatCode } from "./text.ts";
+
+type Metric = {
+  readonly name: string;
+  readonly type: string;
+  readonly help: string;
+  readonly labels?: readonly string[];
+};
+
+const path = "docs/reference/metrics.md";
+
+export function generateMetricsPage(): Pages {
+  const metrics = listMetrics().toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const earlierNames = Object.entries(legacyNames).map((names) =>
+    names.map((name) => formatCode(name)),
+  );
+  const page = fillSections(readText(path), {
+    etcd: formatMetrics(metrics.filter(({ name }) => exposedName(name) === name)),
+    own: formatMetrics(metrics.filter(({ name }) => exposedName(name) !== name)),
+    "earlier-names": formatTable([["metric", "earlier name"], ...earlierNames]),
+  });
+  return new Map([[path, page]]);
+}
+
+function listMetrics(): readonly Metric[] {
+  return [
+    ...Object.entries(counters).map(([name, metric]) => ({
+      ...metric,
+      name,
+      type: "isGauge" in metric ? "gauge" : "counter",
+    })),
+    ...Object.entries(gauges).map(([name, metric]) => ({
+      ...metric,
+      name,
+      type: "isCounter" in metric ? "counter" : "gauge",
+    })),
+    ...Object.entries(histograms).map(([name, metric]) => ({ ...metric, name, type: "histogram" })),
+  ];
+}
+
+function formatMetrics(metrics: readonly Metric[]): string {
+  const rows = metrics.map(({ name, type, labels = [], help }) => [
+    formatCode(exposedName(name)),
+    type,
+    formatCode(...labels),
+    escapeText(help),
+  ]);
+  return formatTable([["metric", "type", "labels", "meaning"], ...rows]);
+}
