@@ -410,7 +410,8 @@ export const variables = {
   ANCHOR_EVERY_MS: {
     schema: wholeNumber(1_000, thirtyDaysMs).optional(),
     group: "disk",
-    description: "How often the leader writes the newest checkpoint to the chain.",
+    description:
+      "How often the leader writes the newest checkpoint to the chain. For a new cluster, `deploy --phala` and `deploy --vmm` set it to one hour if gas is cheap.",
     whenUnset: "never",
     setBy: "operator",
     threat: threats.lostWrites,
