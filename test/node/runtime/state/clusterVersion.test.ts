@@ -65,6 +65,28 @@ test("5.10 the cluster version is raised once every member reports support for t
   expect(proposals).toHaveLength(1);
 });
 
+test("the version is raised as soon as the last member reports, although records were just requested", () => {
+  const machine = createStateMachine(storeOptions);
+  const proposals: Uint8Array[] = [];
+  let replica = registered(a, makeView(makeRoster([a, b, c]), 1, a), [b, c]);
+  const raiser = createVersionRaiser({
+    replica: () => replica,
+    replicated: () => ({
+      read: (read) =>
+        read(machine.store(), machine.committed(), createLookup(machine.store(), 1e9)),
+    }),
+    lacksRecords: () => true,
+    nowMs: () => 0,
+    propose: (request) => void proposals.push(request),
+  });
+  for (const from of [b, c]) {
+    replica = stepAll(replica, [receive(from, makeReport(1, { clusterVersionMax: 2 }))]).replica;
+    raiser.sweep(leading);
+    raiser.sweep(leading);
+  }
+  expect(proposals).toEqual([encodeRaiseVersion(0), encodeRaiseVersion(2)]);
+});
+
 test.each([
   ["fits", { version: 1, memoryBytes: 100, fileBytes: 0 }, 1],
   ["is over the memory quota", { version: 1, memoryBytes: 101, fileBytes: 0 }, 0],
