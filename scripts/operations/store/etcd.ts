@@ -103,7 +103,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   const failover = createFailover([...transports.keys()]);
   /**
    * A single URL may have several members behind it, as with `connect` or a load balancer, so its failures are retried
-   * too. But until it has served a request the URL may simply be wrong, and the first failure is final.
+   * too. But until a member has responded the URL may simply be wrong, and the first failure is final.
    */
   let hasServed = false;
   let { token = "" } = access;
@@ -127,6 +127,9 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
     });
     if (unavailableStatuses.includes(response.status)) {
+      // An error code shows that this is a member, for example of a cluster that has only just started.
+      const { code } = response.body ?? {};
+      hasServed ||= typeof code === "string";
       fail(describeRefusal(response), { isTemporary: true });
     }
     if (!isFromEtcd(response, call)) fail(describeWrongServer(response), { isTemporary: false });
