@@ -1,16 +1,12 @@
 /**
- * Generates the tables of docs/performance.md: `node scripts/build/performanceTables.ts`.
- *
- * The figures come from the `bench` reports in docs/benchmarks, and from the gas that the contracts' tests measured. On
- * the page, each table is placed between the lines `<!-- generated: NAME -->` and `<!-- end -->`.
+ * Generates the tables of the pages on performance and gas. The figures come from the `bench` reports in
+ * docs/benchmarks, and from the gas that the contracts' tests measured.
  */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
 import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
-
-type Table = readonly (readonly string[])[];
+import { type Pages, readText } from "./manual/files.ts";
+import { fillSections, formatTable, type Table } from "./manual/markdown.ts";
 
 type Measurement = {
   readonly subject: string;
@@ -43,31 +39,26 @@ type ScaleRow = {
   readonly ratio: number | null;
 };
 
-const root = join(import.meta.dirname, "../..");
-export const pagePath = join(root, "docs/performance.md");
+export function generatePerformancePages(): Pages {
+  return new Map([
+    fillPage("docs/performance.md", {
+      calls: callsTable(),
+      ratios: ratiosTable(),
+      "round-trips": roundTripsTable(),
+      recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
+      scale: scaleTable(),
+      large: largeStoreTable(),
+    }),
+    fillPage("docs/reference/gas.md", {
+      "membership-gas": membershipGasTable(),
+      "other-gas": otherGasTable(),
+    }),
+  ]);
+}
 
-const tables: Readonly<Record<string, () => Table>> = {
-  calls: callsTable,
-  ratios: ratiosTable,
-  "round-trips": roundTripsTable,
-  recovery: () => recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
-  scale: scaleTable,
-  large: largeStoreTable,
-  "membership-gas": membershipGasTable,
-  "other-gas": otherGasTable,
-};
-
-/** @returns the page with each of its tables generated again */
-export function fillTables(page: string): string {
-  return Object.entries(tables).reduce((text, [name, makeTable]) => {
-    const marker = `<!-- generated: ${name} -->`;
-    const start = text.indexOf(marker);
-    const end = text.indexOf("<!-- end -->", start);
-    if (start === -1 || end === -1) {
-      throw new Error(`The page has no table "${name}". Add the lines ${marker} and <!-- end -->.`);
-    }
-    return `${text.slice(0, start)}${marker}\n\n${formatTable(makeTable())}\n\n${text.slice(end)}`;
-  }, page);
+function fillPage(path: string, tables: Readonly<Record<string, Table>>): [string, string] {
+  const sections = Object.entries(tables).map(([name, table]) => [name, formatTable(table)]);
+  return [path, fillSections(readText(path), Object.fromEntries(sections))];
 }
 
 function callsTable(): Table {
@@ -230,11 +221,11 @@ function otherGasTable(): Table {
 }
 
 function readGas(): Readonly<Record<string, string>> {
-  return JSON.parse(readFileSync(join(root, "contracts/snapshots/gas.json"), "utf8"));
+  return JSON.parse(readText("contracts/snapshots/gas.json"));
 }
 
 function readReport<Report>(name: string): Report {
-  return JSON.parse(readFileSync(join(root, `docs/benchmarks/${name}.json`), "utf8"));
+  return JSON.parse(readText(`docs/benchmarks/${name}.json`));
 }
 
 function median(values: readonly number[]): number {
@@ -248,9 +239,3 @@ function formatNumber(value: number, digits = 0): string {
     maximumFractionDigits: digits,
   });
 }
-
-function formatTable([head = [], ...rows]: Table): string {
-  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
-}
-
-if (import.meta.main) writeFileSync(pagePath, fillTables(readFileSync(pagePath, "utf8")));

@@ -1,6 +1,6 @@
 /**
  * Released programs name pages of the manual in their messages, their help and the files that they generate. Those
- * programs cannot be changed, so each page must keep the fact, or be a short page that links to its new home.
+ * programs cannot be changed, so each page must keep the fact, or link to its new home.
  */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 const references = [
   ["compose/README.md", "0.1.0", "docs/dstack.md"],
   ["node/src/tee/one-enclave.md", "0.1.0", "## A wallet for each member"],
-  ["node/src/tee/threat-model.md", "0.1.0", "### What the host chooses"],
+  ["node/src/tee/threat-model.md", "0.1.0", "## What the host chooses"],
   ["docs/configuration.md", "0.2.0", "| variable | meaning | default |"],
   ["docs/dstack.md", "0.2.0", "skopeo copy"],
   ["docs/jobs.md", "0.2.0", "source name `jobbook`"],
@@ -18,10 +18,10 @@ const references = [
   ["docs/oblivious-requests.md", "0.2.0", "the *relay*"],
   ["docs/ports.md", "0.2.0", "## Shared ports"],
   ["docs/postgres.md", "0.2.0", "--with member.yaml"],
-  ["docs/security.md", "0.2.0", "## A wallet for each member"],
-  ["docs/security.md", "0.2.0", "### What the host chooses"],
+  ["docs/security.md", "0.2.0", "#a-wallet-for-each-member)"],
+  ["docs/security.md", "0.2.0", "#what-the-host-chooses)"],
   ["docs/services.md", "0.2.0", "startBlock"],
-  ["docs/compose-files.md", "0.3.0", "### Projects in JSON"],
+  ["docs/compose-files.md", "0.3.0", "#projects-in-json)"],
   ["docs/kms-rotation.md", "0.3.0", "## If the old root was removed too early"],
   ["docs/kms-rotation.md", "0.3.0", "upgrade them"],
   ["docs/scheduled-backups.md", "0.3.0", "BACKUP_S3_URL"],
@@ -30,14 +30,14 @@ const references = [
   ["docs/store.md", "0.3.0", "STORE_MEMORY_QUOTA"],
   ["docs/access.md", "0.4.0", "## Passwords"],
   ["docs/backup.md", "0.4.0", "BACKUP_S3_URL"],
-  ["docs/deployments.md", "0.4.0", "### Projects in JSON"],
+  ["docs/deployments.md", "0.4.0", "#projects-in-json)"],
   ["docs/dstack.md", "0.4.0", "## Step by step"],
   ["docs/dstack.md", "0.4.0", "## What is checked"],
   ["docs/governance.md", "0.4.0", "deploy --governed"],
   ["docs/kms-rotation.md", "0.4.0", "## Rotate the app's key"],
   ["docs/private-state.md", "0.4.0", "## Backups"],
   ["docs/private-state.md", "0.4.0", "PRIVATE_BACKUP_RECIPIENTS"],
-  ["docs/troubleshooting.md", "0.4.0", "### A member is permanently lost"],
+  ["docs/troubleshooting.md", "0.4.0", "A member is permanently lost"],
 ] as const;
 
 test.each(references)("%s, which %s names, leads to %j", (page, _release, fact) => {

@@ -1,4 +1,5 @@
 /** Lists the generators of the manual's pages. */
+import { generatePerformancePages } from "../performanceTables.ts";
 import { generateAlertsPage } from "./alerts.ts";
 import { generateCommandPages } from "./commands.ts";
 import type { Pages } from "./files.ts";
@@ -14,6 +15,7 @@ const generators: readonly Generator[] = [
   generateMetricsPage,
   generateAlertsPage,
   generateRoutesPage,
+  generatePerformancePages,
 ];
 
 export async function generatePages(): Promise<Pages> {

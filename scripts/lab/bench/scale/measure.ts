@@ -1,5 +1,5 @@
 /**
- * The measurements that each part of `bench --scale` takes on running clusters. docs/performance.md describes the
+ * The measurements that each part of `bench --scale` takes on running clusters. ../README.md describes the
  * method.
  */
 import { setTimeout as delay } from "node:timers/promises";
