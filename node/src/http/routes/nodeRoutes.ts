@@ -247,7 +247,9 @@ export async function statusResponse(
 ): Promise<HttpResponse> {
   const status = service.status();
   const request = { service, route: "GET /status", credentials, status };
-  return appendFields(jsonResponse(status), await computeAddedFields(services, request, status));
+  const added = await computeAddedFields(services, request, status);
+  const response = appendFields(jsonResponse(status), added);
+  return { ...response, body: `${response.body}\n` };
 }
 
 function appendFields(response: HttpResponse, fields: object): HttpResponse {
