@@ -14,6 +14,7 @@ import { createReclaimer } from "./hosting/reclaimer.ts";
 import { commit, isTermApplied, type MemberCore, proposeAndForget } from "./memberCore.ts";
 import type { Member, MemberOptions, Sweeper } from "./memberTypes.ts";
 import { createDamagedDisksLog } from "./report/damagedDisks.ts";
+import { createFollowerLog } from "./report/followerLog.ts";
 import { createFullStoreLog } from "./report/fullStore.ts";
 import { createShareMonitor } from "./report/shareMonitor.ts";
 import {
@@ -88,6 +89,7 @@ export function createReportSweepers(
   return [
     createLeaderChangeCounter(options),
     createDamagedDisksLog(options, runner.replica),
+    createFollowerLog(options.log, runner.replica),
     createShareMonitor({
       ...options,
       reportShares: () => replicated.read((store) => reportShares({ store, quota: options })),

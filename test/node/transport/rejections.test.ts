@@ -93,3 +93,14 @@ test("another release's protocol version is reported for a minute after it was l
   pass(1_000);
   expect(rejections.otherVersion()).toBeNull();
 });
+
+test("a node that is not on the roster causes a warning only after it has called for a minute", () => {
+  const { lines, rejections, counted, pass } = setUp();
+  for (const pauseMs of [0, 59_000, 1_000, 60_000]) {
+    pass(pauseMs);
+    rejections.reject("10.0.0.1", rejection("not-a-member", "as arranged"));
+  }
+  expect(lines.map(({ level }) => level)).toEqual(["info", "info", "warn", "info"]);
+  expect(lines[2]?.sentence).toBe("peer rejected");
+  expect(counted()).toBe(4);
+});

@@ -111,9 +111,11 @@ function createRegistrationAttempt(
     }
   }
 
-  function register(token: bigint, details: Registration): Promise<"this-boot"> {
+  async function register(token: bigint, details: Registration): Promise<"this-boot"> {
     log.info({ tokenId: token.toString() }, "registering");
-    return sendRegistration(() => chain.register(token, details));
+    const outcome = await sendRegistration(() => chain.register(token, details));
+    log.info({ event: "registered", tokenId: token.toString() }, "registered with the contract");
+    return outcome;
   }
 
   function reregister({ quoteHash }: Registration): Promise<"this-boot"> {

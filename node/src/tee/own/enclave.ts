@@ -81,7 +81,7 @@ export async function openEnclave(options: {
   });
   const { instanceId, appId, composeHash, wallet, kmsRoot, agentKmsRoot } = enclave;
   const identity = { instanceId, appId, composeHash, wallet: wallet.address, kmsRoot };
-  log.info(identity, "the guest agent reported this node's identity");
+  log.info({ event: "key-derived", ...identity }, "the guest agent reported this node's identity");
   if (agentKmsRoot !== kmsRoot) {
     log.warn(
       { kmsRoot, agentKmsRoot },

@@ -68,6 +68,8 @@ export function createBootProver(prover: BootProver): ProveBoot {
   function renew(): Promise<BootProof> {
     renewal ??= makeProof(prover)
       .then((proof) => {
+        if (cached === null)
+          log.info({ event: "quoted" }, "got an attestation quote for this boot");
         cached = { proof, createdMs: nowMs(), checkedMs: nowMs() };
         return proof;
       })

@@ -54,7 +54,7 @@ export async function observeNode(node: ClusterNode): Promise<Witness> {
     async rejected({ reason, check, detail = /./ }) {
       const line = await logged(
         (one) =>
-          one.msg === "peer rejected" &&
+          ["peer rejected", "waiting for a peer to register"].includes(one.msg) &&
           one.reason === reason &&
           detail.test(one.detail ?? "") &&
           getFailedCheck(one) === check,
