@@ -1,4 +1,6 @@
 # `docker compose up` from here: three nodes on this machine. See docs/local-cluster.md.
 name: dstack-cluster
 include:
-  - compose/cluster${SERVICES:+-with-services}.yaml
+  - path:
+      - compose/cluster${SERVICES:+-with-services}.yaml
+      - compose/images${CLUSTER_IMAGE:+-named}.yaml

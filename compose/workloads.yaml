@@ -15,6 +15,8 @@ x-node: &node
 services:
   # The nodes are root here: what they wrote stays theirs.
   disks: { command: ["true"] }
+  # Only root can read their logs.
+  story: { user: "0:0", cap_add: [DAC_OVERRIDE] }
   node1: *node
   node2: *node
   node3: *node

@@ -1,9 +1,11 @@
 /** The end of a process's log, to show why the process exited. */
 import { readFileSync } from "node:fs";
 
+export type LogEntry = Readonly<Record<string, unknown>>;
+
 const linesMax = 6;
 /** Fields that every log line has, and that are not shown. */
-const commonFields = new Set(["level", "time", "pid", "hostname", "version", "part", "msg"]);
+const commonFields = new Set(["level", "time", "pid", "hostname", "version", "part"]);
 
 /**
  * Returns the last warnings and errors of a JSON log, or the last lines of any other log.
@@ -25,21 +27,26 @@ export function lastLines(logFile: string, offset = 0): readonly string[] {
 function formatLine(line: string): string | null {
   const entry = parseEntry(line);
   if (entry === null) return line;
-  const { level, time, msg } = entry;
+  const { level, time } = entry;
   if (level === "debug" || level === "info") return null;
+  return `${String(time).slice(11, 19)} ${level}: ${describeEntry(entry)}`;
+}
+
+/** The message of a log line, followed by its fields. */
+export function describeEntry({ msg, ...entry }: LogEntry): string {
   const fields = Object.entries(entry)
     .filter(([name]) => !commonFields.has(name))
     .map(
       ([name, value]) => `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`,
     );
-  const timeOfDay = String(time).slice(11, 19);
-  return `${timeOfDay} ${level}: ${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`;
+  return `${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`;
 }
 
-function parseEntry(line: string): Readonly<Record<string, unknown>> | null {
+/** @returns null unless the line is from a JSON log */
+export function parseEntry(line: string): LogEntry | null {
   if (!line.startsWith("{")) return null;
   try {
-    const entry = JSON.parse(line) as Readonly<Record<string, unknown>>;
+    const entry = JSON.parse(line) as LogEntry;
     return "msg" in entry && "level" in entry ? entry : null;
   } catch {
     return null;

@@ -51,6 +51,34 @@ test("`up --wait` returns once the ready message is printed, with the published 
   expect(message).toContain(`curl ${project.urls[1]}/status`);
 });
 
+test("the story shows each node's key, quote and token, and the first leader", async () => {
+  await expect.poll(readStory).toMatch(/node\d is the first leader/);
+  const story = await readStory();
+  for (const node of services) {
+    const steps = ["derived its key", "got its attestation quote", "registered with membership"];
+    expect(story).toMatch(new RegExp(steps.map((step) => `${node}: ${step}`).join(".*"), "s"));
+  }
+});
+
+test("the services that `up` shows print no JSON and no error", async () => {
+  const config = JSON.parse(await project.compose("config", "--format", "json"));
+  const shown = Object.keys(config.services).filter(
+    (name) => config.services[name].attach !== false,
+  );
+  expect(shown).toContain("story");
+  expect(await project.compose("logs", ...shown)).not.toMatch(/"level"|error/i);
+});
+
+// An overloaded machine may rightly cause other warnings.
+test("the nodes' logs are JSON, and have no warning about a peer that was still registering", async () => {
+  const lines = (await project.compose("logs", "--no-log-prefix", ...services)).trim().split("\n");
+  const entries = lines.map((line) => JSON.parse(line));
+  expect(entries.filter(({ event }) => event === "registered")).toHaveLength(3);
+  expect(
+    entries.filter(({ level, reason }) => level === "warn" && reason === "not-a-member"),
+  ).toEqual([]);
+});
+
 test("the chain of a project with other ports is published on a free port of 127.0.0.1", async () => {
   const address = (await project.compose("port", "chain", "8545")).trim();
   expect(address).toMatch(/^127\.0\.0\.1:85[2-4]\d$/);
@@ -151,6 +179,15 @@ test("every node of a Compose cluster accepts increments", async () => {
   for (const url of project.urls) await increment(url);
 });
 
+test("the responses that the README fetches with curl end in a newline", async () => {
+  const read = async (path: string, init?: RequestInit) =>
+    (await fetch(`${project.urls[0]}${path}`, init)).text();
+  const repeated = { method: "POST", headers: { "idempotency-key": `count-${value}` } };
+  await expect.poll(() => read("/increment", repeated)).toMatch(/\}\n$/);
+  for (const path of ["/status", "/counter?consistency=local"])
+    expect(await read(path)).toMatch(/\}\n$/);
+});
+
 test("the members verify from the host, against the simulator's root", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
   const args = ["verify", "--root", "dev", "--json", ...nowhere];
@@ -174,6 +211,15 @@ test("the cluster survives the loss of the leader's container, and `up` restores
 
   await project.compose("up", "--wait");
   for (const url of project.urls) await increment(url);
+
+  const killed = services[leader];
+  const steps = [
+    "suspecting the leader",
+    `voted no confidence in ${killed}`,
+    "is the new leader",
+    `${killed}: has rejoined`,
+  ];
+  await expect.poll(readStory).toMatch(new RegExp(steps.join(".*"), "s"));
 });
 
 test("the cluster keeps its counter after its containers are removed, even with root-owned files", async () => {
@@ -184,6 +230,8 @@ test("the cluster keeps its counter after its containers are removed, even with 
   for (const url of project.urls) await increment(url);
   expect(await project.compose("logs", "set-up")).toContain("found on chain");
   expect(await project.compose("logs", "ready")).toContain("The cluster is ready");
+  await expect.poll(readStory).toContain("is the leader again");
+  expect(await readStory()).not.toMatch(/registered with|first leader/);
 });
 
 test("the containers run as non-root, are read-only, and contain no tools", async () => {
@@ -227,6 +275,21 @@ test("a node exits cleanly on SIGTERM", async () => {
     "0",
   );
 });
+
+test("the story shows why a node fails before it listens", async () => {
+  await project.composeWith(
+    { STORE_MEMORY_QUOTA: "banana" },
+    "up",
+    "--detach",
+    "--no-deps",
+    "node3",
+  );
+  await expect.poll(readStory).toMatch(/node3: error: exited with code 2.*STORE_MEMORY_QUOTA/s);
+});
+
+function readStory(): Promise<string> {
+  return project.compose("logs", "--no-log-prefix", "story");
+}
 
 /** Runs a command in a folder without a data directory or a deployment, which would come before Compose. */
 function runInProject(args: readonly string[]): Promise<CommandResult> {

@@ -18,6 +18,7 @@ export const labels = {
 /** The mount points in `compose/cluster.yaml`. */
 export const paths = {
   data: "/data",
+  logs: "/cluster/logs",
   sockets: "/cluster/sockets",
   contractFile: "/cluster/contract/contract.env",
 } as const;

@@ -39,6 +39,6 @@ export function formatReadyMessage(cluster: ReadyCluster): string {
     ...(needsToken ? [] : ["  scripts/failures/kill-leader.sh"]),
     "  npm ci && npx dstack-cluster status",
     "",
-    "`docker compose down` stops the cluster, and keeps its data.",
+    "`docker compose logs node1` shows a node's full log. `docker compose down` stops the cluster, and keeps its data.",
   ].join("\n");
 }

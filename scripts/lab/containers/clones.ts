@@ -100,8 +100,9 @@ function buildCreateArgs(node: NodeContainer, name: string, network: string): re
   // replica.
   const cloneLabels = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
   const environment = new Map([...node.environment, ["DATA_DIR", copyPath("clones", node.number)]]);
-  // That file is on one of the original's volumes, and the original's programs read it.
+  // These are on the original's volumes, where other programs read what the original writes.
   environment.delete("SHARED_PORTS_FILE");
+  environment.delete("LOG_DIR");
   return [
     ...["create", "--name", name, "--network", network, "--user", node.user],
     ...["--read-only", "--tmpfs", "/tmp:size=64m"],

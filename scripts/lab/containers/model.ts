@@ -10,6 +10,7 @@
  */
 import { join } from "node:path";
 import { z } from "zod";
+import { paths } from "../../clusterAccess/docker/clusterContainers.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { clockFileName, clockPreload, clockVariable } from "../../local/network/clocks.ts";
 import { conditionFileName, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
@@ -137,6 +138,8 @@ function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOpt
   const { mesh, ...otherNetworks } = networks ?? {};
   const { PEER_ENDPOINT: peerEndpoint = "" } = node.environment;
   const [, peerPort] = peerEndpoint.split(":");
+  // This cluster has no `story` service, which would read the copy of the log.
+  const { LOG_DIR, ...environment } = node.environment;
   const group = engineGroup();
   return {
     ...node,
@@ -152,7 +155,7 @@ function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOpt
       diskPreloadTarget,
     ),
     environment: {
-      ...node.environment,
+      ...environment,
       ...nodeEnvironment,
       ...(group === null ? {} : { DOCKER_SOCKET: engineSocket }),
       ...(nodeRpcUrl === null ? {} : { RPC_URLS: nodeRpcUrl(number) }),
@@ -164,7 +167,7 @@ function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOpt
     },
     networks: { ...otherNetworks, ...Object.fromEntries(links) },
     volumes: [
-      ...volumes.filter(({ target }) => target !== dataTarget),
+      ...volumes.filter(({ target }) => target !== dataTarget && target !== paths.logs),
       bind(nodeLayout.disk, dataTarget),
       ...(group === null ? [] : [bind(engineSocket, engineSocket)]),
       { ...bind(clockPreload, preloadTarget), read_only: true },

@@ -77,9 +77,17 @@ export async function collectElection(
   return [...steps, serving].sort((a, b) => a.afterMs - b.afterMs);
 }
 
-export function formatStep({ afterMs, member, event, message }: ElectionStep): string {
-  const isAboutCluster = ["new-leader", "joined", "left"].includes(event);
-  return `${elapsed(afterMs)} ${isAboutCluster ? message : `${member}: ${message}`}`;
+export function formatStep(step: ElectionStep): string {
+  return `${elapsed(step.afterMs)} ${describeStep(step)}`;
+}
+
+export function describeStep({ member, event, message }: Omit<ElectionStep, "afterMs">): string {
+  return isAboutCluster(event) ? message : `${member}: ${message}`;
+}
+
+/** Whether every member reports this event in the same words. */
+export function isAboutCluster(event: string): boolean {
+  return ["new-leader", "joined", "left"].includes(event);
 }
 
 /**

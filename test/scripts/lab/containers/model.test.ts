@@ -50,7 +50,7 @@ const base = baseSchema.parse({
       restart: "on-failure:10",
       volumes: [
         { type: "volume", source: "node1", target: "/data" },
-        ...volumes("sockets", "contract"),
+        ...volumes("logs", "sockets", "contract"),
       ],
     },
   },
