@@ -4,7 +4,7 @@ import type { MemberStreams } from "../framework/streams.ts";
 import { reachableLeader } from "../runtime/calls/currentLeader.ts";
 import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import type { Peers } from "../runtime/ports.ts";
+import type { Log, Peers } from "../runtime/ports.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
@@ -48,11 +48,19 @@ export async function connectToPeers(
         signatures.prepare();
       },
     },
-    log: log.child({ part: "peers" }),
+    log: quietWhileStopping(log.child({ part: "peers" }), context),
     count: metrics.count,
     observe: metrics.observe,
   });
   return { peers, streams: streams?.startStreams(context, member, peers.forStreams) ?? null };
+}
+
+/** When a whole cluster stops, each node loses the peers that were quicker. That is not worth a line. */
+function quietWhileStopping(log: Log, { nodeState }: NodeContext): Log {
+  return {
+    ...log,
+    info: (fields, message) => log[nodeState.stopping ? "debug" : "info"](fields, message),
+  };
 }
 
 /** Probes the leader's client endpoint until the node stops. */
