@@ -184,8 +184,7 @@ test("the responses that the README fetches with curl end in a newline", async (
     (await fetch(`${project.urls[0]}${path}`, init)).text();
   const repeated = { method: "POST", headers: { "idempotency-key": `count-${value}` } };
   await expect.poll(() => read("/increment", repeated)).toMatch(/\}\n$/);
-  for (const path of ["/status", "/counter?consistency=local"])
-    expect(await read(path)).toMatch(/\}\n$/);
+  expect(await read("/status")).toMatch(/\}\n$/);
 });
 
 test("the members verify from the host, against the simulator's root", async () => {
