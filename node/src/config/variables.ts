@@ -632,7 +632,7 @@ export const variables = {
     ).default([]),
     group: "backups",
     description:
-      "The public keys, as `age-keygen` prints them, to which a member encrypts backups. Separate them with commas or line breaks. Members run no plugins of age, so a hardware token needs a recipient of the form `age1tag1…`. Any one of their private keys decrypts a backup.",
+      "The public keys, as `age-keygen` prints them, to which a member encrypts backups. Separate them with commas or line breaks. Members run no plugins of age, so a hardware token needs a recipient of the form `age1tag1…`. The key file of any one recipient decrypts a backup.",
     whenUnset: "none, so a member in a real enclave refuses backups",
     setBy: "operator",
     threat: "Decrypt backups, which contain all data except private state.",
