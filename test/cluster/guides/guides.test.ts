@@ -47,7 +47,7 @@ async function follow(guide: Guide): Promise<string> {
     if (block.endsWith("# runs until Ctrl-C")) {
       const server = open(`${enterBlock}\n${block}`);
       servers.set(block, server);
-      await server.waitFor(/127\.0\.0\.1:\d+79\b|ready to receive web requests/);
+      await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
     } else outputs.push(await run(block));
   }
   return outputs.join("\n");
@@ -104,7 +104,7 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
 
   test("backup.md fills the bucket, and restores a checked backup into a new cluster", async () => {
     await follow("backup");
-    expect(await readColor("deployment", 2479)).toBe("blue");
+    expect(await readColor("next", 2479)).toBe("blue");
 
     const readStatus = async () => JSON.parse(await repeat("backup", "/status"));
     await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
