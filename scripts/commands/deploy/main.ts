@@ -9,7 +9,11 @@ import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
-import { type Address, type Deployment, writeDeployment } from "../../operations/deploy/deployment.ts";
+import {
+  type Address,
+  type Deployment,
+  writeDeployment,
+} from "../../operations/deploy/deployment.ts";
 import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import {

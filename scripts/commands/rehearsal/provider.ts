@@ -56,7 +56,10 @@ export async function rehearseProvider(
   const signal = abortOnStopRequest();
   const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0);
   const lock = lockDirectory(join(dir, "logs"));
-  const close = () => closeWorkspace(dir).finally(providers.close).finally(() => lock.release());
+  const close = () =>
+    closeWorkspace(dir)
+      .finally(providers.close)
+      .finally(() => lock.release());
   try {
     const adapted = await adaptOptions({ ...options, dir }, providers);
     // The user's own credentials must not reach even a simulated provider.
@@ -157,7 +160,9 @@ async function keepRehearsal(
   assert(contract != null);
   const { release: nextRelease } = await makeUpRelease(options, "0.0.1-rehearsal");
   const bucket = await providers.startBucket().catch((error: unknown) => {
-    printLine(`\nThere is no bucket for scheduled backups, which needs MinIO (${describeError(error)}).`);
+    printLine(
+      `\nThere is no bucket for scheduled backups, which needs MinIO (${describeError(error)}).`,
+    );
     return null;
   });
   const script = await createWorkspace({ dir, providers, contract, nextRelease, bucket });

@@ -29,6 +29,8 @@ export function readBlocks(guide: Guide) {
   const skipped = blocks.filter((block) => block.startsWith("# Skip this in a rehearsal"));
   const listed = Object.keys(skippedBlocks[guide]);
   if (skipped.length !== listed.length || listed.some((text, at) => !skipped[at]?.includes(text)))
-    throw new Error(`${guide}.md skips other blocks than skippedBlocks lists:\n${skipped.join("\n\n")}`);
+    throw new Error(
+      `${guide}.md skips other blocks than skippedBlocks lists:\n${skipped.join("\n\n")}`,
+    );
   return { pasted: blocks.filter((block) => !skipped.includes(block)), skipped };
 }

@@ -62,7 +62,9 @@ function repeat(guide: Guide, text: string): Promise<string> {
 
 function readColor(folder = "deployment", port = 2379): Promise<string> {
   const options = `--endpoints 127.0.0.1:${port} --dial-timeout 60s --command-timeout 60s`;
-  return run(`etcdctl ${options} --user="root:$(cat ${folder}/root-password)" get color --print-value-only`);
+  return run(
+    `etcdctl ${options} --user="root:$(cat ${folder}/root-password)" get color --print-value-only`,
+  );
 }
 
 function verify(options = ""): Promise<string> {
@@ -98,7 +100,9 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
 
   test("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
     await follow("monitoring");
-    await expect.poll(() => repeat("monitoring", "v1/targets"), slowly).toMatch(/^(?:up \S+\n?){5}$/);
+    await expect
+      .poll(() => repeat("monitoring", "v1/targets"), slowly)
+      .toMatch(/^(?:up \S+\n?){5}$/);
     await expect.poll(() => repeat("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
   });
 
@@ -110,10 +114,13 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
     await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
     const signing = `--aws-sigv4 "aws:amz:$S3_REGION:s3" --user "$BACKUP_S3_CREDENTIALS"`;
     const curl = `curl -fsS ${signing} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
-    const findObject = async () => /<Key>(.*?)</.exec(await run(`${curl} "$S3_ENDPOINT/backups"`))?.[1];
+    const findObject = async () =>
+      /<Key>(.*?)</.exec(await run(`${curl} "$S3_ENDPOINT/backups"`))?.[1];
     await expect.poll(findObject, slowly).toMatch(/\.backup\.age$/);
     await run(`${curl} -o scheduled.backup "$S3_ENDPOINT/backups/${await findObject()}"`);
-    await run("npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json");
+    await run(
+      "npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json",
+    );
   });
 
   test("replace-a-member.md puts node6 in the place of node2, and keeps the data", async () => {
@@ -146,8 +153,12 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
   });
 
   test("the real deployment and the real keystore stay as they were", async () => {
-    await expect(run("cd ../.. && npx dstack-cluster doctor")).rejects.toThrow("has left its workspace");
-    await run(`npx cast wallet import operator --private-key ${"12".repeat(32)} --unsafe-password x`);
+    await expect(run("cd ../.. && npx dstack-cluster doctor")).rejects.toThrow(
+      "has left its workspace",
+    );
+    await run(
+      `npx cast wallet import operator --private-key ${"12".repeat(32)} --unsafe-password x`,
+    );
     expect(existsSync(join(clone, ".foundry/keystores"))).toBe(false);
     const folder = join(clone, "deployment");
     const names = readdirSync(folder).filter((name) => !name.startsWith("rehearsal"));

@@ -20,7 +20,9 @@ export function prepareClone(clone: string): void {
   mkdirSync(programs, { recursive: true });
   writeFileSync(join(clone, "package.json"), "{}");
   const command = [process.execPath, resolve(program)].map(shellWord).join(" ");
-  writeFileSync(join(programs, "dstack-cluster"), `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
+  writeFileSync(join(programs, "dstack-cluster"), `#!/bin/sh\nexec ${command} "$@"\n`, {
+    mode: 0o755,
+  });
 }
 
 /** The folder is also the reader's home. */
@@ -37,9 +39,13 @@ export function openTerminal(clone: string, commands: string): Terminal {
     cwd: clone,
     env,
     stdio: ["ignore", "pipe", "pipe"],
-    // Ctrl-C goes to a whole process group.
     detached: true,
   });
+  // As in a terminal, a signal goes to the whole process group. That includes the one which ends an interrupted test.
+  shell.kill = (signal) => {
+    const isRunning = shell.exitCode === null && shell.signalCode === null;
+    return isRunning && shell.pid !== undefined && process.kill(-shell.pid, signal);
+  };
   let [stdout, output] = ["", ""];
   const streams = [shell.stdout, shell.stderr];
   shell.stdout.on("data", (chunk) => {
@@ -64,8 +70,7 @@ export function openTerminal(clone: string, commands: string): Terminal {
         closed.then(() => reject(describeEnd()), reject);
       }),
     async pressCtrlC() {
-      if (shell.pid !== undefined && shell.exitCode === null && shell.signalCode === null)
-        process.kill(-shell.pid, "SIGINT");
+      shell.kill("SIGINT");
       await closed;
     },
   };

@@ -1,7 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { adaptCommand, type Invocation, type RunningRehearsal } from "../../../../scripts/commands/rehearsal/adaptCommand.ts";
+import {
+  adaptCommand,
+  type Invocation,
+  type RunningRehearsal,
+} from "../../../../scripts/commands/rehearsal/adaptCommand.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const rpc = "http://127.0.0.1:1";
@@ -11,7 +15,11 @@ const environment = {
   PHALA_CLOUD_API_KEY: "simulated",
 };
 
-function adapt(line: string, change: Partial<Invocation> = {}, vmmUrls: readonly string[] = []): string {
+function adapt(
+  line: string,
+  change: Partial<Invocation> = {},
+  vmmUrls: readonly string[] = [],
+): string {
   const rehearsal: RunningRehearsal = {
     workspace: "/clone/workspace",
     script: "/clone/enter.sh",
@@ -31,7 +39,10 @@ function adapt(line: string, change: Partial<Invocation> = {}, vmmUrls: readonly
 }
 
 test.each([
-  ["deploy --phala --account me --dir next", "--phala --unlocked OPERATOR --dir next --root ROOT --kms KMS --wait PCCS_URL=PCCS"],
+  [
+    "deploy --phala --account me --dir next",
+    "--phala --unlocked OPERATOR --dir next --root ROOT --kms KMS --wait PCCS_URL=PCCS",
+  ],
   ["guardian --account=me", "--unlocked OPERATOR"],
   ["verify --root mine", "--root mine --kms KMS"],
   [`connect --rpc ${rpc}`, `--rpc ${rpc} --root ROOT`],
