@@ -3,7 +3,7 @@
  *
  * Browsers let any page send, without a preflight request, whatever an HTML form could send. They name the page's site
  * in `Origin`, which other programs leave out. A site may make changes if it is listed, or if it is this node or
- * another admitted member. That member's pages can already make the same changes through the member itself.
+ * another admitted member. A host chooses its member's address, so that member's pages must bring their own login.
  *
  * Safety assumes: the operator trusts all content on a listed site.
  */
@@ -38,13 +38,20 @@ export function applyCors(
 ): boolean {
   const { origin } = request.headers;
   if (origin === undefined) return false;
-  const isListed = origins.includes(origin) || isMemberOrigin(origin);
+  const isListed = origins.includes(origin) || (isMemberOrigin(origin) && !lendsAccess(request));
   if (!isListed && !isOwnOrigin(origin, request, service)) return false;
   response.setHeader(allowOriginHeader, origin);
   response.setHeader("access-control-expose-headers", "x-request-id, retry-after, location");
   if (!isListed || request.method !== "OPTIONS") return false;
   response.writeHead(204, preflight).end();
   return true;
+}
+
+/** Whether the connection would give a page the access of its user's `connect`, or of a client certificate. */
+function lendsAccess({ socket }: IncomingMessage): boolean {
+  const connection = getConnection(socket);
+  if (!(connection instanceof TLSSocket)) return false;
+  return findTunnel(connection) !== null || connection.getPeerX509Certificate() !== undefined;
 }
 
 const preflight = {
