@@ -579,7 +579,11 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   await governance(["stake", "1", ...signing]);
   await proposal.getByRole("button", { name: "Queue it" }).click();
   await proposal.getByText("queued", { exact: true }).waitFor();
-  await page.clock.setFixedTime(Date.now() + 90_000);
+  // The proposal is due by the chain's clock, which is ahead of this machine's.
+  const block = (await rpc.call("eth_getBlockByNumber", ["latest", false])) as {
+    readonly timestamp: string;
+  };
+  await page.clock.setFixedTime(Number(block.timestamp) * 1_000 + 30_000);
   await proposal.getByRole("button", { name: "Execute" }).click();
   await proposal.getByText("executed", { exact: true }).waitFor();
 });
