@@ -75,7 +75,7 @@ test("an unreachable member is dialled until it connects", async () => {
   const a = await startPeer(alice, { limits: { redialMsMax: 20 } });
   const port = await freePort();
   a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${port}` }]);
-  await eventually(() => a.lines.some(({ sentence }) => sentence.startsWith("dialling a peer")));
+  await eventually(() => a.lines.some(({ sentence }) => sentence.startsWith("waiting for a")));
 
   const b = await startPeer(bob, { port });
   b.peers.setRoster([unreachableAddress(alice)]);
