@@ -46,8 +46,9 @@ export async function startRpcProxy(options: {
 }): Promise<RpcProxy> {
   const { host } = options;
   const modes = new Map<number, RpcMode>();
-  // No keep-alive: a restarted chain closes pooled connections, which would look like an additional fault.
-  const agent = new Agent({ keepAlive: false });
+  // The upstream may be another proxy in this process, which accepts one connection in each turn of the event loop. With
+  // a connection for each call, a burst of calls would queue there until the nodes time out, and send it again.
+  const agent = new Agent({ keepAlive: true });
   const server = createServer((incoming, response) => {
     const node = Number(incoming.url?.slice(1));
     serve(incoming, response, modes.get(node) ?? passThrough).catch(() => response.destroy());
@@ -97,7 +98,12 @@ export async function startRpcProxy(options: {
           readBody(upstreamResponse).then((text) => resolve({ status, text }), reject);
         },
       );
-      outgoing.on("error", reject);
+      outgoing.on("error", (error: NodeJS.ErrnoException) => {
+        // A restarted chain has closed the pooled connections, which must not look like an additional fault.
+        const wasClosed = outgoing.reusedSocket && error.code === "ECONNRESET";
+        if (wasClosed && server.listening) resolve(forward(body, signal));
+        else reject(error);
+      });
       outgoing.end(body);
     });
   }

@@ -25,19 +25,18 @@ export function findSocketOwner(
 }
 
 function findInode({ local, remote }: { local: number; remote: number }): string | null {
+  // The table may have thousands of rows, and the proxy forwards nothing meanwhile. So they are not parsed one by one.
+  const row = new RegExp(`:${formatPort(local)} \\w+:${formatPort(remote)}(?: +\\S+){6} +(\\d+)`);
   for (const table of ["/proc/net/tcp", "/proc/net/tcp6"]) {
-    for (const line of readOrEmpty(table).split("\n").slice(1)) {
-      const fields = line.trim().split(/\s+/);
-      if (parsePort(fields[1]) === local && parsePort(fields[2]) === remote)
-        return fields[9] ?? null;
-    }
+    const [, inode] = row.exec(readOrEmpty(table)) ?? [];
+    if (inode !== undefined) return inode;
   }
   return null;
 }
 
-/** @param address such as `0100007F:1F90` */
-function parsePort(address: string | undefined): number {
-  return Number.parseInt(address?.split(":")[1] ?? "", 16);
+/** As in the address `0100007F:1F90`. */
+function formatPort(port: number): string {
+  return port.toString(16).toUpperCase().padStart(4, "0");
 }
 
 function ownsSocket(pid: number, socketLink: string): boolean {
