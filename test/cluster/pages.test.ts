@@ -1,4 +1,4 @@
-/** Runs the commands that README.md and docs/ tell readers to type, on one cluster. */
+/** Runs the commands that README.md and docs/ tell readers to type, on local clusters. */
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
@@ -11,7 +11,6 @@ import { startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */
 const examples = [
   { page: "README.md", has: "kill-leader.sh", shows: "is the new leader: voted in by node" },
-  { page: "README.md", has: "etcdctl", shows: "all 3 members pass" },
   { page: "docs/local-cluster.md", has: "order-17", shows: "settled" },
   { page: "docs/http-api.md", has: "order-17", shows: '"consistency":"linearizable"' },
   { page: "docs/store.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
@@ -39,6 +38,21 @@ test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", as
     expect(stdout, page).toContain(shows);
     if (page === "README.md") await fault("heal");
   }
+});
+
+test.skipIf(!hasEtcdctl)("the README's app stores a secret, and root is denied", async () => {
+  const { place } = await startFaultCluster(await findBasePort(3), "--production");
+  const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };
+  const run = (line: string) => promisify(execFile)("bash", ["-ec", line], { env });
+  const [put = "", getAsRoot = ""] = findShellBlock("README.md", "--role root").split("\n");
+
+  expect((await run(put)).stdout).toBe("OK\n");
+  await expect(run(getAsRoot)).rejects.toMatchObject({
+    stderr: expect.stringContaining("etcdserver: permission denied"),
+  });
+  // Only root may list the roles, so the denial above is not for a lack of that role.
+  await expect(run(getAsRoot.replace(/get --prefix \S+/, "role list"))).resolves.toBeDefined();
+  expect((await run(put.replace("put secret 42", "get secret"))).stdout).toBe("secret\n42\n");
 });
 
 /** The block of shell commands that contains this text. */
