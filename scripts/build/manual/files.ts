@@ -1,6 +1,7 @@
 /** Compares generated pages with the files on disk, and writes them. */
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { isGeneratedPage } from "./markdown.ts";
 
 /** Maps each page's path from the repository's root to its whole text. */
@@ -24,7 +25,7 @@ export function findStalePages(pages: Pages, root = repositoryRoot): readonly st
 }
 
 /** @returns the paths of the pages that were written or removed */
-export function updatePages(pages: Pages, root = repositoryRoot): readonly string[] {
+export async function updatePages(pages: Pages, root = repositoryRoot): Promise<readonly string[]> {
   const stale = findStalePages(pages, root);
   for (const path of stale) {
     const file = join(root, path);
@@ -32,7 +33,7 @@ export function updatePages(pages: Pages, root = repositoryRoot): readonly strin
     if (text === undefined) {
       rmSync(file);
     } else {
-      mkdirSync(dirname(file), { recursive: true });
+      await makeFolder(dirname(file));
       writeFileSync(file, text);
     }
   }
