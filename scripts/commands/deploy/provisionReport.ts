@@ -48,7 +48,7 @@ export function formatProvisionPlan(
       ]),
     ),
     ...section(
-      "Restart these members one at a time, the leader last:",
+      "Restart these members one at a time. Whichever of them leads goes last:",
       outdated.map(({ name, hasOtherFile }) => [
         name,
         hasOtherFile ? "with the new file" : "with its new environment",
@@ -88,6 +88,7 @@ export function sumCosts(transactions: readonly PlannedTransaction[]): bigint {
 }
 
 function listChanges({
+  options,
   previous,
   deployment: { release, values },
 }: ProvisionPlan): readonly string[] {
@@ -98,6 +99,7 @@ function listChanges({
       ? []
       : [`Move from release ${previous.release} to ${release}.`]),
     ...changed.map(([name, value]) => `Set ${name}=${value}.`),
+    ...options.remove.map((name) => `Remove the member ${name}, and take back its token.`),
   ];
 }
 
