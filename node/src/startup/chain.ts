@@ -145,6 +145,7 @@ export function watchContract(
     pollMs: Math.min(config.chainPollMs, (config.maxChainLagMs ?? Number.POSITIVE_INFINITY) / 2),
     isCalm: () => isStable(member.runner.replica()),
     onView: (view) => {
+      if (problem !== null) log.info({ event: "resolved" }, "the contract can be read again");
       problem = null;
       failures.reset();
       reportView(view);

@@ -35,7 +35,7 @@ export function createWriteRetrier(directory: string, log: Log): WriteRetrier {
 
   function onSuccess(attempt: object): void {
     if (failing.delete(attempt) && failing.size === 0) {
-      log.info({ directory }, "the disk accepts writes again");
+      log.info({ event: "resolved", directory }, "the disk accepts writes again");
     }
   }
 

@@ -17,7 +17,7 @@ const sigkillExitCode = 137;
 /** @returns a function that returns the lines for an event. Most events have none. */
 export function createNarrator(): (event: NodeEvent) => readonly string[] {
   const quietUntilMs = new Map<string, number>();
-  /** How often each node has begun to lead or to follow. A problem that returns after that is news again. */
+  /** How often each node has begun to lead or follow, or seen a problem end. A problem that returns is news again. */
   const recoveries = new Map<string, number>();
 
   function isRepetition({ repeat }: Sentence, timeMs: number): boolean {
@@ -40,7 +40,7 @@ export function createNarrator(): (event: NodeEvent) => readonly string[] {
       return describeProblem(node, text, String(why ?? msg));
     }
     if (typeof election === "string") return describeElection(node, election, entry);
-    if (event === "following" || event === "became-leader") {
+    if (event === "following" || event === "became-leader" || event === "resolved") {
       recoveries.set(node, (recoveries.get(node) ?? 0) + 1);
     }
     const text = describeProgress(entry);
@@ -77,7 +77,7 @@ function describeWarning({ node, slot, fault, ...fields }: LogEntry): string {
 }
 
 function describeProgress(entry: LogEntry): string | null {
-  const { event, wallet, tokenId, leader, leaderName, rejoined, waitingFor } = entry;
+  const { event, msg, wallet, tokenId, leader, leaderName, rejoined, waitingFor } = entry;
   switch (event) {
     case "key-derived":
       return shortenHex(`derived its key from dstack: wallet ${wallet}`);
@@ -85,6 +85,8 @@ function describeProgress(entry: LogEntry): string | null {
       return "got its attestation quote";
     case "registered":
       return `registered with membership token ${tokenId}`;
+    case "resolved":
+      return String(msg);
     case "became-leader":
       return "leads, and serves writes";
     case "following":

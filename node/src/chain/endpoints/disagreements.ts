@@ -22,7 +22,10 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
       const { name } = endpoint;
       if (key === agreed?.key) {
         if (problems.delete(name))
-          log.info({ endpoint: name }, "the endpoint agrees with the others again");
+          log.info(
+            { event: "resolved", endpoint: name },
+            "the endpoint agrees with the others again",
+          );
         continue;
       }
       if (problems.get(name) === key) continue;

@@ -128,7 +128,10 @@ export function watchFunds(options: {
     if (lowBalanceWarning !== null && !wasLow)
       log.warn({ balance: inCoins(balance) }, lowBalanceWarning);
     if (wasLow && !isLow)
-      log.info({ balance: inCoins(balance) }, "the wallet has enough funds again");
+      log.info(
+        { event: "resolved", balance: inCoins(balance) },
+        "the wallet has enough funds again",
+      );
   }
 
   return {

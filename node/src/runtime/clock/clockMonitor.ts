@@ -65,7 +65,7 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
     if (ok === wasOk) return;
     wasOk = ok;
     const fields = { aheadMs, clusterTime: time };
-    if (ok) log.info(fields, "this machine's clock is correct again");
+    if (ok) log.info({ event: "resolved", ...fields }, "this machine's clock is correct again");
     else log.warn(fields, `${reason}: check its time source`);
   }
 

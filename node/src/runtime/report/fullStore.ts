@@ -44,7 +44,8 @@ export function createFullStoreLog({ measure, isConversionHeld, nowMs, log }: Fu
         const fields = { usedBytes, quotaBytes };
         const advice = `delete keys, or ${remedy}${isConversionHeld() ? wayBack : ""}`;
         if (isFull) log.error(fields, `the store is over its ${kind} quota: ${advice}`);
-        else log.info(fields, `the store is within its ${kind} quota again`);
+        else
+          log.info({ event: "resolved", ...fields }, `the store is within its ${kind} quota again`);
       }
     },
   };

@@ -56,7 +56,7 @@ export function createDiskSpaceMonitor(options: DiskSpaceMonitorOptions): DiskSp
     [checkedMs, isChecking] = [nowMs(), false];
     if ((room.level === "full") === wereFull) return;
     const full = rooms.filter(({ level }) => level === "full").length;
-    if (wereFull) log.info({}, "enough disks have free space again");
+    if (wereFull) log.info({ event: "resolved" }, "enough disks have free space again");
     else log.error({ full }, "too many disks are nearly full: delete keys, or enlarge the disks");
   }
 

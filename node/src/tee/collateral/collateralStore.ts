@@ -94,7 +94,8 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
       const { pccsUrl: url, pccsCertificate: certificate = null } = options;
       const source = { url, certificate, timeoutMs: fetchMsMax, root };
       const fetched = checkForModel(model, await fetchCollateral(model, source), root);
-      if (entry.failure !== null) log.info({ ...model }, "the PCCS is reachable again");
+      if (entry.failure !== null)
+        log.info({ event: "resolved", ...model }, "the PCCS is reachable again");
       hasFetched = true;
       entry.failure = null;
       entry.failures = 0;

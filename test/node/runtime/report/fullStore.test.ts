@@ -34,7 +34,10 @@ test.each([
     ]);
     change({ [kind]: 7 });
     expect(log.info.mock.calls).toEqual([
-      [{ usedBytes: 7, quotaBytes: 100 }, `the store is within its ${kind} quota again`],
+      [
+        { event: "resolved", usedBytes: 7, quotaBytes: 100 },
+        `the store is within its ${kind} quota again`,
+      ],
     ]);
   },
 );

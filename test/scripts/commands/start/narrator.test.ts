@@ -88,6 +88,16 @@ test("a failure is shown again if the node has recovered in between", () => {
   ]);
 });
 
+test("the end of a problem is shown, and so is its return", () => {
+  const lost = logged("node1", { level: "warn", msg: "the chain is away" });
+  const back = logged("node1", { event: "resolved", msg: "the chain is back" });
+  expect(narrate(lost, lost, back, lost)).toEqual([
+    "node1: warning: the chain is away",
+    "node1: the chain is back",
+    "node1: warning: the chain is away",
+  ]);
+});
+
 test("a crash shows its stack, and a clean stop is not an error", () => {
   const crash = logged("node1", { level: "error", exitCode: 1, why: "Error: boom\nat main" });
   expect(narrate(crash, exited(0, "noise"))).toEqual([
