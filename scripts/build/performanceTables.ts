@@ -47,7 +47,6 @@ export function generatePerformancePages(): Pages {
       "round-trips": roundTripsTable(),
       recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
       scale: scaleTable(),
-      large: largeStoreTable(),
     }),
     fillPage("docs/reference/gas.md", {
       "membership-gas": membershipGasTable(),
@@ -149,26 +148,17 @@ export function recoveryTable({ measured, chains = [] }: RecoveryReport): Table 
 }
 
 function scaleTable(): Table {
-  const rows = readScaleRows()
-    .filter(({ part }) => part !== "large")
-    .map((row) => {
-      const estimateMark = row.isEtcdEstimated ? "~" : "";
-      return [
-        `\`${row.part}\``,
-        row.label,
-        formatNumber(row.ours, row.digits),
-        estimateMark + formatNumber(row.etcd ?? Number.NaN, row.digits),
-        estimateMark + formatNumber(row.ratio ?? Number.NaN, 2),
-      ];
-    });
+  const rows = readScaleRows().map((row) => {
+    const estimateMark = row.isEtcdEstimated ? "~" : "";
+    return [
+      `\`${row.part}\``,
+      row.label,
+      formatNumber(row.ours, row.digits),
+      estimateMark + formatNumber(row.etcd ?? Number.NaN, row.digits),
+      estimateMark + formatNumber(row.ratio ?? Number.NaN, 2),
+    ];
+  });
   return [["part", "figure", "dstack-cluster", "etcd", "ratio"], ...rows];
-}
-
-function largeStoreTable(): Table {
-  const rows = readScaleRows()
-    .filter(({ part }) => part === "large")
-    .map(({ label, ours, digits }) => [label, formatNumber(ours, digits)]);
-  return [["figure", "dstack-cluster"], ...rows];
 }
 
 function readScaleRows(): readonly ScaleRow[] {
