@@ -81,7 +81,11 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
 
   const command = arena.commandOf(member);
   const dataDir = join(cluster.layout.logDir, "clone");
-  await cp(node.dataDir, dataDir, { recursive: true });
+  // A host takes a snapshot of the disk. A running node would rename files in the middle of the copy.
+  await cluster.kill(member, "SIGSTOP");
+  await cp(node.dataDir, dataDir, { recursive: true }).finally(() =>
+    cluster.kill(member, "SIGCONT"),
+  );
   const [http, peer] = [await freePort(), await freePort()];
   const env = { DATA_DIR: dataDir, HTTP_PORT: `${http}`, PEER_PORT: `${peer}` };
   const logFile = cluster.layout.log("clone");
