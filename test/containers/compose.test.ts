@@ -9,6 +9,7 @@ import {
 } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { stripVTControlCharacters } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { leaderSeenBy } from "../support/clients.ts";
@@ -71,9 +72,9 @@ test("the services that `up` shows print no JSON and no error", async () => {
 
 // An overloaded machine may rightly cause other warnings.
 test("the nodes' logs are JSON, and have no warning about a peer that was still registering", async () => {
-  // Compose 2.26 would begin each line with a terminal's escape sequence, even in a pipe.
-  const logs = await project.compose("--ansi", "never", "logs", "--no-log-prefix", ...services);
-  const lines = logs.trim().split("\n");
+  // Compose 2.26 begins each line with a terminal's escape sequence, even in a pipe.
+  const logs = await project.compose("logs", "--no-log-prefix", ...services);
+  const lines = stripVTControlCharacters(logs).trim().split("\n");
   const entries = lines.map((line) => JSON.parse(line));
   expect(entries.filter(({ event }) => event === "registered")).toHaveLength(3);
   expect(
