@@ -23,7 +23,7 @@ export type Declaration = Source & {
 
 export type NamedDeclaration = Declaration & { readonly name: string };
 
-/** Who chooses the value on dstack. The measured compose file fixes all values except the host's. */
+/** The source of the value on dstack. The measured compose file fixes all values except the host's. */
 type Source =
   /** The operator chooses one value for the whole cluster. */
   | { readonly setBy: "operator" }
