@@ -30,20 +30,30 @@ export function requireProviderForm(
   );
 }
 
-/** @throws Error if the offer is not for this file, image and machine */
-export function requireOffer(
+type ExpectedOffer = Placement & { readonly composeHash: Bytes32 };
+
+/** One sentence for each way in which the offer is not for this file, image and machine. */
+export function findOfferMismatches(
   offer: Offer,
-  { member, machine, image, composeHash }: Placement & { readonly composeHash: Bytes32 },
-): void {
+  { member, machine, image, composeHash }: ExpectedOffer,
+): readonly string[] {
   const comparisons = [
     ["the compose hash", offer.composeHash, composeHash],
     ["the OS image", offer.osImageHash, image.hash],
     ["the device", offer.device, machine.device],
   ] as const;
-  for (const [subject, offered, expected] of comparisons) {
-    if (offered === null || expected === null || offered === expected) continue;
-    throw new Error(
-      `the provider would boot ${member} with ${subject} ${offered}: expected ${expected}`,
+  return comparisons
+    .filter(
+      ([, offered, expected]) => offered !== null && expected !== null && offered !== expected,
+    )
+    .map(
+      ([subject, offered, expected]) =>
+        `the provider would boot ${member} with ${subject} ${offered}: expected ${expected}`,
     );
-  }
+}
+
+/** @throws Error if the offer is not for this file, image and machine */
+export function requireOffer(offer: Offer, expected: ExpectedOffer): void {
+  const mismatches = findOfferMismatches(offer, expected);
+  if (mismatches.length > 0) throw new Error(mismatches.join("; "));
 }
