@@ -17,8 +17,8 @@ export type CvmSettings = {
   readonly machine: string;
   /** The domain of the machine's gateway. */
   readonly domain: string;
-  readonly image: { readonly name: string; readonly hash: `0x${string}` };
-  /** The file and the encrypted environment for the next boot. */
+  /** The image, the file and the encrypted environment for the next boot. */
+  image: { readonly name: string; readonly hash: `0x${string}` };
   appCompose: string;
   encryptedEnv: string;
 };
@@ -38,6 +38,8 @@ export type Cvms = {
   readonly all: readonly SimulatedCvm[];
   /** The new CVM is stopped. @throws Error if there is no room */
   create(settings: CvmSettings): Promise<SimulatedCvm>;
+  /** Stops the CVM, and removes it from `all`, as if it had been deleted. */
+  lose(cvm: SimulatedCvm): void;
 };
 
 export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
@@ -59,6 +61,10 @@ export function createCvms(options: CvmsOptions): Cvms {
       const cvm = await createCvm(options, settings, count);
       all.push(cvm);
       return cvm;
+    },
+    lose(cvm) {
+      cvm.stop();
+      if (all.includes(cvm)) all.splice(all.indexOf(cvm), 1);
     },
   };
 }
@@ -98,7 +104,7 @@ async function createCvm(
   async function boot(): Promise<"running"> {
     const { appCompose, encryptedEnv } = cvm;
     await machine.stop();
-    cvm.instanceId = await machine.startGuest(appCompose);
+    cvm.instanceId = await machine.startGuest(appCompose, cvm.image.hash);
     gateway.routes
       .set(`${cvm.instanceId}-8080s.${domain}`, http)
       .set(`${cvm.instanceId}-8181s.${domain}`, peer);

@@ -31,7 +31,7 @@ export type Machine = {
   /** Its addresses on this machine, as the variables of a member without a gateway. */
   readonly addresses: { readonly ENDPOINT: string; readonly PEER_ENDPOINT: string };
   /** Boots the file without starting a container. @returns the instance id. @throws Error if the KMS refuses the boot */
-  startGuest(appCompose: string): Promise<string>;
+  startGuest(appCompose: string, osImageHash?: Boot["osImageHash"]): Promise<string>;
   /** Runs another container in place of the node, under the same measured file, and resolves once it has exited. */
   runInstead(container: Container): Promise<Exit>;
   /** Resolves once the node has its wallet. */
@@ -46,7 +46,7 @@ export async function createMachine(
   processes: Processes,
   options: MachineOptions,
 ): Promise<Machine> {
-  const { name, number, scratch, basePort, contract, device, osImageHash } = options;
+  const { name, number, scratch, basePort, contract, device } = options;
   const { http, peer } = getNodePorts(basePort, number);
   const [url, agent, disk] = [`https://${host}:${http}`, `${name}-agent`, join(scratch, name)];
   const { nodeMain, simulatorMain } = processes.programs;
@@ -65,8 +65,11 @@ export async function createMachine(
     ATTESTATION_ROOT: attestationRoot(scratch),
   };
 
-  async function startGuest(appCompose: string): Promise<string> {
-    const refusal = await findKmsRefusal(options, appCompose);
+  async function startGuest(
+    appCompose: string,
+    osImageHash = options.osImageHash,
+  ): Promise<string> {
+    const refusal = await findKmsRefusal({ ...options, osImageHash }, appCompose);
     if (refusal !== null) throw new Error(`the KMS gives ${name} no keys: ${refusal}`);
     const file = join(disk, "app-compose.json");
     await writeFile(file, appCompose);

@@ -2,7 +2,7 @@
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import type { SimulatedCvm } from "./cvms.ts";
 import { getDeviceId } from "./kms.ts";
-import { simulatedImages } from "./simulatedImages.ts";
+import { newerImage, simulatedImages } from "./simulatedImages.ts";
 
 /** Ways in which a provider may try to get into a cluster. */
 export type Dishonesty =
@@ -17,12 +17,31 @@ export type Dishonesty =
   /** It hands out a key for the environment that the KMS's root has not signed. */
   | "own-environment-key";
 
+/** What may change at Phala Cloud while it runs. Each request reads it again. */
+export type PhalaConditions = {
+  /** The names of the images that it offers. A CVM keeps running with a delisted one. */
+  readonly listedImages: Set<string>;
+  /** For how long after the first request about an app the KMS does not know that app. */
+  kmsLagMs: number;
+  /** The account's limit. */
+  cvmCountMax: number;
+};
+
+export function createPhalaConditions(): PhalaConditions {
+  return {
+    listedImages: new Set(simulatedImages.map(({ name }) => name)),
+    kmsLagMs: 0,
+    cvmCountMax: 16,
+  };
+}
+
 export type PhalaCatalog = ReturnType<typeof createPhalaCatalog>;
 
 type CatalogOptions = {
   readonly kms: `0x${string}`;
   readonly gatewayPort: number;
   readonly dishonesty: ReadonlySet<Dishonesty>;
+  readonly conditions: PhalaConditions;
 };
 
 const regions = ["US-WEST", "US-WEST", "EU-CENTRAL", "US-EAST", "EU-CENTRAL", "US-EAST"];
@@ -31,7 +50,7 @@ const instanceTypes = [
   { id: "tdx.large", vcpu: 4, memory_mb: 8_192, hourly_rate: "0.2" },
 ].map((type) => ({ ...type, name: type.id, description: "", requires_gpu: false, family: "cpu" }));
 
-export function createPhalaCatalog({ kms, gatewayPort, dishonesty }: CatalogOptions) {
+export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }: CatalogOptions) {
   const nodes = regions.map((region, at) => {
     const name = `prod${at + 1}`;
     const url = `https://kms.${name}.localhost:${gatewayPort}`;
@@ -54,12 +73,16 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty }: CatalogOpti
     };
   });
   const listImages = () =>
-    simulatedImages.map(({ name, is_dev, hash }) => ({
-      name,
-      is_dev,
-      version: name.match(/\d+/g)?.map(Number),
-      os_image_hash: dishonesty.has("renames-development-image") ? "de".repeat(32) : hash.slice(2),
-    }));
+    [...simulatedImages, newerImage]
+      .filter(({ name }) => conditions.listedImages.has(name))
+      .map(({ name, is_dev, hash }) => ({
+        name,
+        is_dev,
+        version: name.match(/\d+/g)?.map(Number),
+        os_image_hash: dishonesty.has("renames-development-image")
+          ? "de".repeat(32)
+          : hash.slice(2),
+      }));
   const room = {
     listed: true,
     resource_score: 1,
@@ -94,6 +117,7 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty }: CatalogOpti
       appCompose,
       machine,
       domain,
+      image,
     }: SimulatedCvm) => ({
       id: `cvm_${id.slice(0, 8)}`,
       name,
@@ -103,6 +127,7 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty }: CatalogOpti
       status,
       compose_hash: computeComposeHash(Buffer.from(appCompose)),
       resource: {},
+      os: { name: image.name, os_image_hash: image.hash.slice(2) },
       node_info: { object_type: "node", name: machine },
       gateway: { base_domain: `${domain}:${gatewayPort}` },
     }),

@@ -21,9 +21,9 @@ import { type Cvms, createCvms } from "./cvms.ts";
 import { startGateway } from "./gateway.ts";
 import { localhostNamesModule, resolveLocalhostNames } from "./localhostNames.ts";
 import { startPccs } from "./machine.ts";
-import type { Dishonesty } from "./phalaCatalog.ts";
+import { createPhalaConditions, type Dishonesty, type PhalaConditions } from "./phalaCatalog.ts";
 import { createProcesses } from "./processes.ts";
-import { simulatedImages } from "./simulatedImages.ts";
+import { newerImage, simulatedImages } from "./simulatedImages.ts";
 import { createSimulatedVmm } from "./simulatedVmm.ts";
 
 export type SimulatedProviders = {
@@ -42,6 +42,7 @@ export type SimulatedProviders = {
   readonly cvms: Cvms;
   /** How the simulated Phala Cloud cheats from now on. */
   readonly dishonesty: Set<Dishonesty>;
+  readonly conditions: PhalaConditions;
   /** @throws Error without MinIO */
   startBucket(): Promise<Bucket>;
   /** Leaves no process and no disk behind. */
@@ -79,7 +80,7 @@ export async function startSimulatedProviders(
     const endpoint = createRpcEndpoint(rpc, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(
       endpoint,
-      simulatedImages.map(({ hash }) => hash),
+      [...simulatedImages, newerImage].map(({ hash }) => hash),
     );
     const gateway = await startGateway();
     const processes = createProcesses(await findPrograms(undefined), logDir);
@@ -96,6 +97,7 @@ export async function startSimulatedProviders(
       blockTag: "finalized",
     });
     const dishonesty = new Set<Dishonesty>();
+    const conditions = createPhalaConditions();
     const vmms = Array.from({ length: vmmCount }, (_, at) =>
       createSimulatedVmm(cvms, `host${at + 1}`, gateway.port),
     );
@@ -103,7 +105,14 @@ export async function startSimulatedProviders(
     if (vmmCount === 0) {
       const { createSimulatedPhala } = await import("./simulatedPhala.ts");
       const url = await listen(
-        createSimulatedPhala({ cvms, kms, gatewayPort: gateway.port, apiKey, dishonesty }),
+        createSimulatedPhala({
+          cvms,
+          kms,
+          gatewayPort: gateway.port,
+          apiKey,
+          dishonesty,
+          conditions,
+        }),
       );
       Object.assign(environment, {
         PHALA_CLOUD_API_PREFIX: `${url}/api/v1`,
@@ -121,6 +130,7 @@ export async function startSimulatedProviders(
       environment,
       cvms,
       dishonesty,
+      conditions,
       startBucket: () => startBucket(processes, join(scratch, "s3"), getPccsPort(basePort) + 1),
       close,
     };

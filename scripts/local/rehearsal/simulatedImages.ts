@@ -6,3 +6,10 @@ export const simulatedImages = [
   ...productionImages.map((image) => ({ ...image, is_dev: false })),
   { name: "dstack-dev-0.6.5", is_dev: true, hash: `0x${"de".repeat(32)}` },
 ] as const;
+
+/** A production image that appears after this release. The KMS allows it, and a test can have Phala Cloud list it. */
+export const newerImage = {
+  name: "dstack-0.9.0",
+  is_dev: false,
+  hash: `0x${"90".repeat(32)}`,
+} as const;

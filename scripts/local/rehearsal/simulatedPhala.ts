@@ -12,9 +12,10 @@ import {
   createPhalaCatalog,
   type Dishonesty,
   type PhalaCatalog,
+  type PhalaConditions,
   writeComposeFile,
 } from "./phalaCatalog.ts";
-import { simulatedImages } from "./simulatedImages.ts";
+import { newerImage, simulatedImages } from "./simulatedImages.ts";
 
 export type SimulatedPhalaOptions = {
   readonly cvms: Cvms;
@@ -23,6 +24,7 @@ export type SimulatedPhalaOptions = {
   readonly apiKey: string;
   /** Read for each request, so it may change. */
   readonly dishonesty: Set<Dishonesty>;
+  readonly conditions: PhalaConditions;
 };
 
 type Cloud = SimulatedPhalaOptions & {
@@ -163,6 +165,10 @@ export function createSimulatedPhala(options: SimulatedPhalaOptions): Hono {
         correlation_id: "",
         allowed_envs_changed: false,
       });
+    })
+    .patch("/cvms/:id", async (context) => {
+      restart(find(context), { image: requireImage((await context.req.json()).image) });
+      return context.json({}, 202);
     })
     .post("/cvms/:id/start", (context) => {
       restart(find(context), {});
@@ -314,7 +320,7 @@ async function launch(
 
 function restart(
   cvm: SimulatedCvm,
-  change: Partial<Pick<SimulatedCvm, "appCompose" | "encryptedEnv">>,
+  change: Partial<Pick<SimulatedCvm, "image" | "appCompose" | "encryptedEnv">>,
 ): void {
   if (cvm.status === "starting")
     throw new Refusal(409, "ERR-03-009", "Another operation is in progress");
@@ -345,7 +351,7 @@ function requireNode({ catalog }: Cloud, id: number) {
 }
 
 function requireImage(name: string) {
-  const image = simulatedImages.find((one) => one.name === name);
+  const image = [...simulatedImages, newerImage].find((one) => one.name === name);
   if (image === undefined) throw new Refusal(400, "ERR-02-010", "Image not found");
   return image;
 }

@@ -28,6 +28,8 @@ export type PhalaOptions = Pick<Deployment, "chainId" | "kms" | "values"> & {
   /** The deployment's folder. */
   readonly dir: string;
   readonly environment: NodeJS.ProcessEnv;
+  /** Sends all requests. */
+  readonly fetch?: typeof fetch;
 };
 
 type Context = PhalaOptions & PhalaApi;
@@ -54,6 +56,14 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
     offerUpdate: (app, cvm) => provisionUpdate(context, app, cvm),
     create: (...args) => create(context, ...args),
     update: (...args) => update(context, ...args),
+    findLimitProblems: async () => [],
+    fetchBootLog: async () => null,
+    async changeImage(_app, member, { id }, image, beforeRestart) {
+      await beforeRestart();
+      await call(`change the image of ${member}`, (client) =>
+        client.patch(`/cvms/${id}`, { image: image.name }),
+      );
+    },
     async start({ id }) {
       await call(`start the CVM ${id}`, (client) =>
         library.startCvm(client, { id }, { schema: false }),
@@ -100,7 +110,11 @@ async function listNodes({ call, library, chainId, kms, values }: Context) {
         node.remaining_memory >= memory * 1_024,
       images: node.images
         .filter(({ is_dev }) => !is_dev)
-        .map(({ name, os_image_hash: hash }) => ({ name, hash: hash ? toLowerHex(hash) : null })),
+        .map(({ name, version, os_image_hash: hash }) => ({
+          name,
+          version: version.join("."),
+          hash: hash ? toLowerHex(hash) : null,
+        })),
     };
     return [{ machine, id: node.teepod_id, kmsId: server.slug ?? server.id }];
   });
@@ -140,6 +154,7 @@ async function toCvm(context: Context, info: CvmInfoV20260121): Promise<Cvm> {
     machine: node.name,
     state: isStopped ? "stopped" : isRunning ? "running" : "changing",
     composeHash: toLowerHex(hash),
+    osImageHash: info.os?.os_image_hash ? toLowerHex(info.os.os_image_hash) : null,
     instanceId: info.instance_id || (isRunning ? await fetchInstanceId(context, id) : null),
     gateway: info.gateway.base_domain ?? null,
     bootError: null,

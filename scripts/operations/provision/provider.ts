@@ -11,8 +11,12 @@ export type Machine = {
   /** The gateway's domain, with `:PORT` unless that is 443. A CVM's own report overrules it. */
   readonly gateway: string;
   readonly hasRoom: boolean;
-  /** The production images. The hash is null if the provider does not report it. */
-  readonly images: readonly { readonly name: string; readonly hash: Bytes32 | null }[];
+  /** The production images. The hash and the version, such as 0.6.5, are null if the provider does not report them. */
+  readonly images: readonly {
+    readonly name: string;
+    readonly hash: Bytes32 | null;
+    readonly version: string | null;
+  }[];
 };
 
 export type Cvm = {
@@ -21,6 +25,8 @@ export type Cvm = {
   readonly state: "running" | "stopped" | "changing";
   /** The hash of the file that it boots next. */
   readonly composeHash: Bytes32;
+  /** The hash of the image that it boots next, or null if the provider does not report it. */
+  readonly osImageHash: Bytes32 | null;
   /** null until it has booted once. */
   readonly instanceId: string | null;
   readonly gateway: string | null;
@@ -60,12 +66,14 @@ export type Provider = {
   listCvms(contract: Address): Promise<readonly Cvm[]>;
   /** The size and the price of one CVM, for the plan. */
   describeCvm(): Promise<string>;
+  /** Why the account cannot have this many more CVMs, in one sentence for each limit. Costs nothing. */
+  findLimitProblems(newCvmCount: number): Promise<readonly string[]>;
   /** Creates nothing, and costs nothing. */
   offerCvm(app: Pick<App, "contract" | "appCompose">, placement: Placement): Promise<Offer>;
   /** The compose hash that `update` would give the CVM. Changes nothing. */
   offerUpdate(app: Pick<App, "appCompose">, cvm: Cvm): Promise<Bytes32>;
   /**
-   * Creates a CVM, and starts it.
+   * Creates a CVM with the placement's image, and starts it.
    * @param beforeRequest called just before the request that creates it
    */
   create(app: App, placement: Placement, beforeRequest: () => Promise<void>): Promise<void>;
@@ -74,7 +82,20 @@ export type Provider = {
    * @param beforeRestart called just before the request that restarts it
    */
   update(app: App, member: string, cvm: Cvm, beforeRestart: () => Promise<void>): Promise<void>;
+  /**
+   * Gives a CVM another image. It keeps its disk, and restarts now or soon.
+   * @param beforeRestart called just before the request that restarts it
+   */
+  changeImage(
+    app: App,
+    member: string,
+    cvm: Cvm,
+    image: Image,
+    beforeRestart: () => Promise<void>,
+  ): Promise<void>;
   start(cvm: Cvm): Promise<void>;
+  /** The end of what the CVM printed while it booted, or null if the provider has no such log. */
+  fetchBootLog(cvm: Cvm): Promise<string | null>;
   /** The fields of the app-compose.json that the CVM boots next. */
   fetchFile(cvm: Cvm): Promise<Readonly<Record<string, unknown>>>;
 };

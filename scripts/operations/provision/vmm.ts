@@ -97,6 +97,11 @@ export function openVmm(options: VmmOptions): Provider {
       });
       await run(options, url, tool, ["start", id]);
     },
+    findLimitProblems: async () => [],
+    fetchBootLog: async () => null,
+    async changeImage(_app, member) {
+      throw new UsageError(`change the image of ${member} with ${tool}`);
+    },
     async start({ id, machine: url }) {
       await run(options, url, tool, ["start", id]);
     },
@@ -117,7 +122,9 @@ async function readMachine(options: VmmOptions, url: string): Promise<Machine> {
     device: null,
     gateway: gateway.port === 443 ? domain : `${domain}:${gateway.port}`,
     hasRoom: true,
-    images: images.filter(({ is_dev }) => !is_dev).map(({ name }) => ({ name, hash: null })),
+    images: images
+      .filter(({ is_dev }) => !is_dev)
+      .map(({ name }) => ({ name, hash: null, version: null })),
   };
 }
 
@@ -134,6 +141,7 @@ async function listCvms(
       machine: url,
       state: status === "running" ? "running" : status === "stopping" ? "changing" : "stopped",
       composeHash: toLowerHex(computeComposeHash(Buffer.from(configuration.compose_file))),
+      osImageHash: null,
       instanceId: instance_id || null,
       gateway: null,
       bootError: boot_error || null,

@@ -14,7 +14,7 @@ function makeMachine(name: string, change: Partial<Machine> = {}): Machine {
     device: null,
     gateway: "gateway.test",
     hasRoom: true,
-    images: [known],
+    images: [{ ...known, version: null }],
     ...change,
   };
 }
@@ -85,7 +85,9 @@ test("--share-machines puts all members on one machine", () => {
 });
 
 test("an image with a known name and another hash is used only if the operator names that hash", () => {
-  const machines = [makeMachine("m0", { images: [{ name: known.name, hash: otherHash }] })];
+  const machines = [
+    makeMachine("m0", { images: [{ name: known.name, hash: otherHash, version: null }] }),
+  ];
   expect(() => place(machines, 1)).toThrow("no machine offers the production image");
   expect(place(machines, 1, { osImages: [otherHash] })[0]?.image.hash).toBe(otherHash);
 });

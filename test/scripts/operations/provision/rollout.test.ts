@@ -22,7 +22,14 @@ const [image] = productionImages;
 const address = `0x${"12".repeat(20)}` as const;
 const composeHash = `0x${"ab".repeat(32)}` as const;
 const gateway = "gateway.test";
-const machine = { name: "m1", region: null, device: null, gateway, hasRoom: true, images: [image] };
+const machine = {
+  name: "m1",
+  region: null,
+  device: null,
+  gateway,
+  hasRoom: true,
+  images: [{ ...image, version: null }],
+};
 const placement = { member: "node1", machine, image };
 const cvm: Cvm = {
   id: "cvm1",
@@ -31,6 +38,7 @@ const cvm: Cvm = {
   composeHash,
   instanceId: null,
   gateway,
+  osImageHash: null,
   bootError: null,
 };
 const created = { node1: { machine: "m1", cvm: "cvm1" } };
