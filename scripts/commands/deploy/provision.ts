@@ -1,29 +1,27 @@
 /**
  * `deploy --phala` and `deploy --vmm`: from a release to a verified cluster. All transactions are those of the
- * step-by-step `deploy`, which runs once before the CVMs boot, once to admit them, and once after an upgrade.
+ * step-by-step `deploy`. They are planned and sent once before the CVMs boot, once to admit them, and once after
+ * an upgrade.
  */
-import { z } from "zod";
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import {
-  type Address,
   type Bytes32,
   fileNames,
   type Hosting,
   readDeployment,
   writeDeployment,
 } from "../../operations/deploy/deployment.ts";
-import { gasLimits } from "../../operations/deploy/gas.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { formatEther } from "../../operations/deploy/report.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
-import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
+import { formatOperation } from "../../operations/deploy/timelockSteps.ts";
+import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
 import { isCrowded } from "../../operations/provision/placement.ts";
@@ -43,125 +41,47 @@ import {
   reportToJson,
 } from "../../operations/verify/report.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
+import { planChain } from "./chainPlan.ts";
 import { withFolderLock } from "./folderLock.ts";
-import { deploy } from "./main.ts";
+import { withMismatches } from "./mismatches.ts";
+import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
 import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
-import { formatClosing, formatProvisionPlan, sumCosts } from "./provisionReport.ts";
+import { formatClosing, formatProvisionPlan, provisionPlanToJson } from "./provisionReport.ts";
+import { InterruptedRunError, sendPlan } from "./sendPlan.ts";
 
 const callTimeoutMs = 30_000;
 const verifyTimeoutMs = 60_000;
-
-type DeployDocument = {
-  readonly timelock?: TimelockOperation;
-  readonly refusals: readonly string[];
-  readonly problems: readonly string[];
-  readonly later: readonly string[];
-};
-
-const dryRunSchema = z.object({
-  missing: z.array(
-    z.object({ what: z.string(), to: z.string(), valueWei: z.bigint(), costWeiMax: z.bigint() }),
-  ),
-  warnings: z.array(z.string()).default([]),
-});
 
 /** @param environment holds the provider's credentials, and the members' secrets */
 export function provision(options: DeployOptions, environment = process.env): Promise<Result> {
   return withFolderLock(options, async () => {
     const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
-    const plan = await planProvision(rpc, options, environment);
-    const { document, limits, hasCosts } = await showPlan(rpc, plan);
+    const plan = await withMismatches(async (mismatches) => {
+      const planned = await planProvision(rpc, options, environment, mismatches);
+      // Somebody who cannot pay yet still wants to see the plan.
+      if (mismatches.isEmpty()) printPlan(planned);
+      await mismatches.attempt(() => requireBalance(rpc, planned));
+      mismatches.add(await findLimitProblems(planned));
+      return planned;
+    });
+    const document = provisionPlanToJson(plan);
     if (options.dryRun) return { exitCode: exitCodes.success, document };
-    if (hasCosts && !options.yes && !(await confirm("Go on?"))) {
+    const actions = [...listTransactions(plan), ...plan.placements, ...plan.outdated];
+    if (actions.length > 0 && !options.yes && !(await confirm("Go on?"))) {
       return { exitCode: exitCodes.failure, document, text: "Nothing was done." };
     }
     try {
-      return await execute(rpc, { ...plan, options: { ...plan.options, ...limits } }, document);
+      return await execute(rpc, plan, document);
     } catch (error) {
-      if (error instanceof UsageError) throw error;
-      const hint = "run the same command to go on; it creates and pays for nothing twice";
-      throw new Error(`${describeError(error).replace(/; run the same command.*/, "")}; ${hint}`, {
-        cause: error,
-      });
+      if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
+      throw new InterruptedRunError(describeError(error), error);
     }
   });
 }
 
-/**
- * The wallets of new members are not known yet, so placeholders make the plan include their tokens and funds.
- *
- * @returns in `limits`, the options that keep the cost within the plan's, whatever gas costs later
- * @throws Error if the contract cannot be made ready, or the signer cannot pay
- */
-async function showPlan(rpc: Endpoint, plan: ProvisionPlan) {
-  const { options, deployment, rollout, placements, outdated, formerHashes, payer } = plan;
-  const member = Object.fromEntries(
-    listNewcomers(plan).map((name, at) => [name, `0x${`${at + 1}`.padStart(40, "a")}`]),
-  );
-  const priceMax = 2n * (await createViemActions(rpc).getGasPrice());
-  // A former hash cannot be removed until its members are upgraded.
-  const prune = options.prune && formerHashes.length === 0;
-  const dryRun = await deploy({ ...options, member, priceMax, prune, dryRun: true });
-  if (dryRun.exitCode !== exitCodes.success)
-    throw new Error("nothing is done until the errors above are fixed");
-  const { missing, warnings } = dryRunSchema.parse(dryRun.document);
-  const transactions = [...missing, ...listLaterTransactions(plan, priceMax)].map(
-    ({ what, costWeiMax }) => ({
-      what: what.replace(/, 0xa{38}\w\w$/, ""),
-      costWeiMax,
-    }),
-  );
-  const cvmDescription = placements.length === 0 ? null : await rollout.provider.describeCvm();
-  printLine(formatProvisionPlan(plan, transactions, cvmDescription));
-  for (const warning of warnings) printError(`warning: ${warning}`);
-  if (payer !== null) await requireBalance(rpc, payer, sumCosts(transactions));
-  const fund = missing.find(({ to }) => Object.values(member).includes(to))?.valueWei;
-  return {
-    document: {
-      contract: deployment.contract,
-      release: deployment.release,
-      composeHash: rollout.composeHash,
-      plan: {
-        transactions,
-        create: placements.map(({ machine, ...placement }) => ({
-          ...placement,
-          machine: machine.name,
-        })),
-        restart: outdated.map(({ name }) => name),
-        prune: formerHashes,
-      },
-      warnings,
-    },
-    limits: { priceMax, ...(fund === undefined ? {} : { fund }) },
-    hasCosts: [transactions, placements, outdated].some(({ length }) => length > 0),
-  };
-}
-
-/** The changes of the allowlists that must wait for the CVMs. */
-function listLaterTransactions(plan: ProvisionPlan, price: bigint) {
-  const { options, deployment, formerHashes } = plan;
-  const timelockGas =
-    deployment.timelock === undefined ? 0n : gasLimits.timelockOperation + gasLimits.timelockCall;
-  const pins = listNewcomers(plan).map((name) => `allow the device of ${name}, once it has booted`);
-  return [
-    ...((options.anyDevice ?? deployment.devices === "any")
-      ? [...pins, "then allow no other devices"]
-      : []),
-    ...formerHashes.map((hash) => `at the end, no longer allow the compose hash ${hash}`),
-  ].map((what) => ({ what, costWeiMax: (gasLimits.listing + timelockGas) * price }));
-}
-
-/** Otherwise the CVMs might be running, and billed, when the ether runs out. */
-async function requireBalance(rpc: Endpoint, payer: Address, costWei: bigint): Promise<void> {
-  const balance = await createViemActions(rpc).getBalance({ address: payer });
-  if (balance >= costWei) return;
-  throw new Error(
-    `${payer} has ${formatEther(balance)}, and the plan may cost ${formatEther(costWei)}: send it more ether`,
-  );
-}
-
-function listNewcomers({ deployment: { members } }: ProvisionPlan): readonly string[] {
-  return Object.keys(members).filter((name) => members[name] === null);
+function printPlan(plan: ProvisionPlan): void {
+  printLine(formatProvisionPlan(plan));
+  for (const warning of plan.chain.warnings) printError(`warning: ${warning}`);
 }
 
 async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Promise<Result> {
@@ -175,13 +95,13 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   };
   // The first call has saved the choices. Only the KMS needs finality, and it has all that it reads by then.
   const sendMore = (change: Partial<DeployOptions>) =>
-    send({ ...plan.options, hosting, remove: [], wait: false, prune: false, ...change });
+    send(rpc, { ...plan.options, hosting, remove: [], wait: false, prune: false, ...change });
 
   printLine("\nContract");
   await storeSecrets(dir, plan.secrets);
-  let waitLines = await send({ ...plan.options, prune: false });
+  let waitLines = await send(rpc, { ...plan.options, prune: false });
 
-  const newNames = listNewcomers(plan);
+  const newNames = plan.newcomers;
   if (newNames.length > 0) printLine("\nCVMs");
   // These are no members yet, so the cluster does not notice their restarts.
   for (const member of outdated)
@@ -210,7 +130,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
   if (formerHashes.length > 0 || plan.options.prune) {
     const pruning = { ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true };
-    waitLines = await send(pruning);
+    waitLines = await send(rpc, pruning);
   }
 
   printLine("\nVerification");
@@ -257,11 +177,18 @@ function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions
  * @returns the lines about what a later run has to do, such as a pruning that waits for a timelock
  * @throws Error unless all other transactions are mined
  */
-async function send(options: DeployOptions): Promise<readonly string[]> {
-  const { exitCode, document } = await deploy({ ...options, yes: true });
-  const { timelock = null, refusals, problems, later } = document as DeployDocument;
-  if (exitCode === exitCodes.success) return later;
-  const waitLines = refusals.length + problems.length === 0 ? formatOperation(timelock) : [];
+async function send(rpc: Endpoint, options: DeployOptions): Promise<readonly string[]> {
+  const plan = await planChain(rpc, options);
+  const { refusals, problems } = plan;
+  if (refusals.length > 0) throw new Error([...refusals, ...problems].join("\nerror: "));
+  if (plan.steps.length === 0 && plan.operation === null)
+    printLine("  No transactions are needed.");
+  const outcome = await sendPlan(rpc, plan);
+  if (outcome === "plan-again") return await send(rpc, { ...options, remove: [] });
+  for (const line of splitStepsBySender(plan.voter, plan.steps).proposal) printLine(line);
+  if (problems.length > 0) throw new Error(problems.join("\nerror: "));
+  if (outcome.isDone) return plan.later;
+  const waitLines = formatOperation(plan.operation);
   if (waitLines.length === 0) throw new Error("the contract is not ready, as the lines above say");
   if (options.prune) return waitLines;
   printLine(waitLines.join("\n"));

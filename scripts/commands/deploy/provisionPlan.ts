@@ -1,4 +1,5 @@
 /** Decides what `deploy --phala` or `deploy --vmm` will do. It asks the chain and the provider, and changes nothing. */
+
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
@@ -25,27 +26,33 @@ import {
   type Defaults,
 } from "../../operations/provision/defaults.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
-import { requireOffer, requireProviderForm } from "../../operations/provision/offers.ts";
 import { openPhala } from "../../operations/provision/phala.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
-import type { Placement, Provider } from "../../operations/provision/provider.ts";
+import type { Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import { openVmm } from "../../operations/provision/vmm.ts";
+import { type ChainPlan, planChain } from "./chainPlan.ts";
+import type { Mismatches } from "./mismatches.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
+import { checkOffers, chooseDevices, placeAnywhere } from "./provisionOffers.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 export type ProvisionPlan = {
-  /** With all choices made, for `deploy`. */
+  /** With all choices made, and with limits that keep the cost within the plan's, whatever gas costs later. */
   readonly options: DeployOptions & { readonly hosting: Hosting };
   readonly deployment: ResolvedOptions["deployment"];
   /** What the folder recorded before this run. */
   readonly previous: Deployment | null;
   readonly rollout: Rollout;
-  /** The signer; null if the calls are only printed. */
-  readonly payer: Address | null;
+  /** The transactions before the CVMs change, and those that admit the newcomers. */
+  readonly chain: ChainPlan;
+  /** The members that are not admitted yet. */
+  readonly newcomers: readonly string[];
   readonly secrets: Defaults["secrets"];
   /** The CVMs to create. */
   readonly placements: readonly Placement[];
+  /** The size and price of a CVM; null if none is created. */
+  readonly cvmDescription: string | null;
   /** The members whose CVMs get another file or environment. */
   readonly outdated: readonly Member[];
   /** Allowed compose hashes that no member will need. */
@@ -55,13 +62,83 @@ export type ProvisionPlan = {
 /** Stands in until a machine is chosen. */
 const unknownGateway = "gateway.invalid";
 
-/** @throws UsageError; Error if the provider would boot something else than the release */
+/** @param mismatches gets every fault that further checks do not depend on. Unless it stays empty, the plan is not usable. */
 export async function planProvision(
   rpc: Endpoint,
   given: DeployOptions,
   environment: NodeJS.ProcessEnv,
+  mismatches: Mismatches,
 ): Promise<ProvisionPlan> {
-  const { dir, record } = given;
+  const draft = await draftPlan(rpc, given, environment, mismatches);
+  const { previous, draftOptions, source, placed, placements, deployment, isDeployed } = draft;
+  const { provider, contract, members } = source;
+  const { attempt } = mismatches;
+  const { hosting: recorded, ...unhosted } = deployment;
+  const { text: appCompose } = await buildAppCompose(given.record, unhosted);
+  for (const { member, machine } of placements)
+    await attempt(() => buildEnvironment(source, member, machine.gateway));
+  const findMembers = async (composeHash: Bytes32) =>
+    (await attempt(() => listMembers({ ...source, composeHash }, placed))) ?? [];
+  const existing = await findMembers((await buildAppCompose(given.record, deployment)).hash);
+  const stale = existing.filter(({ hasOtherFile }) => hasOtherFile);
+  const { form, devices } = await checkOffers(
+    { provider, contract, appCompose, placements, stale, recorded },
+    mismatches,
+  );
+  const hosting: Hosting = {
+    provider: given.vmm === undefined ? "phala" : "vmm",
+    members: addPlacements(placed, placements),
+    ...(form === undefined ? {} : { form }),
+    kmsRoot:
+      (await attempt(() => readAppKmsRoot(rpc, given, draft))) ??
+      (await kmsReader(rpc, deployment.kms).root()),
+    hasServed: recorded?.hasServed ?? false,
+  };
+  const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
+  if (placements.length + draftOptions.remove.length > 0 && mismatches.isEmpty())
+    await attempt(() => requireNoNewUpgrade(previous, composeHash));
+  const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages: [] };
+  const allowed = isDeployed ? (await readAllowlists(rpc, contract, query)).composeHashes : [];
+  const formerHashes = allowed.filter((hash) => hash !== composeHash);
+  const placedImages = placements.map(({ image }) => image.hash);
+  const options = {
+    ...draftOptions,
+    hosting,
+    osImage: union(given.osImage, placedImages),
+    ...(await attempt(() => chooseDevices(given, previous, { placements, devices, existing }))),
+  };
+  const chain = await planChain(rpc, {
+    ...options,
+    // A former hash cannot be removed until its members are upgraded.
+    prune: given.prune && formerHashes.length === 0,
+    // Otherwise a lack of machines would also be reported as a lack of devices.
+    ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
+  });
+  mismatches.add([...chain.refusals, ...chain.problems]);
+  const owner = deployment.creation?.owner ?? chain.signer?.address ?? contract;
+  return {
+    options: { ...options, priceMax: chain.price, fund: chain.desiredState.funds },
+    deployment,
+    previous,
+    rollout: { ...source, appCompose, composeHash, owner, kmsRoot: hosting.kmsRoot },
+    chain,
+    newcomers: members.filter((name) => deployment.members[name] === null),
+    secrets: draft.secrets,
+    placements,
+    cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
+    outdated: (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated),
+    formerHashes,
+  };
+}
+
+/** Chooses the members, their machines and the contract's address, on which the provider's offers depend. */
+async function draftPlan(
+  rpc: Endpoint,
+  given: DeployOptions,
+  environment: NodeJS.ProcessEnv,
+  { attempt }: Mismatches,
+) {
+  const { dir } = given;
   const previous = await readDeployment(dir);
   requireProviderOptions(given, previous);
   const chainId = await createViemActions(rpc).getChainId();
@@ -73,17 +150,16 @@ export async function planProvision(
     urls === undefined
       ? await openPhala({ ...draft, dir, environment })
       : openVmm({ ...draft, urls, dir, environment });
-  const machines = await provider.listMachines();
+  const listed = await attempt(() => provider.listMachines());
+  const machines = listed ?? [];
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
   const placed = claimCvms(previous?.hosting?.members ?? {}, cvms, members);
   const shareMachines = given.shareMachines === true;
-  const placements = placeMembers({
-    members,
-    placed,
-    machines,
-    osImages: draft.osImages,
-    shareMachines,
-  });
+  const request = { members, placed, machines, osImages: draft.osImages, shareMachines };
+  const placements =
+    listed === null
+      ? []
+      : ((await attempt(() => placeMembers(request))) ?? placeAnywhere(members, machines));
   const gateway =
     previous?.gateway ?? placements[0]?.machine.gateway.split(":")[0] ?? unknownGateway;
 
@@ -93,80 +169,37 @@ export async function planProvision(
     { ...draftOptions, gateway },
     signer?.address ?? null,
   );
-  const { contract } = deployment;
-  const { hosting: recorded, ...unhosted } = deployment;
-  const { text: appCompose } = await buildAppCompose(record, unhosted);
-  const source = {
-    dir,
-    environment,
-    values: deployment.values,
-    contract,
-    provider,
-    machines,
-    members,
-    gateway,
-  };
-  for (const { member, machine } of placements)
-    await buildEnvironment(source, member, machine.gateway);
-  const existing = await listMembers(
-    { ...source, composeHash: (await buildAppCompose(record, deployment)).hash },
-    placed,
-  );
-  const { form, devices } = await checkOffers(provider, { contract, appCompose }, placements, {
-    stale: existing.filter(({ hasOtherFile }) => hasOtherFile),
-    recorded,
-  });
-  const hosting: Hosting = {
-    provider: urls === undefined ? "phala" : "vmm",
-    members: {
-      ...placed,
-      ...Object.fromEntries(
-        placements.map(({ member, machine }) => [
-          member,
-          { ...placed[member], machine: machine.name, cvm: null },
-        ]),
-      ),
-    },
-    ...(form === undefined ? {} : { form }),
-    kmsRoot: await readAppKmsRoot(rpc, given, { deployment, isDeployed }),
-    hasServed: recorded?.hasServed ?? false,
-  };
-  const { hash: composeHash } = await buildAppCompose(record, { ...deployment, hosting });
-  const current = await listMembers({ ...source, composeHash }, placed);
-  // An upgrade that has begun must not keep the operator from replacing a member that is lost meanwhile.
-  const beginsUpgrade =
-    previous !== null &&
-    !previous.composeHashes.includes(composeHash) &&
-    Object.values(previous.members).some(Boolean);
-  if (beginsUpgrade && placements.length + draftOptions.remove.length > 0) {
-    throw new UsageError(
-      "this would change the members and the release or a value at once: change the members first, in a run of its own",
-    );
-  }
-  const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages: [] };
-  const allowed = isDeployed ? (await readAllowlists(rpc, contract, query)).composeHashes : [];
-  const owner = deployment.creation?.owner ?? signer?.address ?? contract;
+  const { contract, values } = deployment;
   return {
-    options: {
-      ...draftOptions,
-      gateway,
-      hosting,
-      isQuiet: true,
-      osImage: union(
-        given.osImage,
-        placements.map(({ image }) => image.hash),
-      ),
-      ...chooseDevices(given, previous, { placements, devices, existing }),
-    },
-    deployment,
     previous,
-    rollout: { ...source, appCompose, composeHash, owner, kmsRoot: hosting.kmsRoot },
-    payer: signer?.address ?? null,
+    draftOptions: { ...draftOptions, gateway },
     secrets,
+    source: { dir, environment, values, contract, provider, machines, members, gateway },
+    placed,
     placements,
-    outdated: current.filter(({ isOutdated }) => isOutdated),
-    formerHashes: allowed.filter((hash) => hash !== composeHash),
+    deployment,
+    isDeployed,
   };
+}
+
+function addPlacements(
+  placed: Hosting["members"],
+  placements: readonly Placement[],
+): Hosting["members"] {
+  const added = placements.map(({ member, machine }) => [
+    member,
+    { ...placed[member], machine: machine.name, cvm: null },
+  ]);
+  return { ...placed, ...Object.fromEntries(added) };
+}
+
+/** An upgrade that has begun must not keep the operator from replacing a member that is lost meanwhile. */
+function requireNoNewUpgrade(previous: Deployment | null, composeHash: Bytes32): void {
+  if (previous === null || previous.composeHashes.includes(composeHash)) return;
+  if (!Object.values(previous.members).some(Boolean)) return;
+  throw new UsageError(
+    "this would change the members and the release or a value at once: change the members first, in a run of its own",
+  );
 }
 
 async function addDefaults(
@@ -234,59 +267,5 @@ async function readKmsRoot(
   if (problem === null) return root;
   throw new Error(
     `--rpc reports the KMS root ${root}, ${problem}: expected endpoints that agree, or --kms-root with the root that the KMS's operator names`,
-  );
-}
-
-/** Asks what each new CVM, and each CVM with another file, would measure. */
-async function checkOffers(
-  provider: Provider,
-  app: Pick<Rollout, "contract" | "appCompose">,
-  placements: readonly Placement[],
-  {
-    stale,
-    recorded,
-  }: { readonly stale: readonly Member[]; readonly recorded: Hosting | undefined },
-): Promise<{ readonly form: Hosting["form"]; readonly devices: readonly (Bytes32 | null)[] }> {
-  const hashes = new Map<string, Bytes32>();
-  const devices: (Bytes32 | null)[] = [];
-  for (const placement of placements) {
-    const offer = await provider.offerCvm(app, placement);
-    requireOffer(offer, { ...placement, composeHash: offer.composeHash });
-    hashes.set(placement.member, offer.composeHash);
-    devices.push(offer.device ?? placement.machine.device);
-  }
-  for (const { name, cvm } of stale) hashes.set(name, await provider.offerUpdate(app, cvm));
-  return {
-    form: hashes.size === 0 ? recorded?.form : requireProviderForm(app.appCompose, hashes),
-    devices,
-  };
-}
-
-type NewDevices = {
-  readonly placements: readonly Placement[];
-  /** For each placement; null if only a quote can show it. */
-  readonly devices: readonly (Bytes32 | null)[];
-  readonly existing: readonly Member[];
-};
-
-/** A new cluster on unknown devices allows any, until its CVMs have shown theirs. It has no secrets before then. */
-function chooseDevices(
-  { device: named }: DeployOptions,
-  previous: Deployment | null,
-  { placements, devices, existing }: NewDevices,
-): Pick<DeployOptions, "device" | "anyDevice"> {
-  const device = union(
-    named,
-    devices.filter((one) => one !== null),
-  );
-  const unknown = placements.find(
-    ({ machine }, at) =>
-      devices[at] === null && !existing.some(({ cvm }) => cvm.machine === machine.name),
-  );
-  if (unknown === undefined || named.length > 0) return { device };
-  if (previous === null || previous.devices === "any") return { device: [], anyDevice: true };
-  throw new UsageError(
-    `the contract allows only known devices, and ${unknown.machine.name} does not report its own: ` +
-      "expected --device with the device_id that the guest agent of any CVM on that host reports",
   );
 }

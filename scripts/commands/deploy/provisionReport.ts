@@ -1,21 +1,17 @@
 /** The texts of `deploy --phala` and `deploy --vmm`. */
+
 import { join } from "node:path";
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
+import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 
-type PlannedTransaction = { readonly what: string; readonly costWeiMax: bigint };
-
-/** @param cvmDescription the size and price of a CVM; null if none is created */
-export function formatProvisionPlan(
-  plan: ProvisionPlan,
-  transactions: readonly PlannedTransaction[],
-  cvmDescription: string | null,
-): string {
-  const { deployment, rollout, options, placements, outdated, secrets } = plan;
+export function formatProvisionPlan(plan: ProvisionPlan): string {
+  const { deployment, rollout, options, placements, outdated, secrets, cvmDescription } = plan;
+  const transactions = listTransactions(plan);
   const { ANCHOR_EVERY_MS: anchorMs = "" } = deployment.values;
   const facts = [
     [
@@ -61,6 +57,26 @@ export function formatProvisionPlan(
   );
 }
 
+/** The same plan, for `--json`. */
+export function provisionPlanToJson(plan: ProvisionPlan): object {
+  const { deployment, rollout, placements, outdated, formerHashes, chain } = plan;
+  return {
+    contract: deployment.contract,
+    release: deployment.release,
+    composeHash: rollout.composeHash,
+    plan: {
+      transactions: listTransactions(plan),
+      create: placements.map(({ machine, ...placement }) => ({
+        ...placement,
+        machine: machine.name,
+      })),
+      restart: outdated.map(({ name }) => name),
+      prune: formerHashes,
+    },
+    warnings: chain.warnings,
+  };
+}
+
 /** @param unused the app's CVMs that belong to no member */
 export function formatClosing(
   { options, deployment }: ProvisionPlan,
@@ -77,14 +93,18 @@ export function formatClosing(
         `The CVM ${id} on ${machine} is not a member. It costs money until you delete it.`,
     ),
     `The cluster ${deployment.contract} serves. To use it, run this, and then etcdctl in another terminal:`,
-    `  npx dstack-cluster connect ${deployment.contract} --rpc "$ETH_RPC_URL"${rootOption}`,
+    `  npx dstack-cluster connect ${deployment.contract} --rpc ${formatRpc(options.rpc)}${rootOption}`,
     `  etcdctl --user=${user} get greeting`,
     `Keep ${dir}, which upgrades need. If it has ${backupKey.slice(dir.length + 1)}, copy that to a safe place: no backup opens without it.`,
   ].join("\n");
 }
 
-export function sumCosts(transactions: readonly PlannedTransaction[]): bigint {
-  return transactions.reduce((sum, { costWeiMax }) => sum + costWeiMax, 0n);
+/** A URL with more than a host may hold an API key, so it is not printed. */
+function formatRpc(rpc: string): string {
+  const { ETH_RPC_URL } = process.env;
+  if (ETH_RPC_URL === rpc) return '"$ETH_RPC_URL"';
+  const { href, origin } = new URL(rpc);
+  return href === `${origin}/` ? shellWord(origin) : "YOUR_RPC_URL";
 }
 
 function listChanges({

@@ -9,7 +9,7 @@ import { transactionGweiMax } from "../../../node/src/config/variables.ts";
 import { factory } from "../../contracts/factory.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
-import type { Step } from "./planTypes.ts";
+import type { FutureStep, Step } from "./planTypes.ts";
 
 /** Gas limits of whole transactions, before `adjustGas`. Tests compare them with the actual use. */
 export const gasLimits = {
@@ -58,10 +58,13 @@ export async function readStateCosts(rpc: Endpoint): Promise<StateCosts> {
 }
 
 /** Raises the steps' gas to this chain's costs, as if all of it were spent on new state. */
-export function adjustGas(steps: readonly Step[], costs: StateCosts): readonly Step[] {
+export function adjustGas<Planned extends FutureStep & Partial<Step>>(
+  steps: readonly Planned[],
+  costs: StateCosts,
+): readonly Planned[] {
   const { storageFactor, codeFactor, transferGas } = costs;
   return steps.map((step) => {
-    if (step.data === "0x") return { ...step, gas: transferGas };
+    if (step.gas === gasLimits.transfer) return { ...step, gas: transferGas };
     const isCodeDecisive = step.to === factory && codeFactor > storageFactor;
     return { ...step, gas: step.gas * (isCodeDecisive ? codeFactor : storageFactor) };
   });

@@ -16,13 +16,21 @@ import { gasLimits } from "./gas.ts";
 import { encodeRegisterApp } from "./kms.ts";
 import { planKmsRoots } from "./kmsRoots.ts";
 import type { Membership } from "./membership.ts";
-import type { DesiredState, Step } from "./planTypes.ts";
+import type { DesiredState, FutureStep, Step } from "./planTypes.ts";
 import { planHandover } from "./timelockHandover.ts";
-import { listDeferredSteps, listWaitingMembers, lossSteps, tokenSteps } from "./tokens.ts";
+import {
+  listDeferredSteps,
+  listFutureLoans,
+  listWaitingMembers,
+  lossSteps,
+  tokenSteps,
+} from "./tokens.ts";
 import { findVoteContracts } from "./votes.ts";
 
 export type Plan = {
   readonly steps: readonly Step[];
+  /** The steps that follow once the new members have reported their wallets. */
+  readonly admissions: readonly FutureStep[];
   /** Reasons why none of the steps may be sent. Each is one sentence about the damage that the steps would do. */
   readonly refusals: readonly string[];
   /** Problems that no transaction of these accounts can solve; one sentence each. */
@@ -76,6 +84,10 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
   ];
   return {
     steps,
+    admissions: listFutureLoans(deployment, membership, spareTokens).flatMap(({ name, id }) => [
+      { what: `lend token ${id} to ${name}`, value: 0n, gas: gasLimits.assign },
+      { what: `fund ${name}'s wallet`, value: desired.funds, gas: gasLimits.transfer },
+    ]),
     refusals: findRefusals(desired, chainState),
     problems: [
       ...roots.problems,

@@ -14,6 +14,9 @@ export type Step = {
   readonly creates?: Address;
 };
 
+/** A step whose call is not known yet, but whose cost is. */
+export type FutureStep = Pick<Step, "what" | "value" | "gas">;
+
 export type DesiredState = {
   readonly deployment: Deployment & { readonly contract: Address };
   /** The hashes of the app-compose.json and of its variants. */

@@ -4,7 +4,7 @@ import { formatCallArguments } from "../../contracts/proposal.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
-import type { Step } from "./planTypes.ts";
+import type { FutureStep, Step } from "./planTypes.ts";
 import { formatGovernanceHint, type Voter } from "./votes.ts";
 
 /** @param price wei per gas @param heading describes the steps, before their cost */
@@ -133,6 +133,6 @@ export function totalCost(steps: readonly Step[], price: bigint): bigint {
   return steps.reduce((total, step) => total + stepCost(step, price), 0n);
 }
 
-function stepCost({ gas, value }: Step, price: bigint): bigint {
+export function stepCost({ gas, value }: FutureStep, price: bigint): bigint {
   return gas * price + value;
 }

@@ -11,7 +11,7 @@ export type SendStepsOptions = {
   /** null: there is no signer, and all steps are only printed. */
   readonly signer: Pick<Signer, "address" | "send"> | null;
   readonly log: (text: string) => void;
-  /** The list by which the user knows the steps' numbers, if it has further steps. */
+  /** The list by which the user knows the steps' numbers, if it has further steps. Steps outside it are named. */
   readonly plan?: readonly Step[];
 };
 
@@ -66,9 +66,8 @@ async function send(
     if (step.creates !== undefined && !(await hasCode(rpc, step.creates))) {
       refuse(new Error(`${hash} was mined, and ${rpc.name} shows no contract there`));
     }
-    log(
-      `  ${plan.indexOf(step) + 1} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`,
-    );
+    const label = plan.includes(step) ? plan.indexOf(step) + 1 : `${step.what}:`;
+    log(`  ${label} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`);
   }
 }
 

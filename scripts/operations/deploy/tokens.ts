@@ -114,6 +114,17 @@ export function tokenSteps(
   });
 }
 
+/** The tokens of the members whose wallets are not known yet. */
+export function listFutureLoans(
+  deployment: Deployment,
+  membership: Membership,
+  spareTokenIds: readonly bigint[],
+): readonly Pick<Grant, "name" | "id">[] {
+  return planGrants(deployment, membership, spareTokenIds).grants.filter(
+    ({ wallet }) => wallet === null,
+  );
+}
+
 /** Lists the members that get no token yet. */
 export function listWaitingMembers(
   deployment: Deployment,

@@ -1,0 +1,172 @@
+/** Plans the transactions of a deployment. It reads the folder and the chain, and changes and prints nothing. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
+import { UsageError } from "../../lib/command.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
+import { locateContracts } from "../../operations/deploy/contracts.ts";
+import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
+import {
+  adjustGas,
+  readStateCosts,
+  requireAffordable,
+  transactionCostMax,
+  walletGas,
+} from "../../operations/deploy/gas.ts";
+import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { type Plan, planDeployment } from "../../operations/deploy/plan.ts";
+import type { DesiredState } from "../../operations/deploy/planTypes.ts";
+import { readChain } from "../../operations/deploy/readChain.ts";
+import { formatEther } from "../../operations/deploy/report.ts";
+import { findScheduledPrunings } from "../../operations/deploy/scheduledPruning.ts";
+import {
+  isUnlocked,
+  openSigner,
+  type Signer,
+  type SignerOptions,
+} from "../../operations/deploy/signer.ts";
+import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
+import {
+  formatOperation,
+  routeThroughTimelock,
+  type TimelockOperation,
+} from "../../operations/deploy/timelockSteps.ts";
+import type { Voter } from "../../operations/deploy/votes.ts";
+import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
+import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
+
+export type ChainPlan = Plan &
+  ResolvedOptions & {
+    readonly options: DeployOptions;
+    /** null if the calls are only printed. */
+    readonly signer: Signer | null;
+    /** The highest gas price, in wei. */
+    readonly price: bigint;
+    readonly desiredState: DesiredState;
+    /** The contract's owner before any step is sent. */
+    readonly owner: Address;
+    /** The steps that a timelock delays; null if there are none. */
+    readonly operation: TimelockOperation | null;
+    readonly voter: Voter;
+    readonly warnings: readonly string[];
+  };
+
+const fundedDays = 90;
+
+/** @throws UsageError; Error if the chain cannot be read, or its gas is too expensive */
+export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<ChainPlan> {
+  const { prune, despiteSilence } = options;
+  const gasPrice = await createViemActions(rpc).getGasPrice();
+  // Twice the current price, so that a rising price does not stall transactions.
+  const { priceMax: price = 2n * gasPrice } = options;
+  if (gasPrice > price) throw new Error("gas has become more expensive than the plan allows");
+  // The signer must be opened before the chain is read. See `Signer` for the reason.
+  const signer = await openSigner(options, { rpc, priceMax: price });
+  const resolved = await resolveOptions(rpc, options, signer?.address ?? null);
+  const { appCompose, isDeployed, unknown } = resolved;
+  const deployment = await locateContracts(rpc, resolved.deployment);
+
+  const costs = await readStateCosts(rpc);
+  requireAffordable(price, deployment.values, costs);
+  const { funds, fundWarnings } = chooseFunds(options, deployment.values, gasPrice, costs);
+  const composeHashes = [appCompose.hash, ...options.composeHash];
+  const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
+  const chainState = await readChain(rpc, desiredState, {
+    isDeployed,
+    owner: deployment.creation?.owner,
+  });
+  const { owner } = chainState.membership;
+  if (
+    options.owner !== undefined &&
+    options.owner !== owner &&
+    owner !== deployment.contracts.timelock
+  ) {
+    throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
+  }
+  const planned = planDeployment(desiredState, chainState);
+  const newTimelock = findNewTimelock(deployment, planned.steps);
+  const routed = await routeThroughTimelock(
+    rpc,
+    planned.steps,
+    signer?.address ?? null,
+    newTimelock,
+  );
+  const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
+  const prunings = await findScheduledPrunings(rpc, desiredState, chainState.membership);
+  const refusals = [...rootRefusals, ...prunings, ...planned.refusals];
+  const steps = adjustGas(routed.steps, costs);
+  const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
+  const problems = [...planned.problems, ...unreachable];
+  const settings = { deployment, appCompose, allowed: chainState.membership };
+  const founderSigner = await findFounderSigner(rpc, deployment.founder, {
+    options,
+    signer: signer?.address ?? null,
+  });
+  const admissions = adjustGas(planned.admissions, costs);
+  const fundsWallets = [...steps, ...admissions].some(({ value }) => value > 0n);
+  return {
+    ...resolved,
+    deployment,
+    options,
+    signer,
+    price,
+    desiredState,
+    owner,
+    steps,
+    admissions,
+    operation: routed.operation,
+    voter: { deployment, rpc: options.rpc, founderSigner },
+    refusals,
+    problems,
+    later: [...planned.later, ...formatOperation(routed.operation)],
+    warnings: [
+      ...findForgottenProvider(options, deployment),
+      ...findSecrets(deployment.values),
+      ...findMissingProtections({ ...settings, otherHashes: options.composeHash }),
+      ...(fundsWallets || !isDeployed ? fundWarnings : []),
+    ],
+  };
+}
+
+/** This is not refused, because only a rollout by hand can restart members while another one is lost. */
+function findForgottenProvider(options: DeployOptions, { hosting }: Deployment): readonly string[] {
+  if (hosting === undefined || options.hosting !== undefined) return [];
+  const option = `--${hosting.provider}`;
+  return [
+    `${options.dir} was deployed with ${option}, and this run creates and updates no CVM: add ${option}, or change the CVMs yourself`,
+  ];
+}
+
+/** @returns the options with which the founder signs, or null if they are unknown */
+async function findFounderSigner(
+  rpc: Endpoint,
+  founder: Address | null,
+  { options, signer }: { readonly options: DeployOptions; readonly signer: Address | null },
+): Promise<Partial<SignerOptions> | null> {
+  if (founder === null) return null;
+  if (signer === founder) return options;
+  // The founder's account is unlocked in a rehearsal, where there are no keystores.
+  const isFounderUnlocked = options.unlocked !== undefined && (await isUnlocked(rpc, founder));
+  return isFounderUnlocked ? { unlocked: founder } : null;
+}
+
+/**
+ * The amount for each node's wallet, in wei. The default is capped at a node's maximum cost per transaction; --fund can
+ * exceed that cap.
+ */
+function chooseFunds(
+  { fund }: DeployOptions,
+  values: ClusterValues,
+  gasPrice: bigint,
+  costs: StateCosts,
+): { readonly funds: bigint; readonly fundWarnings: readonly string[] } {
+  if (fund !== undefined) return { funds: fund, fundWarnings: [] };
+  const { ANCHOR_EVERY_MS = "" } = values;
+  const requiredFunds = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null, costs);
+  const fundsMax = transactionCostMax(values);
+  if (requiredFunds <= fundsMax) return { funds: requiredFunds, fundWarnings: [] };
+  const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];
+  const warning = `wallets get ${capped}; ${fundedDays} days require ${wanted}: set the amount with --fund`;
+  return { funds: fundsMax, fundWarnings: [warning] };
+}

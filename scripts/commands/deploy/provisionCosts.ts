@@ -1,0 +1,55 @@
+/** The transactions of a whole run with a provider, and whether the operator can pay for them and for the CVMs. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import { gasLimits } from "../../operations/deploy/gas.ts";
+import type { FutureStep } from "../../operations/deploy/planTypes.ts";
+import { formatEther, stepCost } from "../../operations/deploy/report.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+
+export type PlannedTransaction = { readonly what: string; readonly costWeiMax: bigint };
+
+export function listTransactions(plan: ProvisionPlan): readonly PlannedTransaction[] {
+  const { steps, admissions, price } = plan.chain;
+  return [...steps, ...admissions, ...listLaterListings(plan)].map((step) => ({
+    what: step.what,
+    costWeiMax: stepCost(step, price),
+  }));
+}
+
+export function sumCosts(transactions: readonly PlannedTransaction[]): bigint {
+  return transactions.reduce((sum, { costWeiMax }) => sum + costWeiMax, 0n);
+}
+
+/** Otherwise the CVMs might be running, and billed, when the ether runs out. */
+export async function requireBalance(rpc: Endpoint, plan: ProvisionPlan): Promise<void> {
+  const payer = plan.chain.signer?.address;
+  if (payer === undefined) return;
+  const costWei = sumCosts(listTransactions(plan));
+  const balance = await createViemActions(rpc).getBalance({ address: payer });
+  if (balance >= costWei) return;
+  throw new Error(
+    `${payer} has ${formatEther(balance)}, and the plan may cost ${formatEther(costWei)}: send it more ether`,
+  );
+}
+
+export async function findLimitProblems({
+  rollout: { provider, members },
+  options: { hosting },
+}: ProvisionPlan): Promise<readonly string[]> {
+  const { length } = members.filter((name) => (hosting.members[name]?.cvm ?? null) === null);
+  return length === 0 ? [] : await provider.findLimitProblems(length);
+}
+
+/** The changes of the allowlists that must wait for the CVMs. */
+function listLaterListings(plan: ProvisionPlan): readonly FutureStep[] {
+  const { options, deployment, formerHashes } = plan;
+  const timelockGas =
+    deployment.timelock === undefined ? 0n : gasLimits.timelockOperation + gasLimits.timelockCall;
+  const pins = plan.newcomers.map((name) => `allow the device of ${name}, once it has booted`);
+  return [
+    ...((options.anyDevice ?? deployment.devices === "any")
+      ? [...pins, "then allow no other devices"]
+      : []),
+    ...formerHashes.map((hash) => `at the end, no longer allow the compose hash ${hash}`),
+  ].map((what) => ({ what, value: 0n, gas: gasLimits.listing + timelockGas }));
+}

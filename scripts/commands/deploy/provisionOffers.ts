@@ -1,0 +1,84 @@
+/** Asks the provider what it would boot, and on which devices. These requests are free, and change nothing. */
+import { UsageError } from "../../lib/command.ts";
+import { union } from "../../operations/deploy/chooseDeployment.ts";
+import type { Bytes32, Deployment, Hosting } from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { findOfferMismatches, requireProviderForm } from "../../operations/provision/offers.ts";
+import type { Machine, Placement } from "../../operations/provision/provider.ts";
+import type { Member, Rollout } from "../../operations/provision/rollout.ts";
+
+import type { Mismatches } from "./mismatches.ts";
+
+type OfferQuery = Pick<Rollout, "provider" | "contract" | "appCompose"> & {
+  readonly placements: readonly Placement[];
+  /** The members whose CVMs have another file. */
+  readonly stale: readonly Member[];
+  readonly recorded: Hosting | undefined;
+};
+
+/** Asks what each new CVM, and each CVM with another file, would measure. */
+export async function checkOffers(
+  { provider, placements, stale, recorded, ...app }: OfferQuery,
+  { add, attempt }: Mismatches,
+): Promise<{ readonly form: Hosting["form"]; readonly devices: readonly (Bytes32 | null)[] }> {
+  const hashes = new Map<string, Bytes32>();
+  const devices: (Bytes32 | null)[] = [];
+  for (const placement of placements) {
+    const offer = await attempt(() => provider.offerCvm(app, placement));
+    devices.push(offer?.device ?? placement.machine.device);
+    if (offer === null) continue;
+    add(findOfferMismatches(offer, { ...placement, composeHash: offer.composeHash }));
+    hashes.set(placement.member, offer.composeHash);
+  }
+  for (const { name, cvm } of stale)
+    await attempt(async () => hashes.set(name, await provider.offerUpdate(app, cvm)));
+  if (hashes.size === 0) return { form: recorded?.form, devices };
+  const form = await attempt(() => requireProviderForm(app.appCompose, hashes));
+  return { form: form ?? undefined, devices };
+}
+
+/** For a plan that has failed to place its members: an offer for any machine and image still shows further mismatches. */
+export function placeAnywhere(
+  members: readonly string[],
+  machines: readonly Machine[],
+): readonly Placement[] {
+  const member = members.at(-1) ?? "";
+  return machines
+    .filter(({ hasRoom }) => hasRoom)
+    .flatMap((machine) =>
+      machine.images.flatMap(({ name, hash }) =>
+        hash === null ? [] : [{ member, machine, image: { name, hash } }],
+      ),
+    )
+    .toSorted((a, b) => b.image.name.localeCompare(a.image.name, "en", { numeric: true }))
+    .slice(0, 1);
+}
+
+type NewDevices = {
+  readonly placements: readonly Placement[];
+  /** For each placement; null if only a quote can show it. */
+  readonly devices: readonly (Bytes32 | null)[];
+  readonly existing: readonly Member[];
+};
+
+/** A new cluster on unknown devices allows any, until its CVMs have shown theirs. It has no secrets before then. */
+export function chooseDevices(
+  { device: named }: DeployOptions,
+  previous: Deployment | null,
+  { placements, devices, existing }: NewDevices,
+): Pick<DeployOptions, "device" | "anyDevice"> {
+  const device = union(
+    named,
+    devices.filter((one) => one !== null),
+  );
+  const unknown = placements.find(
+    ({ machine }, at) =>
+      devices[at] === null && !existing.some(({ cvm }) => cvm.machine === machine.name),
+  );
+  if (unknown === undefined || named.length > 0) return { device };
+  if (previous === null || previous.devices === "any") return { device: [], anyDevice: true };
+  throw new UsageError(
+    `the contract allows only known devices, and ${unknown.machine.name} does not report its own: ` +
+      "expected --device with the device_id that the guest agent of any CVM on that host reports",
+  );
+}

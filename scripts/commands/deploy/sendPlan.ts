@@ -1,0 +1,111 @@
+/** Saves a deployment, sends the steps of its plan, and waits until they are final. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { describeError } from "../../lib/failure.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
+import { type Address, writeDeployment } from "../../operations/deploy/deployment.ts";
+import { writeFiles } from "../../operations/deploy/files.ts";
+import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
+import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
+import type { Membership } from "../../operations/deploy/membership.ts";
+import type { Step } from "../../operations/deploy/planTypes.ts";
+import { readChain } from "../../operations/deploy/readChain.ts";
+import { sendSteps } from "../../operations/deploy/sendSteps.ts";
+import type { TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
+import { splitStepsBySender } from "../../operations/deploy/votes.ts";
+import type { ChainPlan } from "./chainPlan.ts";
+
+export type Outcome = {
+  /** The steps that another account has to send. */
+  readonly left: readonly Step[];
+  /** Whether the CVMs can rely on the contract now. */
+  readonly isDone: boolean;
+  readonly membership: Membership;
+};
+
+/** A run has stopped half way, and the same command goes on from there. */
+export class InterruptedRunError extends Error {
+  override readonly name = "InterruptedRunError";
+  readonly code = "deploy.interrupted";
+
+  constructor(reason: string, cause: unknown) {
+    super(`${reason}; run the same command to go on; it creates and pays for nothing twice`, {
+      cause,
+    });
+  }
+}
+
+/**
+ * The caller holds the lock of the folder, and has checked that the plan has no refusals.
+ *
+ * @returns "plan-again" if the timelock has executed its operation. That may allow further steps, such as lending a token
+ * that it has minted.
+ */
+export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome | "plan-again"> {
+  const { options, deployment, desiredState, steps, signer, operation, owner } = plan;
+  const { dir } = options;
+  const { contract } = deployment;
+  // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
+  await writeDeployment(dir, deployment);
+  await writeFiles(dir, deployment, plan.appCompose, plan.previousDeployment);
+  const app = toApp(deployment, contract, desiredState.composeHashes);
+  // The blocks of a development chain become final only if somebody mines more.
+  const waitsForFinality =
+    options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
+  const viewBefore = waitsForFinality ? await readKmsView(rpc, app, "latest") : null;
+  const { governanceSteps, otherSteps } = splitStepsBySender(plan.voter, steps);
+  // With a provider, the user has seen one plan for the whole run, whose steps have no numbers.
+  const numbered = options.hosting === undefined ? steps : [];
+  const left = [
+    ...(await sendSteps(rpc, otherSteps, { signer, log: printLine, plan: numbered })),
+    ...governanceSteps,
+  ];
+  const isDeployed = plan.isDeployed || signer !== null;
+  // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show
+  // it.
+  if (isDeployed) await writeDeployment(dir, { ...deployment, creation: undefined });
+  if (operation?.state === "ready" && left.length === 0) return "plan-again";
+  try {
+    const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
+    const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
+    return { left, isDone: isDone(left, operation, owner) && isFinal, membership };
+  } catch (error) {
+    const mined = `${steps.length - left.length} transactions for ${contract} were mined`;
+    throw new InterruptedRunError(`${mined} before this error: ${describeError(error)}`, error);
+  }
+}
+
+/** A timelock that has yet to accept the contract holds nothing up, because the present owner can still act. */
+function isDone(
+  remaining: readonly Step[],
+  operation: TimelockOperation | null,
+  owner: Address,
+): boolean {
+  if (operation === null || operation.state === "ready") return remaining.length === 0;
+  return operation.address !== owner && remaining.every(({ to }) => to === operation.address);
+}
+
+/**
+ * Waits until this run's changes are final. It also waits for earlier changes, unless the endpoint shows that they are
+ * final already.
+ */
+async function waitUntilFinal(
+  rpc: Endpoint,
+  app: App,
+  viewBefore: string | null,
+): Promise<boolean> {
+  const view = await readKmsView(rpc, app, "latest");
+  if (view === viewBefore) {
+    const finalizedView = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
+      printLine(
+        `${rpc.name} cannot report whether earlier changes are final: ${describeError(error)}`,
+      );
+    });
+    if (finalizedView === view) return true;
+  }
+  printLine(
+    "All transactions are sent. Waiting for finality, before which the KMS gives no keys. It is safe to press Ctrl-C.",
+  );
+  const problem = await awaitFinality(rpc, app, { log: printLine });
+  if (problem !== null) printError(`error: ${problem}; run \`doctor --wait\` to keep waiting`);
+  return problem === null;
+}
