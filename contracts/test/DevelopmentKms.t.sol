@@ -10,7 +10,7 @@ contract DevelopmentKmsTest is ClusterTest {
     bytes32 private constant COMPOSE_HASH = keccak256("app-compose.json");
     bytes32 private constant OS_IMAGE = keccak256("image");
 
-    DevelopmentKms private immutable KMS = new DevelopmentKms(hex"02");
+    DevelopmentKms private immutable KMS = new DevelopmentKms(hex"02", hex"30");
     IAppAuth.AppBootInfo private _boot;
 
     function test_anAppBootsOnceEachOfTheTwoAllowsIt() public {

@@ -8,6 +8,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as ContractAddress from "ox/ContractAddress";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { developmentKms } from "../../simulator/src/keys/kms.ts";
+import { p256Spki } from "../../simulator/src/keys/p256.ts";
 import { compressedPublicKey } from "../../simulator/src/keys/secp256k1.ts";
 import { developmentKmsAbi, developmentKmsBytecode } from "./developmentKms.ts";
 import { openOutbox } from "./outbox.ts";
@@ -22,6 +23,11 @@ export function developmentRootKey(epoch: number): `0x${string}` {
   return `0x${bytesToHex(compressedPublicKey(developmentKms(seed, epoch).rootKey))}`;
 }
 
+/** The public key of the simulator's KMS CA in an epoch. */
+export function developmentCaKey(epoch: number): `0x${string}` {
+  return `0x${bytesToHex(p256Spki(developmentKms(seed, epoch).authorityKey))}`;
+}
+
 /** @returns the contract's address, in lower case */
 export async function deployDevelopmentKms(
   rpc: Endpoint,
@@ -30,7 +36,7 @@ export async function deployDevelopmentKms(
   const outbox = await openOutbox(rpc);
   const data = AbiConstructor.encode(AbiConstructor.fromAbi(developmentKmsAbi), {
     bytecode: developmentKmsBytecode,
-    args: [developmentRootKey(0)],
+    args: [developmentRootKey(0), developmentCaKey(0)],
   });
   const nonce = BigInt(await outbox.send("deploy the KMS contract", { data }));
   const address = ContractAddress.fromCreate({ from: outbox.from, nonce });

@@ -4,7 +4,11 @@ import { promisify } from "node:util";
 import * as AbiFunction from "ox/AbiFunction";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { developmentKmsAbi } from "../../scripts/contracts/developmentKms.ts";
-import { deployDevelopmentKms, developmentRootKey } from "../../scripts/contracts/kms.ts";
+import {
+  deployDevelopmentKms,
+  developmentCaKey,
+  developmentRootKey,
+} from "../../scripts/contracts/kms.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import type { Identity } from "../../simulator/src/simulator.ts";
 import type { Anvil } from "./anvil.ts";
@@ -40,7 +44,13 @@ export async function deployKms(anvil: Anvil): Promise<Kms> {
   return {
     address,
     announceRoot: (epoch) =>
-      send(AbiFunction.encodeData(abi, "registerRootEpoch", ["0x", developmentRootKey(epoch), ""])),
+      send(
+        AbiFunction.encodeData(abi, "registerRootEpoch", [
+          developmentCaKey(epoch),
+          developmentRootKey(epoch),
+          "",
+        ]),
+      ),
     async activateRoot(epoch, osImages) {
       await send(
         AbiFunction.encodeData(abi, "activateRootEpoch", [BigInt(epoch), `0x${"00".repeat(32)}`]),

@@ -22,18 +22,22 @@ contract DevelopmentKms is IAppAuth {
     mapping(uint256 epoch => mapping(bytes32 osImageHash => bool allowed)) public
         allowedOsImagesAtEpoch;
     bytes[] private _rootKeys;
+    bytes[] private _caKeys;
     uint256 private _epoch;
 
-    constructor(bytes memory rootKey) {
+    constructor(bytes memory rootKey, bytes memory caKey) {
         kmsInfo.k256Pubkey = rootKey;
+        kmsInfo.caPubkey = caKey;
         _rootKeys.push(rootKey);
+        _caKeys.push(caKey);
     }
 
     /// @notice Announces the next root. It is not used until it is activated.
-    function registerRootEpoch(bytes calldata, bytes calldata k256Pubkey, string calldata)
+    function registerRootEpoch(bytes calldata caPubkey, bytes calldata k256Pubkey, string calldata)
         external
     {
         _rootKeys.push(k256Pubkey);
+        _caKeys.push(caPubkey);
     }
 
     function activateRootEpoch(uint256 epoch, bytes32) external {
@@ -41,6 +45,7 @@ contract DevelopmentKms is IAppAuth {
 
         _epoch = epoch;
         kmsInfo.k256Pubkey = _rootKeys[epoch];
+        kmsInfo.caPubkey = _caKeys[epoch];
     }
 
     function rootEpochCount() external view returns (uint256) {

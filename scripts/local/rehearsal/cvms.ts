@@ -5,7 +5,7 @@ import { describeError } from "../../lib/failure.ts";
 import { createNodeContainer } from "./container.ts";
 import { decryptEnvironment } from "./environmentKey.ts";
 import type { Gateway } from "./gateway.ts";
-import type { Boot } from "./kms.ts";
+import { type Boot, readRootEpoch } from "./kms.ts";
 import { createMachine } from "./machine.ts";
 import type { Processes } from "./processes.ts";
 
@@ -36,6 +36,8 @@ export type SimulatedCvm = CvmSettings & {
 
 export type Cvms = {
   readonly all: readonly SimulatedCvm[];
+  /** How often the KMS has replaced its root. */
+  readRootEpoch(): Promise<number>;
   /** The new CVM is stopped. @throws Error if there is no room */
   create(settings: CvmSettings): Promise<SimulatedCvm>;
   /** Stops the CVM, and removes it from `all`, as if it had been deleted. */
@@ -55,6 +57,7 @@ export function createCvms(options: CvmsOptions): Cvms {
   let count = 0;
   return {
     all,
+    readRootEpoch: () => readRootEpoch(options),
     async create(settings) {
       if (count === nodeCountMax) throw new Error(`a rehearsal has room for ${nodeCountMax} CVMs`);
       count += 1;

@@ -4,8 +4,10 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createFakeImage } from "../../../simulator/src/measurement/osImage.ts";
 import { deriveDevice } from "../../../simulator/src/pki/device.ts";
 import { developmentKmsAbi } from "../../contracts/developmentKms.ts";
+import { developmentCaKey } from "../../contracts/kms.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { computeComposeHash } from "../../operations/release/composeHash.ts";
+import { kmsReader } from "../../operations/deploy/kms.ts";
+import { computeComposeHash, parseAppCompose } from "../../operations/release/composeHash.ts";
 
 const rpcTimeoutMs = 30_000;
 
@@ -54,4 +56,18 @@ export async function findKmsRefusal(
     blockTag,
   });
   return isAllowed ? null : reason;
+}
+
+/** The simulated KMS serves the root that its contract names. */
+export async function readRootEpoch({ rpc, kms }: Pick<Boot, "rpc" | "kms">): Promise<number> {
+  const { current } = await kmsReader(createRpcEndpoint(rpc, 0, rpcTimeoutMs), kms).epochs();
+  return Number(current);
+}
+
+/** A guest refuses the keys of any other KMS than the one that its file pins. @throws Error */
+export function requireKeyProvider(appCompose: string, rootEpoch: number): void {
+  const { key_provider_id: pinned = "" } = parseAppCompose(Buffer.from(appCompose));
+  const actual = developmentCaKey(rootEpoch).slice(2);
+  if (pinned === "" || pinned === actual) return;
+  throw new Error(`the KMS has the CA key ${actual}, but key_provider_id is ${pinned}`);
 }

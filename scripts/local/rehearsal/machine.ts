@@ -13,7 +13,7 @@ import { fetchWallet } from "../../operations/deploy/wallets.ts";
 import { areAgentsListening } from "../agents.ts";
 import { checkHealth, replacedExitCode } from "../node.ts";
 import type { Container } from "./container.ts";
-import { type Boot, findKmsRefusal } from "./kms.ts";
+import { type Boot, findKmsRefusal, readRootEpoch, requireKeyProvider } from "./kms.ts";
 import { localhostNamesModule } from "./localhostNames.ts";
 import type { Exit, Processes } from "./processes.ts";
 
@@ -71,11 +71,14 @@ export async function createMachine(
   ): Promise<string> {
     const refusal = await findKmsRefusal({ ...options, osImageHash }, appCompose);
     if (refusal !== null) throw new Error(`the KMS gives ${name} no keys: ${refusal}`);
+    const rootEpoch = await readRootEpoch(options);
+    requireKeyProvider(appCompose, rootEpoch);
     const file = join(disk, "app-compose.json");
     await writeFile(file, appCompose);
     await processes.start(agent, [
       ...[simulatorMain, "--socket-dir", scratch, "--instance", name, "--device", device],
       ...["--app-id", contract, "--app-compose", file, "--os-image-hash", osImageHash.slice(2)],
+      ...["--root-epoch", `${rootEpoch}`],
     ]);
     const agents = { socketDir: scratch, nodes: [name], pccsPort: null };
     await processes.waitFor(agent, async () =>

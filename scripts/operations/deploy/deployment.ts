@@ -10,7 +10,7 @@ import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { furtherServicesSchema } from "../release/furtherServices.ts";
-import { providerFormSchema } from "../release/providerFile.ts";
+import { kmsCaKeySchema, providerFormSchema } from "../release/providerFile.ts";
 
 export const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);
 const bytes32 = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{64}$/)]);
@@ -37,7 +37,15 @@ const hosting = z.strictObject({
       requestedMs: z.number().optional(),
     }),
   ),
-  /** Absent if the provider boots the release's file byte for byte. */
+  /** Present if the CVMs get the file in Phala Cloud's form, which pins the KMS's CA key. */
+  pin: z
+    .strictObject({
+      kmsCaKey: kmsCaKeySchema,
+      /** The hashes of the earlier files, which have another CA key or none. */
+      retiredHashes: z.array(bytes32),
+    })
+    .optional(),
+  /** Absent if the provider boots the file that it is sent byte for byte. */
   form: providerFormSchema.optional(),
   /** The KMS root that several endpoints, or the operator, have confirmed. */
   kmsRoot: address,

@@ -11,7 +11,13 @@ import { readEnvironmentText } from "../../../node/src/lib/textFile.ts";
 import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
 import { renderReleaseAppCompose } from "../release/machine.ts";
 import { toProviderFile } from "../release/providerFile.ts";
-import { type Address, type Bytes32, type Deployment, fileNames } from "./deployment.ts";
+import {
+  type Address,
+  type Bytes32,
+  type Deployment,
+  fileNames,
+  type Hosting,
+} from "./deployment.ts";
 import { hostFiles } from "./hosts.ts";
 
 export type AppCompose = { readonly text: string; readonly hash: Bytes32 };
@@ -21,15 +27,31 @@ type Deployed = Deployment & { readonly contract: Address };
  * @param record the path of the file that lists the releases.
  * @throws RecordError, UsageError
  */
-export async function buildAppCompose(
-  record: string,
-  { release, values, contract, furtherServices, gateway, publicLogs, hosting }: Deployed,
-): Promise<AppCompose> {
-  const allValues = { ...values, CONTRACT_ADDRESS: contract };
-  const source = { record, release, gateway: gateway !== null, publicLogs };
-  const rendered = await renderReleaseAppCompose(source, allValues, furtherServices);
+export async function buildAppCompose(record: string, deployment: Deployed): Promise<AppCompose> {
+  const { hosting } = deployment;
+  const rendered = await buildSentFile(record, deployment, hosting?.pin);
   const text = hosting?.form === undefined ? rendered : toProviderFile(rendered, hosting.form);
   return { text, hash: `0x${computeComposeHash(Buffer.from(text))}` };
+}
+
+/** The file that a provider is asked to boot. @throws RecordError, UsageError */
+export function buildSentFile(
+  record: string,
+  { release, values, contract, furtherServices, gateway, publicLogs }: Deployed,
+  pin: Hosting["pin"],
+): Promise<string> {
+  const source = {
+    record,
+    release,
+    gateway: gateway !== null,
+    publicLogs,
+    kmsCaKey: pin?.kmsCaKey,
+  };
+  return renderReleaseAppCompose(
+    source,
+    { ...values, CONTRACT_ADDRESS: contract },
+    furtherServices,
+  );
 }
 
 /** @param before the deployment for which the folder's files were last written; null if there was none */

@@ -11,6 +11,7 @@ import * as Address from "ox/Address";
 import * as PublicKey from "ox/PublicKey";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, lacksFunction } from "../../lib/viem.ts";
+import { kmsCaKeySchema } from "../release/providerFile.ts";
 import type { Address as AddressText, Bytes32 } from "./deployment.ts";
 import type { BlockTag } from "./membership.ts";
 
@@ -30,6 +31,11 @@ export type KmsReader = {
    * @throws Error if the contract does not publish such a key
    */
   root(): Promise<AddressText>;
+  /**
+   * The key of the root's CA, as `key_provider_id` has it. Each epoch has its own.
+   * @throws Error if the contract does not publish such a key
+   */
+  caKey(): Promise<string>;
   isRegistered(app: AddressText): Promise<boolean>;
   /** Whether the image may boot in the current epoch. */
   allowsOsImage(osImageHash: Bytes32): Promise<boolean>;
@@ -66,6 +72,13 @@ export function kmsReader(
     async root() {
       const [key] = await readContract({ ...contract, functionName: "kmsInfo" }).catch(refuse);
       return rootKeyToAddress(key);
+    },
+    async caKey() {
+      const [, key] = await readContract({ ...contract, functionName: "kmsInfo" }).catch(refuse);
+      if (kmsCaKeySchema.safeParse(key.slice(2)).success) return key.slice(2);
+      throw new Error(
+        `the KMS contract's kmsInfo names no CA key: expected a P-256 key of 91 bytes, found ${key === "0x" ? "none" : key}`,
+      );
     },
     isRegistered: (app) =>
       readContract({ ...contract, functionName: "registeredApps", args: [app] }).catch(refuse),

@@ -8,10 +8,19 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md and `PortPolicy` in dstack-types
  */
+import { z } from "zod";
 import type { Config } from "../../../node/src/config/config.ts";
 import { createNetworkMatcher } from "../../../node/src/runtime/network/addresses.ts";
 
 type Values = Readonly<Record<string, string>>;
+
+/** `pp` asks for PROXY headers. With `restrict_mode`, the gateway forwards only the listed ports. */
+export const portPolicySchema = z.strictObject({
+  ports: z.array(z.strictObject({ port: z.int(), pp: z.boolean() })),
+  restrict_mode: z.boolean(),
+});
+
+export type PortPolicy = z.infer<typeof portPolicySchema>;
 
 /** The compose file mounts its directory at the same path, so that the guest agent can read it. */
 const healthFile = "/run/health/status";
@@ -33,6 +42,26 @@ export function buildGatewaySettings(values: Values): Readonly<Record<string, un
     ...(proxies === "" ? {} : { port_policy: { ports, restrict_mode: false } }),
     ...(file === "" ? {} : { manifest_version: "3", requirements }),
   };
+}
+
+/**
+ * Whether a policy forwards the node's ports, and adds PROXY headers to the same ports as the release. A release closes
+ * no port, so such a policy exposes nothing more.
+ */
+export function isCompatiblePortPolicy(measured: unknown, release: unknown): boolean {
+  const policy = portPolicySchema.safeParse(measured).data;
+  if (policy === undefined) return false;
+  const listProxied = ({ ports = [] }: Partial<PortPolicy> = {}) =>
+    ports
+      .flatMap(({ port, pp }) => (pp ? port : []))
+      .toSorted()
+      .join();
+  const listed = new Set(policy.ports.map(({ port }) => port));
+  return (
+    listed.size === policy.ports.length &&
+    (!policy.restrict_mode || proxiedPorts.every((port) => listed.has(port))) &&
+    listProxied(policy) === listProxied(portPolicySchema.safeParse(release).data)
+  );
 }
 
 /** Uncomments the mount of the health file's directory, if the values name that file. */

@@ -29,6 +29,7 @@ import {
   machineService,
   memberVolume,
 } from "./furtherServices.ts";
+import { toPhalaFile } from "./phalaFile.ts";
 import {
   isCoreVersion,
   type Release,
@@ -60,6 +61,8 @@ export type AppComposeSource = {
   readonly gateway?: boolean;
   /** Whether anyone may read the containers' logs. By default, the release's template decides. */
   readonly publicLogs?: boolean | undefined;
+  /** With the KMS's CA key, the file has Phala Cloud's form. */
+  readonly kmsCaKey?: string | undefined;
 };
 
 /**
@@ -74,7 +77,7 @@ export async function renderReleaseAppCompose(
   values: ClusterValues,
   furtherServices: FurtherServices | undefined,
 ): Promise<string> {
-  const { record, release, gateway = true, publicLogs } = source;
+  const { record, release, gateway = true, publicLogs, kmsCaKey } = source;
   await checkRecipients(values);
   const coreProblem = isCoreVersion(release) ? findCoreProblem(values) : null;
   if (coreProblem !== null) throw new UsageError(`with release ${release}, ${coreProblem}`);
@@ -84,8 +87,10 @@ export async function renderReleaseAppCompose(
     publicLogs === undefined ? {} : { public_logs: publicLogs },
   );
   const { docker_compose_file: nodeFile } = parseAppCompose(template);
-  if (!hasMeasuredService(String(nodeFile))) return text;
-  return withSettings(withComposeFile(text, withHashedServiceNames), { gateway_enabled: gateway });
+  const file = hasMeasuredService(String(nodeFile))
+    ? withSettings(withComposeFile(text, withHashedServiceNames), { gateway_enabled: gateway })
+    : text;
+  return kmsCaKey === undefined ? file : toPhalaFile(file, kmsCaKey);
 }
 
 /** Only the age library verifies a recipient's checksum, and no node would start with a wrong one. @throws UsageError */

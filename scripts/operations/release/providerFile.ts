@@ -5,8 +5,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
+import { isCompatiblePortPolicy } from "./gatewaySettings.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
+
+/** A KMS's CA key as `key_provider_id` has it: the DER encoding of a P-256 public key, in hex without 0x. */
+export const kmsCaKeySchema = z
+  .string()
+  .regex(/^3059301306072a8648ce3d020106082a8648ce3d03010703420004[0-9a-f]{128}$/);
 
 /**
  * The values that a provider may give these fields; null stands for leaving one out. All are dstack's defaults, labels,
@@ -20,6 +26,8 @@ const harmlessValues: Readonly<Record<string, readonly unknown[]>> = {
   key_provider_id: [null],
   storage_fs: ["zfs"],
   pre_launch_script: [""],
+  init_script: [[]],
+  manifest_version: ["3"],
 };
 
 /** How a provider writes the release's file. Both layouts sort the keys, and have no space after a colon. */
@@ -42,10 +50,21 @@ export function findChangedFields(measured: Fields, release: Fields): readonly s
   const names = new Set([...Object.keys(measured), ...Object.keys(release)]);
   const read = (fields: Fields, name: string) =>
     Object.hasOwn(fields, name) ? fields[name] : null;
-  return [...names].filter((name) => {
-    const value = read(measured, name);
-    return !isDeepStrictEqual(value, read(release, name)) && !isHarmless(name, value);
-  });
+  return [...names].filter((name) => !isAccepted(name, read(measured, name), read(release, name)));
+}
+
+function isAccepted(name: string, value: unknown, expected: unknown): boolean {
+  if (isDeepStrictEqual(value, expected)) return true;
+  if (name === "port_policy") return isCompatiblePortPolicy(value, expected);
+  if (name !== "key_provider_id") return isHarmless(name, value);
+  // A file without a CA key accepts every KMS, so adding one only restricts it. Nobody may replace or remove one.
+  const isPinned = expected !== "" && expected !== null;
+  return !isPinned && (value === null || kmsCaKeySchema.safeParse(value).success);
+}
+
+/** @returns the CA key of the only KMS from which the guest takes keys; null if the file pins none */
+export function readKmsCaKey({ key_provider_id: id }: Fields): string | null {
+  return kmsCaKeySchema.safeParse(id).data ?? null;
 }
 
 function isHarmless(name: string, value: unknown): boolean {
@@ -60,11 +79,16 @@ function isHarmless(name: string, value: unknown): boolean {
  * @returns null if the provider's file differs from `appCompose` in a way that matters
  */
 export function findProviderForm(appCompose: string, hash: string): ProviderForm | null {
+  const sent = parseAppCompose(Buffer.from(appCompose));
+  const isChange = (name: string, value: unknown) =>
+    !isDeepStrictEqual(value, sent[name]) && isAccepted(name, value, sent[name] ?? null);
   const combinations = Object.entries(harmlessValues).reduce<readonly Fields[]>(
     (earlier, [name, values]) =>
       earlier.flatMap((changes) => [
         changes,
-        ...values.map((value) => ({ ...changes, [name]: value })),
+        ...values
+          .filter((value) => isChange(name, value))
+          .map((value) => ({ ...changes, [name]: value })),
       ]),
     [{}],
   );
