@@ -24,6 +24,7 @@ import { formatOperation } from "../../operations/deploy/timelockSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
+import { describeRetired } from "../../operations/provision/kmsPin.ts";
 import { isCrowded } from "../../operations/provision/placement.ts";
 import {
   awaitHealth,
@@ -82,6 +83,7 @@ export function provision(options: DeployOptions, environment = process.env): Pr
 function printPlan(plan: ProvisionPlan): void {
   printLine(formatProvisionPlan(plan));
   for (const warning of plan.chain.warnings) printError(`warning: ${warning}`);
+  if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
 }
 
 async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Promise<Result> {
@@ -225,14 +227,16 @@ function verify({
   options: { rpc, root, record },
   deployment,
   rollout,
+  retired,
 }: ProvisionPlan): Promise<Report> {
+  const hashes = new Set([rollout.composeHash, ...retired.map(({ cvm }) => cvm.composeHash)]);
   const { root: _, ...defaults } = localVerifyOptions();
   const options = {
     ...defaults,
     ...(root === undefined ? {} : { root }),
     target: deployment.contract,
     rpc: [rpc],
-    composeHash: [rollout.composeHash.slice(2)],
+    composeHash: [...hashes].map((hash) => hash.slice(2)),
     timeoutMs: verifyTimeoutMs,
   };
   return auditCluster(options, { record, kms: deployment.kms });

@@ -15,7 +15,7 @@ import {
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
-import { buildAppCompose } from "../../operations/deploy/files.ts";
+import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { readAllowlists } from "../../operations/deploy/membership.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
@@ -25,6 +25,7 @@ import {
   chooseRelease,
   type Defaults,
 } from "../../operations/provision/defaults.ts";
+import { chooseKmsPin, describeRetired } from "../../operations/provision/kmsPin.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { openPhala } from "../../operations/provision/phala.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
@@ -55,6 +56,8 @@ export type ProvisionPlan = {
   readonly cvmDescription: string | null;
   /** The members whose CVMs get another file or environment. */
   readonly outdated: readonly Member[];
+  /** The members whose CVMs can only be replaced. */
+  readonly retired: readonly Member[];
   /** Allowed compose hashes that no member will need. */
   readonly formerHashes: readonly Bytes32[];
 };
@@ -73,21 +76,36 @@ export async function planProvision(
   const { previous, draftOptions, source, placed, placements, deployment, isDeployed } = draft;
   const { provider, contract, members } = source;
   const { attempt } = mismatches;
-  const { hosting: recorded, ...unhosted } = deployment;
-  const { text: appCompose } = await buildAppCompose(given.record, unhosted);
+  const { hosting: recorded } = deployment;
+  const pin = (await attempt(() => chooseKmsPin(rpc, given, draft))) ?? recorded?.pin;
+  const retiredHashes = pin?.retiredHashes ?? [];
+  const appCompose = await buildSentFile(given.record, deployment, pin);
   for (const { member, machine } of placements)
     await attempt(() => buildEnvironment(source, member, machine.gateway));
   const findMembers = async (composeHash: Bytes32) =>
-    (await attempt(() => listMembers({ ...source, composeHash }, placed))) ?? [];
-  const existing = await findMembers((await buildAppCompose(given.record, deployment)).hash);
+    (await attempt(() => listMembers({ ...source, composeHash, retiredHashes }, placed))) ?? [];
+  const { hash: recordedHash } = await buildAppCompose(given.record, deployment);
+  const existing = await findMembers(recordedHash);
+  const retired = existing.filter(({ isRetired }) => isRetired);
+  if (retired.length > 0 && !previous?.composeHashes.includes(recordedHash))
+    mismatches.add([`the release and the values cannot change yet: ${describeRetired(retired)}`]);
+  const hasNewPin = pin?.kmsCaKey !== recorded?.pin?.kmsCaKey;
   const stale = existing.filter(({ hasOtherFile }) => hasOtherFile);
   const { form, devices } = await checkOffers(
-    { provider, contract, appCompose, placements, stale, recorded },
+    {
+      provider,
+      contract,
+      appCompose,
+      placements,
+      stale,
+      recorded: hasNewPin ? undefined : recorded,
+    },
     mismatches,
   );
   const hosting: Hosting = {
     provider: given.vmm === undefined ? "phala" : "vmm",
     members: addPlacements(placed, placements),
+    ...(pin === undefined ? {} : { pin }),
     ...(form === undefined ? {} : { form }),
     kmsRoot:
       (await attempt(() => readAppKmsRoot(rpc, given, draft))) ??
@@ -96,10 +114,12 @@ export async function planProvision(
   };
   const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
   if (placements.length + draftOptions.remove.length > 0 && mismatches.isEmpty())
-    await attempt(() => requireNoNewUpgrade(previous, composeHash));
+    await attempt(() => requireNoNewUpgrade(previous, hasNewPin ? recordedHash : composeHash));
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages: [] };
   const allowed = isDeployed ? (await readAllowlists(rpc, contract, query)).composeHashes : [];
-  const formerHashes = allowed.filter((hash) => hash !== composeHash);
+  const formerHashes = allowed.filter(
+    (hash) => hash !== composeHash && !retiredHashes.includes(hash),
+  );
   const placedImages = placements.map(({ image }) => image.hash);
   const options = {
     ...draftOptions,
@@ -120,13 +140,14 @@ export async function planProvision(
     options: { ...options, priceMax: chain.price, fund: chain.desiredState.funds },
     deployment,
     previous,
-    rollout: { ...source, appCompose, composeHash, owner, kmsRoot: hosting.kmsRoot },
+    rollout: { ...source, appCompose, composeHash, retiredHashes, owner, kmsRoot: hosting.kmsRoot },
     chain,
     newcomers: members.filter((name) => deployment.members[name] === null),
     secrets: draft.secrets,
     placements,
     cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
     outdated: (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated),
+    retired,
     formerHashes,
   };
 }

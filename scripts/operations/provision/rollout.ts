@@ -3,7 +3,7 @@
  * stopped goes on where it was.
  */
 import { printLine } from "../../lib/terminal.ts";
-import type { Address, Hosting } from "../deploy/deployment.ts";
+import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findChangedFields } from "../release/providerFile.ts";
 import {
@@ -26,6 +26,7 @@ export type Rollout = App &
     readonly machines: readonly Machine[];
     /** The gateway of a member whose CVM and machine name none. */
     readonly gateway: string;
+    readonly retiredHashes?: readonly Bytes32[];
   };
 
 type Placed = Hosting["members"];
@@ -41,6 +42,8 @@ export type Member = {
   readonly variables: Readonly<Record<string, string>>;
   /** null until its CVM has booted. */
   readonly url: string | null;
+  /** Whether its CVM can only be replaced, and must not restart: see kmsPin.ts. */
+  readonly isRetired: boolean;
   readonly hasOtherFile: boolean;
   /** Whether its CVM lacks the present file or environment. */
   readonly isOutdated: boolean;
@@ -69,12 +72,13 @@ export async function listMembers(
       const variables = await buildEnvironment(rollout, name, gateway);
       const url =
         cvm.instanceId === null ? null : buildMemberUrl(variables, contract, cvm.instanceId);
-      const hasOtherFile = cvm.composeHash !== composeHash;
+      const isRetired = rollout.retiredHashes?.includes(cvm.composeHash) ?? false;
+      const hasOtherFile = !isRetired && cvm.composeHash !== composeHash;
       const record = readBootRecord(rollout, name, variables);
       const isUnchanged =
         record?.replaces != null && record.replaces === (await fetchMemberState(url)).bootKey;
-      const isOutdated = hasOtherFile || record === null || isUnchanged;
-      return { name, cvm, variables, url, hasOtherFile, isOutdated };
+      const isOutdated = !isRetired && (hasOtherFile || record === null || isUnchanged);
+      return { name, cvm, variables, url, isRetired, hasOtherFile, isOutdated };
     }),
   );
 }
