@@ -119,7 +119,11 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
-    later: [...planned.later, ...formatOperation(routed.operation)],
+    later: [
+      ...planned.later,
+      ...formatImageMove(options, deployment),
+      ...formatOperation(routed.operation),
+    ],
     warnings: [
       ...findForgottenProvider(options, deployment),
       ...findSecrets(deployment.values),
@@ -127,6 +131,17 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
       ...(fundsWallets || !isDeployed ? fundWarnings : []),
     ],
   };
+}
+
+/** Without a provider, the operator restarts the CVMs. */
+function formatImageMove(
+  { hosting, prune }: DeployOptions,
+  { formerOsImages, osImages }: Deployment,
+): readonly string[] {
+  if (hosting !== undefined || prune || formerOsImages === undefined) return [];
+  return [
+    `Give each CVM the OS image ${osImages.at(-1)}, one at a time. Then run this again with --prune.`,
+  ];
 }
 
 /** This is not refused, because only a rollout by hand can restart members while another one is lost. */

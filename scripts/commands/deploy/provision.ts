@@ -29,7 +29,9 @@ import { isCrowded } from "../../operations/provision/placement.ts";
 import {
   awaitHealth,
   awaitWallet,
+  changeImage,
   createCvm,
+  listMembers,
   updateMember,
   updateMembers,
 } from "../../operations/provision/rollout.ts";
@@ -67,7 +69,12 @@ export function provision(options: DeployOptions, environment = process.env): Pr
     });
     const document = provisionPlanToJson(plan);
     if (options.dryRun) return { exitCode: exitCodes.success, document };
-    const actions = [...listTransactions(plan), ...plan.placements, ...plan.outdated];
+    const actions = [
+      ...listTransactions(plan),
+      ...plan.placements,
+      ...plan.outdated,
+      ...plan.imageChanges,
+    ];
     if (actions.length > 0 && !options.yes && !(await confirm("Go on?"))) {
       return { exitCode: exitCodes.failure, document, text: "Nothing was done." };
     }
@@ -87,7 +94,7 @@ function printPlan(plan: ProvisionPlan): void {
 }
 
 async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Promise<Result> {
-  const { rollout, placements, outdated, formerHashes } = plan;
+  const { rollout, placements, outdated, formerHashes, formerImages } = plan;
   const { dir } = plan.options;
   let { hosting } = plan.options;
   const save = async (change: Partial<Hosting>) => {
@@ -105,9 +112,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
 
   const newNames = plan.newcomers;
   if (newNames.length > 0) printLine("\nCVMs");
-  // These are no members yet, so the cluster does not notice their restarts.
-  for (const member of outdated)
-    if (newNames.includes(member.name)) await updateMember(rollout, hosting.members, member);
+  await updateNewcomers(plan);
   for (const placement of placements)
     await createCvm(rollout, hosting.members, placement, (members) => save({ members }));
   const newcomers = [];
@@ -124,13 +129,14 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
         : {}),
     });
   }
-  if (outdated.some(({ name }) => !newNames.includes(name))) {
+  const imageChanges = new Map([...plan.imageChanges].filter(([name]) => !newNames.includes(name)));
+  if (imageChanges.size > 0 || outdated.some(({ name }) => !newNames.includes(name))) {
     printLine("\nUpgrade");
     await awaitRemovals(rpc, plan);
-    await updateMembers(rollout, hosting.members);
+    await updateMembers(rollout, hosting.members, imageChanges);
   }
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
-  if (formerHashes.length > 0 || plan.options.prune) {
+  if (formerHashes.length + formerImages.length > 0 || plan.options.prune) {
     const pruning = { ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true };
     waitLines = await send(rpc, pruning);
   }
@@ -160,6 +166,21 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     document: verified,
     text: ["", formatClosing(plan, unused, password !== null), ...waitLines].join("\n"),
   };
+}
+
+/** These are not members yet, so the cluster does not notice their restarts. */
+async function updateNewcomers({
+  rollout,
+  options,
+  newcomers,
+  imageChanges,
+}: ProvisionPlan): Promise<void> {
+  const placed = options.hosting.members;
+  for (const member of await listMembers({ ...rollout, members: newcomers }, placed)) {
+    const image = imageChanges.get(member.name);
+    if (image !== undefined) await changeImage(rollout, placed, member, image);
+    if (member.isOutdated) await updateMember(rollout, placed, member);
+  }
 }
 
 /** A member that is being removed still counts for the quorum, so no other one may restart until it is gone. */

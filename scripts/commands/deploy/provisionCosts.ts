@@ -51,5 +51,6 @@ function listLaterListings(plan: ProvisionPlan): readonly FutureStep[] {
       ? [...pins, "then allow no other devices"]
       : []),
     ...formerHashes.map((hash) => `at the end, no longer allow the compose hash ${hash}`),
+    ...plan.formerImages.map((hash) => `at the end, no longer allow the OS image ${hash}`),
   ].map((what) => ({ what, value: 0n, gas: gasLimits.listing + timelockGas }));
 }

@@ -19,17 +19,19 @@ import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { readAllowlists } from "../../operations/deploy/membership.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
 import {
   chooseDefaults,
   chooseRelease,
   type Defaults,
 } from "../../operations/provision/defaults.ts";
+import { chooseImageChange } from "../../operations/provision/imageChanges.ts";
 import { chooseKmsPin, describeRetired } from "../../operations/provision/kmsPin.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { openPhala } from "../../operations/provision/phala.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
-import type { Placement } from "../../operations/provision/provider.ts";
+import type { Image, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import { openVmm } from "../../operations/provision/vmm.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
@@ -58,6 +60,10 @@ export type ProvisionPlan = {
   readonly outdated: readonly Member[];
   /** The members whose CVMs can only be replaced. */
   readonly retired: readonly Member[];
+  /** By their names, the members whose CVMs get another OS image. */
+  readonly imageChanges: ReadonlyMap<string, Image>;
+  /** Allowed OS images that no member will need. */
+  readonly formerImages: readonly Bytes32[];
   /** Allowed compose hashes that no member will need. */
   readonly formerHashes: readonly Bytes32[];
 };
@@ -73,7 +79,7 @@ export async function planProvision(
   mismatches: Mismatches,
 ): Promise<ProvisionPlan> {
   const draft = await draftPlan(rpc, given, environment, mismatches);
-  const { previous, draftOptions, source, placed, placements, deployment, isDeployed } = draft;
+  const { previous, draftOptions, source, placed, placements, deployment } = draft;
   const { provider, contract, members } = source;
   const { attempt } = mismatches;
   const { hosting: recorded } = deployment;
@@ -115,11 +121,10 @@ export async function planProvision(
   const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
   if (placements.length + draftOptions.remove.length > 0 && mismatches.isEmpty())
     await attempt(() => requireNoNewUpgrade(previous, hasNewPin ? recordedHash : composeHash));
-  const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages: [] };
-  const allowed = isDeployed ? (await readAllowlists(rpc, contract, query)).composeHashes : [];
-  const formerHashes = allowed.filter(
-    (hash) => hash !== composeHash && !retiredHashes.includes(hash),
-  );
+  const { formerHashes, formerImages } = await readFormerEntries(rpc, draft, [
+    composeHash,
+    ...retiredHashes,
+  ]);
   const placedImages = placements.map(({ image }) => image.hash);
   const options = {
     ...draftOptions,
@@ -130,7 +135,7 @@ export async function planProvision(
   const chain = await planChain(rpc, {
     ...options,
     // A former hash cannot be removed until its members are upgraded.
-    prune: given.prune && formerHashes.length === 0,
+    prune: given.prune && formerHashes.length + formerImages.length === 0,
     // Otherwise a lack of machines would also be reported as a lack of devices.
     ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
   });
@@ -148,8 +153,47 @@ export async function planProvision(
     cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
     outdated: (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated),
     retired,
+    imageChanges: await planImageChanges(rpc, draft, existing, mismatches),
     formerHashes,
+    formerImages,
   };
+}
+
+type Draft = Awaited<ReturnType<typeof draftPlan>>;
+
+async function readFormerEntries(
+  rpc: Endpoint,
+  { previous, deployment, isDeployed }: Draft,
+  neededHashes: readonly Bytes32[],
+): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages">> {
+  if (!isDeployed) return { formerHashes: [], formerImages: [] };
+  const { contract, formerOsImages: osImages = [] } = deployment;
+  const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };
+  const allowed = await readAllowlists(rpc, contract, query);
+  return {
+    formerHashes: allowed.composeHashes.filter((hash) => !neededHashes.includes(hash)),
+    formerImages: allowed.osImages.filter((hash) => osImages.includes(hash)),
+  };
+}
+
+async function planImageChanges(
+  rpc: Endpoint,
+  { deployment: { contract, osImages, formerOsImages }, source: { machines } }: Draft,
+  members: readonly Member[],
+  { attempt }: Mismatches,
+): Promise<ReadonlyMap<string, Image>> {
+  const changes = new Map<string, Image>();
+  if (formerOsImages === undefined || members.length === 0) return changes;
+  const issuers = await readAllowedIssuers(rpc, contract);
+  for (const member of members.filter(({ isRetired }) => !isRetired)) {
+    const { measurements } =
+      member.url === null ? {} : await fetchAttestation({ endpoint: member.url }, issuers);
+    const running =
+      measurements === undefined || "unknown" in measurements ? null : measurements.osImageHash;
+    const image = await attempt(() => chooseImageChange(member, running, { osImages, machines }));
+    if (image !== null) changes.set(member.name, image);
+  }
+  return changes;
 }
 
 /** Chooses the members, their machines and the contract's address, on which the provider's offers depend. */

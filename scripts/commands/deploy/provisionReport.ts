@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
+import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
@@ -43,13 +44,13 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
         image.name,
       ]),
     ),
-    ...section(
-      "Restart these members one at a time. Whichever of them leads goes last:",
-      outdated.map(({ name, hasOtherFile }) => [
+    ...section("Restart these members one at a time. Whichever of them leads goes last:", [
+      ...[...plan.imageChanges].map(([name, image]) => [name, `with the OS image ${image.name}`]),
+      ...outdated.map(({ name, hasOtherFile }) => [
         name,
         hasOtherFile ? "with the new file" : "with its new environment",
       ]),
-    ),
+    ]),
     "Verify the cluster.",
   ];
   return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
@@ -70,8 +71,12 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
         ...placement,
         machine: machine.name,
       })),
-      restart: outdated.map(({ name }) => name),
+      restart: union(
+        [...plan.imageChanges.keys()],
+        outdated.map(({ name }) => name),
+      ),
       prune: formerHashes,
+      pruneOsImages: plan.formerImages,
     },
     warnings: chain.warnings,
   };
@@ -110,7 +115,7 @@ function formatRpc(rpc: string): string {
 function listChanges({
   options,
   previous,
-  deployment: { release, values },
+  deployment: { release, values, osImages, formerOsImages },
 }: ProvisionPlan): readonly string[] {
   if (previous === null) return [];
   const changed = Object.entries(values).filter(([name, value]) => previous.values[name] !== value);
@@ -119,6 +124,9 @@ function listChanges({
       ? []
       : [`Move from release ${previous.release} to ${release}.`]),
     ...changed.map(([name, value]) => `Set ${name}=${value}.`),
+    ...(osImages.length > previous.osImages.length && formerOsImages === undefined
+      ? ["Only new members get the new OS image. --move-to-os-image also moves the others."]
+      : []),
     ...options.remove.map((name) => `Remove the member ${name}, and take back its token.`),
   ];
 }

@@ -67,6 +67,9 @@ export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome 
   try {
     const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
+    const { formerOsImages, ...moved } = deployment;
+    if (isDeployed && formerOsImages?.every((hash) => !membership.osImages.includes(hash)))
+      await writeDeployment(dir, { ...moved, creation: undefined });
     return { left, isDone: isDone(left, operation, owner) && isFinal, membership };
   } catch (error) {
     const mined = `${steps.length - left.length} transactions for ${contract} were mined`;

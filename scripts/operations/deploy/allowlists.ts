@@ -37,13 +37,15 @@ export function applyToAllowlists(
   { deployment, composeHashes, prune }: DesiredState,
   before: Allowlists,
 ): Allowlists {
-  const { devices, osImages } = deployment;
+  const { devices, osImages, formerOsImages = [] } = deployment;
   return {
     composeHashes: union(prune ? [] : before.composeHashes, composeHashes),
     allowAnyDevice: devices === "any",
     devices: union(before.devices, devices === "any" ? [] : devices),
     restrictsOsImages: before.restrictsOsImages || osImages.length > 0,
-    osImages: union(before.osImages, osImages),
+    osImages: union(before.osImages, osImages).filter(
+      (hash) => !(prune && formerOsImages.includes(hash)),
+    ),
   };
 }
 
@@ -51,6 +53,7 @@ export function isNarrower(after: Allowlists, before: Allowlists): boolean {
   return (
     (before.allowAnyDevice && !after.allowAnyDevice) ||
     (after.restrictsOsImages && !before.restrictsOsImages) ||
+    before.osImages.some((hash) => !after.osImages.includes(hash)) ||
     before.composeHashes.some((hash) => !after.composeHashes.includes(hash))
   );
 }

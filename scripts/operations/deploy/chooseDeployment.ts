@@ -35,7 +35,7 @@ export function chooseDeployment(
     gateway: chooseGateway(previous, options),
     ...(publicLogs === undefined ? {} : { publicLogs }),
     devices: chooseDevices(previous?.devices ?? [], options),
-    osImages: union(previous?.osImages ?? [], options.osImage),
+    ...chooseOsImages(previous, options),
     composeHashes: union(previous?.composeHashes ?? [], options.composeHash),
     members: chooseMembers(
       previous?.members ?? {},
@@ -85,6 +85,16 @@ function chooseGateway(previous: Deployment | null, { gateway }: DeployOptions):
   return previous === null
     ? throwMissing("--gateway, the domain of the gateway in front of the CVMs, or --no-gateway")
     : previous.gateway;
+}
+
+function chooseOsImages(
+  previous: Deployment | null,
+  { osImage, moveToOsImage }: DeployOptions,
+): Pick<Deployment, "osImages" | "formerOsImages"> {
+  const { osImages: before = [], formerOsImages: formerBefore = [] } = previous ?? {};
+  const osImages = moveToOsImage === undefined ? union(before, osImage) : [moveToOsImage];
+  const formerOsImages = union(formerBefore, before).filter((hash) => !osImages.includes(hash));
+  return formerOsImages.length === 0 ? { osImages } : { osImages, formerOsImages };
 }
 
 function chooseDevices(

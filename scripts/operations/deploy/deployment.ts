@@ -73,6 +73,8 @@ const schema = z.strictObject({
   /** "any", or a list of devices. */
   devices: z.union([z.literal("any"), z.array(bytes32)]),
   osImages: z.array(bytes32),
+  /** The images that the members are leaving; absent once the contract allows none of them. */
+  formerOsImages: z.array(bytes32).optional(),
   /** All hashes that this deployment has added to the contract's allowlist. */
   composeHashes: z.array(bytes32),
   /** Wallets by the members' names; null: the node has not reported it yet. */

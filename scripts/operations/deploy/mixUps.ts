@@ -31,7 +31,12 @@ export function findMixUp(deployment: Deployment, options: DeployOptions): strin
     ...label("a compose hash", composeHashes),
   ];
   // The folder's lists cannot be shortened, so only a hash of this run is refused.
-  const newHashes: readonly unknown[] = [...device, ...osImage, ...composeHash];
+  const newHashes: readonly unknown[] = [
+    ...device,
+    ...osImage,
+    options.moveToOsImage,
+    ...composeHash,
+  ];
   return (
     findShared(contracts, contracts) ??
     findShared(accounts, contracts) ??

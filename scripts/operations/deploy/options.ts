@@ -36,6 +36,8 @@ export type DeployOptions = SignerOptions & {
   readonly anyDevice?: boolean;
   readonly despiteSilence: boolean;
   readonly osImage: readonly Bytes32[];
+  /** The image that takes the place of all others. */
+  readonly moveToOsImage?: Bytes32;
   readonly composeHash: readonly Bytes32[];
   /** The gateway's domain; false if there is no gateway in front of the CVMs. */
   readonly gateway?: string | false;

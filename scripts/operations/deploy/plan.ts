@@ -62,6 +62,7 @@ const functions = {
   addDevice: AbiFunction.fromAbi(membershipAbi, "addDevice"),
   setAllowAnyDevice: AbiFunction.fromAbi(membershipAbi, "setAllowAnyDevice"),
   addOsImageHash: AbiFunction.fromAbi(membershipAbi, "addOsImageHash"),
+  removeOsImageHash: AbiFunction.fromAbi(membershipAbi, "removeOsImageHash"),
   transferOwnership: AbiFunction.fromAbi(membershipAbi, "transferOwnership"),
 };
 
@@ -154,6 +155,14 @@ function allowlistSteps(desired: DesiredState, { membership }: ChainState): read
     ...osImages
       .filter(isMissingFrom(membership.osImages))
       .map(addEntryStep("addOsImageHash", "the OS image")),
+    // In a fixed order, so that `findScheduledPrunings` can find these calls in a timelock.
+    ...membership.osImages
+      .filter(isMissingFrom(applyToAllowlists(desired, membership).osImages))
+      .toSorted()
+      .map((hash) => {
+        const data = AbiFunction.encodeData(functions.removeOsImageHash, [hash]);
+        return step(`no longer allow the OS image ${hash}`, data);
+      }),
   ];
 }
 
@@ -235,7 +244,7 @@ function findProblems({ deployment }: DesiredState, chainState: ChainState): rea
   const { membership, osImagesRefused } = chainState;
   const problems = osImagesRefused
     .filter((hash) => membership.osImages.includes(hash))
-    .map(imageRefusal);
+    .map((hash) => `${imageRefusal(hash)}, given with --move-to-os-image`);
   if (membership.appId !== deployment.contract) {
     problems.push(
       `the contract accepts keys of the app ${membership.appId}: expected its own address`,

@@ -30,7 +30,7 @@ export async function readChain(
   const query = {
     composeHashes: union(deployment.composeHashes, composeHashes),
     devices: devices === "any" ? [] : devices,
-    osImages,
+    osImages: union(osImages, deployment.formerOsImages ?? []),
     wallets: union(wallets, deployment.lost),
   };
   const isImageAllowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));

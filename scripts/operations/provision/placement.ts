@@ -39,13 +39,23 @@ export function placeMembers(request: PlacementRequest): readonly Placement[] {
     used.filter((other) => other.name === name || (device !== null && other.device === device))
       .length;
   const countIn = ({ region }: Machine) => used.filter((other) => other.region === region).length;
+  // A member is mostly replaced because something is wrong with its machine.
+  const countLostOn = ({ name }: Machine) =>
+    Object.entries(placed).filter(
+      ([member, { machine }]) => machine === name && !members.includes(member),
+    ).length;
+  const hasCvms = used.length > 0;
   const placements = newcomers.map((member) => {
     const isPlanned = ({ name }: Machine) => Number(name === placed[member]?.machine);
     const [best] = options.toSorted(
       ({ machine: a }, { machine: b }) =>
-        isPlanned(b) - isPlanned(a) || countOn(a) - countOn(b) || countIn(a) - countIn(b),
+        isPlanned(b) - isPlanned(a) ||
+        countOn(a) - countOn(b) ||
+        countLostOn(a) - countLostOn(b) ||
+        countIn(a) - countIn(b),
     );
-    if (best === undefined) throw new UsageError(describeLackOfMachines(machines, osImages));
+    if (best === undefined)
+      throw new UsageError(describeLackOfMachines(machines, osImages, hasCvms));
     used.push(best.machine);
     return { member, ...best };
   });
@@ -63,7 +73,10 @@ export function isCrowded(count: number, memberCount: number): boolean {
 }
 
 /** A VMM does not report the hashes of its images. If a name leads to another image, the contract refuses the boot. */
-function chooseImage({ images }: Machine, osImages: readonly Bytes32[]): Image | null {
+export function chooseImage(
+  { images }: Pick<Machine, "images">,
+  osImages: readonly Bytes32[],
+): Image | null {
   for (const hash of listWanted(osImages).toReversed()) {
     const knownName = findProductionImageName(hash);
     const unhashed = images.filter((image) => image.hash === null);
@@ -79,16 +92,19 @@ function listWanted(osImages: readonly Bytes32[]): readonly Bytes32[] {
   return osImages.length > 0 ? osImages : productionImages.map(({ hash }) => hash);
 }
 
+/** @returns undefined if the newest is a known image, whose hash is another one */
 function findNewest(images: Machine["images"]): Machine["images"][number] | undefined {
-  return images
+  const newest = images
     .filter(({ name }) => /^dstack-[\d.]+$/.test(name))
     .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
     .at(-1);
+  return productionImages.some(({ name }) => name === newest?.name) ? undefined : newest;
 }
 
 function describeLackOfMachines(
   machines: readonly Machine[],
   osImages: readonly Bytes32[],
+  hasCvms: boolean,
 ): string {
   const withRoom = machines.filter(({ hasRoom }) => hasRoom);
   if (withRoom.length === 0) return "no machine has room for another CVM: try again later";
@@ -96,7 +112,7 @@ function describeLackOfMachines(
   const offered = new Set(withRoom.flatMap(({ images }) => images.map(({ name }) => name)));
   return (
     `no machine offers the production image ${wanted.join(" or ")} with its published hash; offered are: ${[...offered].join(", ") || "none"}. ` +
-    "For a newer image, pass --os-image with the os_image_hash from dstack's release notes, and not from the provider"
+    `For a newer image, pass ${hasCvms ? "--move-to-os-image" : "--os-image"} with the os_image_hash from dstack's release notes, and not from the provider`
   );
 }
 

@@ -17,7 +17,7 @@ import {
 } from "./memberEnvironment.ts";
 import { fetchMemberState, findRestartObstacle, type MemberState } from "./memberState.ts";
 import { claimCvms } from "./placement.ts";
-import type { App, Cvm, Machine, Placement, Provider } from "./provider.ts";
+import type { App, Cvm, Image, Machine, Placement, Provider } from "./provider.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
 
 export type Rollout = App &
@@ -137,14 +137,25 @@ export async function awaitWallet(
   return { url: member.url as string, wallet: state.wallet as Address };
 }
 
-/** Restarts the outdated members one at a time: first those that do not serve anyway, and the leader last. */
-export async function updateMembers(rollout: Rollout, placed: Placed): Promise<void> {
+/**
+ * Restarts the outdated members one at a time: first those that do not serve anyway, and the leader last.
+ *
+ * @param imageChanges by the members' names. The image changes before the file, because the old image may no longer boot.
+ */
+export async function updateMembers(
+  rollout: Rollout,
+  placed: Placed,
+  imageChanges: ReadonlyMap<string, Image> = new Map(),
+): Promise<void> {
+  const images = new Map(imageChanges);
+  const mustRestart = ({ name, isOutdated }: Member) => isOutdated || images.has(name);
   for (;;) {
     const members = await listMembers(rollout, placed);
-    if (!members.some(({ isOutdated }) => isOutdated)) return;
+    if (!members.some(mustRestart)) return;
     // A stopped run may have left a member down, and then no other one could restart.
-    for (const { cvm, isOutdated } of members)
-      if (cvm.state === "stopped" && !isOutdated) await rollout.provider.start(cvm);
+    for (const member of members)
+      if (member.cvm.state === "stopped" && !mustRestart(member))
+        await rollout.provider.start(member.cvm);
     let next: Member | undefined;
     let isServing = true;
     await waitUntilSolved("the next member to restart", async () => {
@@ -152,7 +163,7 @@ export async function updateMembers(rollout: Rollout, placed: Placed): Promise<v
       const rank = ({ state }: (typeof observed)[number]) =>
         state.problem !== null ? 0 : state.isLeader ? 2 : 1;
       next = observed
-        .filter(({ member }) => member.isOutdated)
+        .filter(({ member }) => mustRestart(member))
         .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
       if (next === undefined) return null;
       if (next.cvm.state === "changing") return `the CVM of ${next.name} is still changing`;
@@ -164,8 +175,12 @@ export async function updateMembers(rollout: Rollout, placed: Placed): Promise<v
       return obstacle === null ? null : `${next.name} is next, but ${obstacle}`;
     });
     if (next === undefined) return;
-    printLine(`  ${next.name} restarts`);
-    await updateMember(rollout, placed, next);
+    const image = images.get(next.name);
+    images.delete(next.name);
+    printLine(`  ${next.name} restarts${image === undefined ? "" : ` with ${image.name}`}`);
+    await (image === undefined
+      ? updateMember(rollout, placed, next)
+      : changeImage(rollout, placed, next, image));
     if (!isServing) continue;
     await awaitHealth(rollout, placed, next.name);
     printLine(`  ${next.name} is healthy again`);
@@ -189,13 +204,7 @@ export async function updateMember(
   placed: Placed,
   { name, cvm, url, variables }: Member,
 ): Promise<void> {
-  // A provider takes no update while another one is under way.
-  await waitUntilSolved(name, async () => {
-    const current = (await rollout.provider.listCvms(rollout.contract)).find(
-      ({ id }) => id === cvm.id,
-    );
-    return current?.state === "changing" ? "its CVM is still changing" : null;
-  });
+  await awaitSettledCvm(rollout, name, cvm);
   const before = await fetchMemberState(url);
   await writeEnvironment(rollout.dir, name, variables);
   // So a run that is killed from then on does not make the next one restart the member again.
@@ -215,6 +224,36 @@ export async function updateMember(
     return bootKey === before.bootKey ? "it has not restarted yet" : null;
   });
   await recordBoot(rollout, name, variables);
+}
+
+export async function changeImage(
+  rollout: Rollout,
+  placed: Placed,
+  member: Member,
+  image: Image,
+): Promise<void> {
+  const { name, cvm, url } = member;
+  // A stopped run has changed the image already, and the same request might cause no restart.
+  if (cvm.osImageHash === image.hash) return await updateMember(rollout, placed, member);
+  await awaitSettledCvm(rollout, name, cvm);
+  const before = await fetchMemberState(url);
+  await rollout.provider.changeImage(rollout, name, cvm, image, async () => undefined);
+  await awaitMember(rollout, placed, name, ({ cvm: { osImageHash } }, { bootKey, problem }) => {
+    if ((osImageHash ?? image.hash) !== image.hash)
+      return "its CVM does not have the new image yet";
+    if (bootKey === null) return problem;
+    return bootKey === before.bootKey ? "it has not restarted yet" : null;
+  });
+}
+
+/** A provider takes no update while another one is under way. */
+async function awaitSettledCvm(rollout: Rollout, name: string, cvm: Cvm): Promise<void> {
+  await waitUntilSolved(name, async () => {
+    const current = (await rollout.provider.listCvms(rollout.contract)).find(
+      ({ id }) => id === cvm.id,
+    );
+    return current?.state === "changing" ? "its CVM is still changing" : null;
+  });
 }
 
 export async function awaitHealth(rollout: Rollout, placed: Placed, name: string): Promise<void> {

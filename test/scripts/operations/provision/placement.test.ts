@@ -80,6 +80,15 @@ test("a repeated run keeps the machine that the contract already allows", () => 
   ]);
 });
 
+test("a replacement avoids the machine of the removed member, unless it would have to share another", () => {
+  const placed = Object.fromEntries(
+    ["node1", "node2", "former"].map((name, at) => [name, { machine: `m${at}`, cvm: name }]),
+  );
+  const machines = ["m0", "m1", "m2", "m3"].map((name) => makeMachine(name));
+  expect(place(machines, 3, { placed })[0]?.machine.name).toBe("m3");
+  expect(place(machines.slice(0, 3), 3, { placed })[0]?.machine.name).toBe("m2");
+});
+
 test("--share-machines puts all members on one machine", () => {
   expect(place([makeMachine("m0")], 3, { shareMachines: true })).toHaveLength(3);
 });
@@ -96,6 +105,7 @@ test("on a host that reports no hashes, a known image is found by its name, and 
   const images = ["dstack-0.6.10", known.name, "dstack-nvidia-0.7.0"].map((name) => ({
     name,
     hash: null,
+    version: null,
   }));
   const machines = [makeMachine("m0", { images })];
   expect(place(machines, 1)[0]?.image).toEqual(known);
