@@ -6,6 +6,7 @@ import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import { planRoleChange } from "../operations/deploy/workloadRoles.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
+import { parseRole, warnOfMistypedRole } from "./shared/roleName.ts";
 
 type ParsedOptions = { readonly role?: string; readonly remove: boolean };
 
@@ -28,7 +29,7 @@ export function command(): Command {
     ],
   })
     .argument("<app-id/compose-hash>", "in hex, as `connect --attest` prints them", parseWorkload)
-    .option("--role <name>", "the role to grant")
+    .option("--role <name>", "the role to grant", parseRole)
     .option("--remove", "revoke all its roles", false);
   return withOwnerOptions(baseCommand);
 }
@@ -37,6 +38,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" });
   const { role, remove } = parsed.opts<ParsedOptions>();
   if ((role === undefined) === !remove) throw new UsageError("expected --role or --remove");
+  if (role !== undefined) warnOfMistypedRole(role);
   const user = parsed.processedArgs[0] as string;
   const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
   const steps = await planRoleChange(rpc, { contract, owner, user, role: role ?? null });

@@ -1,22 +1,38 @@
 /** Parsers for arguments and options, with errors that say what was expected. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import * as Value from "ox/Value";
+import { isUrlList, splitList, splitUrls } from "../../node/src/lib/list.ts";
 import { checksumProblem, findMistypedAddress } from "./checksum.ts";
+import { printError } from "./terminal.ts";
 
 export function isHttpUrl(text: string): boolean {
-  return /^https?:$/.test(URL.parse(text)?.protocol ?? "");
+  return /^https?:$/.test(URL.parse(text)?.protocol ?? "") && !isUrlList(text);
 }
 
 /** @throws InvalidArgumentError */
 export function httpUrl(text: string): string {
   if (isHttpUrl(text)) return text;
+  if (splitUrls(text).filter(isHttpUrl).length > 1)
+    throw new InvalidArgumentError("Expected one URL, not a list.");
   throw new InvalidArgumentError("Expected an http or https URL.");
 }
 
-/** Parses a comma-separated list of URLs. */
-export function urls(text: string): readonly string[] {
-  return text.split(",").map((each) => httpUrl(each.trim()));
+/** Returns the parser of an option that takes a list. If the option is repeated, its lists are joined. */
+export function listOf<Entry>(parseEntry: (text: string) => Entry, split = splitList) {
+  // Commander passes an option's default in the same way as its earlier value.
+  const parsedLists = new WeakSet<readonly Entry[]>();
+  return (text: string, previous?: readonly Entry[] | null): readonly Entry[] => {
+    const entries = split(text);
+    // The entry's parser says what is expected in place of an empty list.
+    const added = (entries.length === 0 ? [text] : entries).map((entry) => parseEntry(entry));
+    const earlier = previous != null && parsedLists.has(previous) ? previous : [];
+    const list = [...new Set([...earlier, ...added])];
+    parsedLists.add(list);
+    return list;
+  };
 }
+
+export const urls = listOf(httpUrl, (text) => splitUrls(text).flatMap((url) => url.split(",")));
 
 /** @throws InvalidArgumentError */
 export function wholeNumber(text: string, min: number, max: number): number {
@@ -126,6 +142,11 @@ type Variables = Readonly<Record<string, string>>;
  */
 export function variable(text: string, previous: Variables): Variables {
   const [, name = "", value = process.env[name]] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
+  // Such a value may be meant, so it is not refused.
+  if (/=.*[\s,;][A-Z][A-Z0-9_]*=/s.test(text))
+    printError(
+      `warning: all after ${name}= is read as one value; repeat the option for each variable`,
+    );
   if (name !== "" && value !== undefined) return { ...previous, [name]: value };
   throw new InvalidArgumentError(
     "Expected NAME=VALUE, or the name of a variable that is set in the environment.",

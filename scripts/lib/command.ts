@@ -5,6 +5,7 @@
 import { Command, type Option } from "commander";
 import { describeError } from "./failure.ts";
 import { optionOrder } from "./optionGroups.ts";
+import { reportDroppedValues } from "./repeatedOptions.ts";
 import { hideSecrets, printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
@@ -77,6 +78,7 @@ class StrictCommand extends Command {
 
   override addOption(option: Option): this {
     super.addOption(option);
+    reportDroppedValues(this, option);
     if (/<(?:text|program|words\.\.\.)>/.test(option.flags)) return this;
     return this.on(`option:${option.name()}`, (value: unknown) => {
       // An option with a parser decides for itself.

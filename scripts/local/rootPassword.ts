@@ -1,8 +1,8 @@
 /** Root's password in the production shape. It is generated once, and kept in the data directory. */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
+import { readText } from "../../node/src/lib/textFile.ts";
 import type { Layout } from "../clusterAccess/layout.ts";
 import { StartError } from "../lib/failure.ts";
 
@@ -16,7 +16,7 @@ export type RootPassword = {
 export async function obtainRootPassword({ rootPassword: file }: Layout): Promise<RootPassword> {
   if (!existsSync(file))
     await writeDurably(file, `${randomBytes(16).toString("hex")}\n`, { mode: 0o600 });
-  const password = (await readFile(file, "utf8")).trim();
+  const password = readText(file).trim();
   if (password === "")
     throw new StartError(
       `${file} is empty; expected root's password, or use --fresh to start over`,

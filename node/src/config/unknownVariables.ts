@@ -52,7 +52,7 @@ export function findUnknownVariables(
  * The Levenshtein distance: the fewest insertions, deletions and
  * replacements from one text to the other.
  */
-function editDistance(from: string, to: string): number {
+export function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, column) => column);
   for (let line = 1; line <= from.length; line += 1) {
     const nextRow = [line];

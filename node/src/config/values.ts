@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { z } from "zod";
+import { isUrlList } from "../lib/list.ts";
 import { extractPem } from "../lib/textFile.ts";
 import { type TcbStatus, tcbStatuses } from "../runtime/attestation.ts";
 import { formatMebibytes, readSize } from "./sizes.ts";
@@ -70,7 +71,9 @@ function quoteValue(value: string): string {
 
 export function readUrl(value: string): string | undefined {
   const parsed = URL.parse(value);
-  return parsed !== null && /^https?:$/.test(parsed.protocol) ? value : undefined;
+  return parsed !== null && /^https?:$/.test(parsed.protocol) && !isUrlList(value)
+    ? value
+    : undefined;
 }
 
 /**
@@ -168,8 +171,11 @@ export function readHostAndPort(value: string): string | undefined {
 
 /** @returns the PEM of each authority. The value has PEM blocks, or their base64 contents separated by commas. */
 export function readAuthorities(value: string): readonly string[] | undefined {
-  const [, ...blocks] = value.split("-BEGIN ");
-  const entries = blocks.length > 0 ? blocks.map((block) => `-BEGIN ${block}`) : value.split(",");
+  const [before, ...blocks] = value.split("-BEGIN ");
+  const entries =
+    blocks.length > 0
+      ? blocks.map((block, index) => `${index === 0 ? before : ""}-BEGIN ${block}`)
+      : value.split(",");
   const authorities = entries.map(readCertificate);
   const isAuthority = (pem: string | undefined): pem is string =>
     pem !== undefined && new X509Certificate(pem).ca;
@@ -180,11 +186,20 @@ export function readAuthorities(value: string): readonly string[] | undefined {
 export function readCertificate(value: string): string | undefined {
   try {
     const pem = extractPem(Buffer.from(value, value.includes("-BEGIN ") ? "utf8" : "base64"));
-    // Several PEM blocks are refused, since only the first block would be used.
-    return pem === new X509Certificate(pem).toString() ? pem : undefined;
+    // Several certificates are refused, since only the first would be used.
+    const first = new X509Certificate(pem);
+    return pem === first.toString() && !hasFurtherCertificate(value, first) ? pem : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** A certificate's base64 begins with `MI`, and the parser ignores all that follows the first certificate. */
+function hasFurtherCertificate(value: string, { raw }: X509Certificate): boolean {
+  const rest = value
+    .replace(/\s|\\[rn]/g, "")
+    .replace(raw.toString("base64").replace(/=+$/, ""), "");
+  return /MI[A-Za-z0-9+/]{200}/.test(rest);
 }
 
 export function readTokenId(value: string): bigint | undefined {

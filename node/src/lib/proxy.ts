@@ -49,7 +49,7 @@ export function findProxy(url: URL): URL | null {
     return null;
   const { http_proxy, HTTP_PROXY, https_proxy, HTTPS_PROXY, no_proxy, NO_PROXY } = variables;
   const proxy = url.protocol === "https:" ? https_proxy || HTTPS_PROXY : http_proxy || HTTP_PROXY;
-  const exceptions = (no_proxy || NO_PROXY || "").toLowerCase().split(/[\s,]+/);
+  const exceptions = (no_proxy || NO_PROXY || "").toLowerCase().split(/[\s,;]+/);
   if (exceptions.some((exception) => isExcepted(url, exception))) return null;
   return proxy !== undefined && /^https?:\/\//.test(proxy) ? new URL(proxy) : null;
 }

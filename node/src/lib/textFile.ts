@@ -17,6 +17,8 @@ const mebibyte = 1_048_576;
 const inputBytesMax = 16 * mebibyte;
 /** Enough for a line with the largest value that etcd stores, in base64. */
 const lineLengthMax = 64 * mebibyte;
+/** Each line takes far more memory than its text. */
+const environmentBytesMax = mebibyte;
 const jsonMarksMax = 1_000_000;
 const chunkBytes = 65_536;
 
@@ -61,14 +63,14 @@ function describeExcess(bytesMax: number): string {
  * @returns the text, as `decodeText` does
  * @throws TextError with the file's name, or the system's error
  */
-export function readText(file: string): string {
-  return parseFile(file, decodeText);
+export function readText(file: string, bytesMax = inputBytesMax): string {
+  return parseFile(file, decodeText, bytesMax);
 }
 
 /** @returns null if there is no such file @throws as `readText` */
-export function readTextIfExists(file: string): string | null {
+export function readTextIfExists(file: string, bytesMax = inputBytesMax): string | null {
   try {
-    return readText(file);
+    return readText(file, bytesMax);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw error;
@@ -83,8 +85,12 @@ export function readPem(file: string): string {
   return parseFile(file, extractPem);
 }
 
-function parseFile(file: string, parse: (bytes: Uint8Array) => string): string {
-  const bytes = readBytes(file);
+function parseFile(
+  file: string,
+  parse: (bytes: Uint8Array) => string,
+  bytesMax = inputBytesMax,
+): string {
+  const bytes = readBytes(file, bytesMax);
   try {
     return parse(bytes);
   } catch (error) {
@@ -262,8 +268,9 @@ function normalizePemBlock(block: string, index: number): string {
  * @throws as `readText`, and also for a line that is not a variable, a comment or empty
  */
 export function readEnvironmentText(file: string): string | null {
-  const text = readTextIfExists(file);
+  const text = readTextIfExists(file, environmentBytesMax);
   if (text === null) return null;
+  const values = new Map<string, string>();
   const lines = splitLines(text).map((line, index) => {
     if (/^\s*(#|$)/.test(line)) return line;
     const [, name, value = ""] = /^\s*(?:export\s+)?(\w+)\s*=(.*)$/s.exec(line) ?? [];
@@ -272,6 +279,11 @@ export function readEnvironmentText(file: string): string | null {
     if (/^(?!\s*['"]).*\s#/.test(value)) {
       throw new TextError(`${file}: line ${index + 1}: expected a comment on a line of its own`);
     }
+    if ((values.get(name) || value.trim()) !== value.trim())
+      throw new TextError(
+        `${file}: line ${index + 1}: ${name} has another value above; expected it once`,
+      );
+    values.set(name, value.trim());
     return `${name}=${value.trim().replace(/^(['"])([^\s'"#\\]*)\1$/, "$2")}`;
   });
   return lines.join("\n");

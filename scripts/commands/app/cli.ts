@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { parseRole, warnOfMistypedRole } from "../shared/roleName.ts";
 
 export type AppOptions = {
   readonly name: string;
@@ -75,6 +76,7 @@ export function parseAppOptions(args: readonly string[]): AppOptions {
     app.error("error: expected the app's name, and then -- before the program: app bot -- ./bot");
   }
   const named = [...new Set(namespace ? [...role, privateRole] : role)];
+  for (const each of named) warnOfMistypedRole(each);
   const roles = named.length === 0 ? [defaultRole] : named;
   return { name, program, roles, namespace, port, dataDir };
 }
@@ -87,6 +89,5 @@ function parseName(text: string): string {
 }
 
 function collectRoles(text: string, previous: readonly string[]): readonly string[] {
-  if (text === "") throw new InvalidArgumentError("Expected a role's name, such as private.");
-  return [...previous, text];
+  return [...previous, parseRole(text)];
 }

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Workload, workloads } from "../../lab/bench/load/etcd/workloads.ts";
 import type { ChainCondition } from "../../lab/bench/recovery/chain.ts";
 import { type Part, parts } from "../../lab/bench/scale/plan.ts";
-import { blockTime } from "../../lib/arguments.ts";
+import { blockTime, listOf } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 
@@ -102,13 +102,13 @@ export function command(): Command {
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
     new Option("--loads <list>", "which loads to run")
-      .argParser((text) => text.split(",").map(parseWorkload))
+      .argParser(listOf(parseWorkload))
       .default(workloads, workloads.join(",")),
     new Option(
       "--connections <list>",
       "connection counts to measure; each connection has one request in flight",
     )
-      .argParser((text) => text.split(",").map((each) => wholeNumber(each, 1, 1_024)))
+      .argParser(listOf((each) => wholeNumber(each, 1, 1_024)))
       .default(defaultConnections, defaultConnections.join(",")),
     new Option("--failovers <count>", "how many times to kill the leader")
       .argParser((text) => wholeNumber(text, 0, 100))
@@ -139,7 +139,7 @@ export function command(): Command {
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
     )
-      .argParser((text) => [...new Set(text.split(",").map(parsePart))])
+      .argParser(listOf(parsePart))
       .preset(parts.join(","))
       .default(null)
       .implies({ seconds: 3 })
@@ -160,22 +160,23 @@ export function command(): Command {
       "--chains <list>",
       "the block times in seconds, or `stopped`, with which --recovery also kills the leader; `none` skips this",
     )
-      .argParser((text) => (text === "none" ? [] : text.split(",").map(parseChainCondition)))
+      .argParser((text, earlier: ReturnType<typeof parseChains>) =>
+        text === "none" ? [] : parseChains(text, earlier),
+      )
       .default(defaultChains, defaultChains.join(",")),
   ];
   for (const option of options) bench.addOption(option);
   return groupOptions(bench, optionGroups);
 }
 
+const parseChains = listOf(parseChainCondition);
+
 function roundTripOption(): Option {
   return new Option(
     "--round-trip <list>",
     `run only the test of distant members, with these round trips of up to ${roundTripMsMax} ms between them; loads run for 3 seconds`,
   )
-    .argParser((text, earlier: readonly number[] | null) => {
-      const added = text.split(",").map((each) => wholeNumber(each, 0, roundTripMsMax));
-      return [...new Set([...(earlier ?? []), ...added])];
-    })
+    .argParser(listOf((each) => wholeNumber(each, 0, roundTripMsMax)))
     .default(null)
     .implies({ seconds: 3 })
     .conflicts([

@@ -4,7 +4,7 @@ import { basePortMax } from "../../clusterAccess/ports.ts";
 import { allFaults } from "../../lab/chaos/faults/all.ts";
 import type { Fault } from "../../lab/chaos/faults/fault.ts";
 import { unsupportedInContainers } from "../../lab/clusterUnderTest.ts";
-import { wholeNumber } from "../../lib/arguments.ts";
+import { listOf, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 
 export type ChaosOptions = {
@@ -80,7 +80,7 @@ export function command(): Command {
       .argParser(parseSeed)
       .default(Date.now() % (seedMax + 1), "the current time"),
     new Option("--faults <names>", "the faults to inject, separated by commas")
-      .argParser(parseFaults)
+      .argParser(listOf(parseFault))
       .default(toleratedFaults, "all but those beyond the fault model"),
     new Option("--beyond", "also inject faults beyond the fault model; expect data loss").default(
       false,
@@ -107,15 +107,11 @@ function parseSeed(text: string): number {
   throw new InvalidArgumentError(`Expected a whole number from 0 to ${seedMax}.`);
 }
 
-function parseFaults(text: string): readonly Fault[] {
-  return text.split(",").map((name) => {
-    const fault = allFaults.find((each) => each.name === name.trim());
-    if (fault !== undefined) return fault;
-    const names = allFaults.map((each) => each.name).join(", ");
-    throw new InvalidArgumentError(
-      `There is no fault "${name}"; expected one or more of ${names}.`,
-    );
-  });
+function parseFault(name: string): Fault {
+  const fault = allFaults.find((each) => each.name === name);
+  if (fault !== undefined) return fault;
+  const names = allFaults.map((each) => each.name).join(", ");
+  throw new InvalidArgumentError(`There is no fault "${name}"; expected one or more of ${names}.`);
 }
 
 function formatFaultList(): string {

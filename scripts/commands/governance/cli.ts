@@ -185,6 +185,8 @@ function collectParameter(
   previous: Readonly<Record<string, bigint>> = {},
 ): Readonly<Record<string, bigint>> {
   const [, name, value] = /^([A-Z][A-Z0-9_]*)=(\d{1,19})$/.exec(text) ?? [];
+  if (name !== undefined && name in previous)
+    throw new InvalidArgumentError(`Expected ${name} once.`);
   if (name !== undefined && value !== undefined) return { ...previous, [name]: BigInt(value) };
   throw new InvalidArgumentError(
     "Expected a name and a whole number, such as SUSPECT_AFTER_MS=3000.",

@@ -6,6 +6,7 @@
 import { resolve, sep } from "node:path";
 import { z } from "zod";
 import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
+import { splitUrls } from "../../../node/src/lib/list.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { shellWord } from "../../lib/shellWord.ts";
@@ -113,6 +114,7 @@ function findArgumentProblem(
   if (name === "deploy" && (isOtherProvider || args.some(isOtherHost)))
     return `which has its own machines: expected ${formatProvider(vmmUrls)}`;
   const remote = args
+    .flatMap(splitUrls)
     .flatMap((arg) => arg.match(/(?:https?|postgres(?:ql)?):\/\/[^,\s]+/gi) ?? [])
     .flatMap((text) => URL.parse(text) ?? [])
     .find(({ href, hostname }) => !isLoopback(href) && !hostname.endsWith(".localhost"));

@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError } from "commander";
 import { splitRecipients } from "../../../node/src/config/backupValues.ts";
+import { withCommas } from "../../../node/src/config/listVariables.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
 
@@ -16,14 +17,10 @@ export function collectValues(text: string, previous: ClusterValues = {}): Clust
   if (name in previous) throw new InvalidArgumentError(`Expected ${name} once.`);
   if (findMistypedAddress(value) === value)
     throw new InvalidArgumentError(`Its ${checksumProblem}.`);
-  // Nodes of earlier releases take only commas.
+  // A file of age's recipients may have comments.
   const hasLines = name.endsWith("_RECIPIENTS") && value.includes("\n");
   return {
     ...previous,
-    [name]: hasLines
-      ? splitRecipients(value)
-          .join(",")
-          .replace(/[\s,]+/g, ",")
-      : value,
+    [name]: withCommas(name, hasLines ? splitRecipients(value).join() : value),
   };
 }

@@ -1,5 +1,6 @@
 /** The options with which a command signs in to a cluster's store. */
 import { type Command, InvalidArgumentError } from "commander";
+import { splitList } from "../../../node/src/lib/list.ts";
 import type { LocalOptions, MemberOptions } from "../../clusterAccess/options.ts";
 import { tokenOption } from "../../lib/arguments.ts";
 
@@ -30,7 +31,9 @@ export function withStoreAccessOptions(command: Command): Command {
 /** The options that `withStoreAccessOptions` adds. */
 export const storeAccessFlags = ["--user", "--token", "--pin", "--cacert", "--cert", "--key"];
 
-function parsePin(text: string): string {
-  if (text.split(";").every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin))) return text;
+function parsePin(text: string, previous = ""): string {
+  const pins = splitList(text);
+  if (pins.length > 0 && pins.every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin)))
+    return [...splitList(previous), ...pins].join(";");
   throw new InvalidArgumentError("Expected sha256// and a hash in base64.");
 }

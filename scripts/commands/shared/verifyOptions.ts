@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { countKeysNeeded, readRpcKeys, rpcUrls } from "../../../node/src/config/rpcUrls.ts";
+import { splitUrls } from "../../../node/src/lib/list.ts";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import {
   type MemberOptions,
@@ -10,7 +11,7 @@ import {
   withClusterOptions,
   withUrlArgument,
 } from "../../clusterAccess/options.ts";
-import { address, httpUrl, isHttpUrl } from "../../lib/arguments.ts";
+import { address, httpUrl, isHttpUrl, listOf } from "../../lib/arguments.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
 
@@ -93,7 +94,7 @@ export function withAttestationOptions(command: Command): Command {
       "the PCCS to fetch collateral from (default: the newest that members serve)",
       httpUrl,
     )
-    .option("--tcb-policy <statuses>", "TCB statuses to accept", parseTcbPolicy, [
+    .option("--tcb-policy <statuses>", "TCB statuses to accept", listOf(parseTcbStatus), [
       "UpToDate",
       "SWHardeningNeeded",
     ])
@@ -184,10 +185,10 @@ export function existingRecord(path: string): string {
 }
 
 function collectHttpUrls(text: string, previous: readonly string[]): readonly string[] {
-  const url = httpUrl(text);
+  const all = [...previous, ...listOf(httpUrl, splitUrls)(text)];
   // An endpoint that is given twice would trivially agree with itself, so duplicates are refused.
-  if (previous.includes(url)) throw new InvalidArgumentError("Expected different URLs.");
-  return [...previous, url];
+  if (new Set(all).size < all.length) throw new InvalidArgumentError("Expected different URLs.");
+  return all;
 }
 
 function collectComposeHashes(text: string, previous: readonly string[]): readonly string[] {
@@ -196,14 +197,12 @@ function collectComposeHashes(text: string, previous: readonly string[]): readon
   throw new InvalidArgumentError("Expected 64 hex digits.");
 }
 
-function parseTcbPolicy(text: string): readonly TcbStatus[] {
-  return text.split(",").map((name) => {
-    const status = tcbStatuses.find((known) => known === name.trim());
-    if (status !== undefined) return status;
-    throw new InvalidArgumentError(
-      `Expected one or more of ${tcbStatuses.join(", ")}, separated by commas.`,
-    );
-  });
+function parseTcbStatus(name: string): TcbStatus {
+  const status = tcbStatuses.find((known) => known === name);
+  if (status !== undefined) return status;
+  throw new InvalidArgumentError(
+    `Expected one or more of ${tcbStatuses.join(", ")}, separated by commas.`,
+  );
 }
 
 function parseGraceDays(text: string): number {

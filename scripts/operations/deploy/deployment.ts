@@ -71,7 +71,9 @@ const schema = z.strictObject({
   /** Whether anyone may read the containers' logs; absent if the release's template decides. */
   publicLogs: z.boolean().optional(),
   /** "any", or a list of devices. */
-  devices: z.union([z.literal("any"), z.array(bytes32)]),
+  devices: z.union([z.literal("any"), z.array(bytes32)], {
+    error: 'expected "any", or a list of device ids, each 0x and 64 lower-case hex digits',
+  }),
   osImages: z.array(bytes32),
   /** The images that the members are leaving; absent once the contract allows none of them. */
   formerOsImages: z.array(bytes32).optional(),

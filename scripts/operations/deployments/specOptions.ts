@@ -110,11 +110,11 @@ export function addSpecOptions(command: Command): Command {
     .option("--egress", "allow outbound connections")
     .option("--login", "let it use the store, as a workload that `deployment show` names")
     .option("--no-login", "take that away again")
-    .option("--writable <folder>", "a writable folder, in memory; repeatable", collect)
+    .option("--writable <folder>", "a writable folder, in memory; repeatable", collectFolders)
     .option(
       "--executable <folder>",
       "like --writable, and its files may be executed; repeatable",
-      collect,
+      collectFolders,
     )
     .option(
       "--volume <name:folder>",
@@ -217,9 +217,19 @@ function mergeGroup(name: string, before: object = {}, changes: object = {}): ob
   return Object.keys(merged).length === 0 ? {} : { [name]: merged };
 }
 
+function collectFolders(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, parseFolder(text)];
+}
+
+function parseFolder(text: string): string {
+  if (!/[\s,;:](?:\/|$)/.test(text)) return text;
+  throw new InvalidArgumentError("Expected one folder, not a list. Repeat the option for each.");
+}
+
 function volume(text: string, before: readonly Volume[] = []): readonly Volume[] {
   const [, name, path] = /^(\w[^:/]*):(\/[^:]*)$/.exec(text) ?? [];
-  if (name !== undefined && path !== undefined) return [...before, { name, path }];
+  if (name !== undefined && path !== undefined)
+    return [...before, { name, path: parseFolder(path) }];
   throw new InvalidArgumentError(
     "Expected a name and a folder, such as data:/var/lib/db. A member's own folders cannot be mounted.",
   );

@@ -5,8 +5,10 @@ import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import * as Value from "ox/Value";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { readTextIfExists, splitLines } from "../../../node/src/lib/textFile.ts";
+import { splitList } from "../../../node/src/lib/list.ts";
+import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
+import { findPasswordProblem } from "../../lib/rootPassword.ts";
 import { type Deployment, fileNames } from "../deploy/deployment.ts";
 import { ignoreSecrets } from "../deploy/files.ts";
 import { dailyGas } from "../deploy/gas.ts";
@@ -25,7 +27,6 @@ const anchorEveryMs = 3_600_000;
 const anchorCostMax = Value.fromEther("0.01");
 /** The smallest CVM has 4 GB. */
 const memoryLimit = "3584MiB";
-const passwordLengthMin = 12;
 
 /**
  * The release with its core image, unless the operator asks for the full one or has run that so far.
@@ -79,21 +80,20 @@ export async function chooseDefaults(
     const password = await obtain(fileNames.rootPassword, async () =>
       randomBytes(16).toString("hex"),
     );
-    if (password.length < passwordLengthMin) {
-      throw new UsageError(
-        `${join(dir, fileNames.rootPassword)} has fewer than ${passwordLengthMin} characters: remove the file, and deploy creates a password`,
-      );
-    }
+    const problem = findPasswordProblem(password);
+    if (problem !== null) throw new UsageError(`${join(dir, fileNames.rootPassword)}: ${problem}`);
     Object.assign(values, { ROOT_PASSWORD: await hashPassword(password) });
   }
   if (!("BACKUP_RECIPIENTS" in given)) {
-    const identity = await obtain(fileNames.backupKey, generateX25519Identity);
-    const recipient = await identityToRecipient(identity).catch(() => {
+    const recipients = await toRecipients(
+      await obtain(fileNames.backupKey, generateX25519Identity),
+    );
+    if (recipients.length === 0) {
       throw new UsageError(
-        `${join(dir, fileNames.backupKey)} is not a key of age: remove the file, and deploy creates one`,
+        `${join(dir, fileNames.backupKey)} is not a key of age: expected lines that begin with AGE-SECRET-KEY-; correct it, or move it elsewhere to get a new key`,
       );
-    });
-    Object.assign(values, { BACKUP_RECIPIENTS: recipient });
+    }
+    Object.assign(values, { BACKUP_RECIPIENTS: recipients.join() });
   }
   const monthlyGas = 30n * (dailyGas(anchorEveryMs) - dailyGas(null));
   const anchors =
@@ -109,11 +109,13 @@ export async function storeSecrets(dir: string, secrets: Defaults["secrets"]): P
   }
 }
 
-/** The first line that is no comment; null if there is no such file. */
+/** The file's text without its last line ends; null if there is no such file. */
 export function readSecret(dir: string, name: string): string | null {
-  const text = readTextIfExists(join(dir, name));
-  if (text === null) return null;
-  const isComment = (line: string) =>
-    name === fileNames.backupKey && (line === "" || line.startsWith("#"));
-  return splitLines(text).find((line) => !isComment(line)) ?? "";
+  return readTextIfExists(join(dir, name))?.replace(/(?<!\n)\n+$/, "") ?? null;
+}
+
+/** @returns the public key of each key in a file of age; none if the file has anything else */
+export function toRecipients(keyFile: string): Promise<readonly string[]> {
+  const identities = splitList(keyFile.replace(/#.*/g, ""));
+  return Promise.all(identities.map((identity) => identityToRecipient(identity))).catch(() => []);
 }

@@ -1,10 +1,9 @@
 /** `compose/releases.json`: the image of each released commit. Releases are only ever added. */
 
-import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
+import { readBytes, readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { computeComposeHash } from "./composeHash.ts";
 
@@ -93,7 +92,7 @@ export function requireRelease(releases: readonly Release[], version: string): R
 export async function readTemplate(record: string, version: string): Promise<Uint8Array> {
   const { template, templateHash } = requireRelease(await readReleases(record), version);
   const path = join(dirname(record), template);
-  const bytes = await readFile(path);
+  const bytes = readBytes(path);
   const actualHash = computeComposeHash(bytes);
   if (actualHash === templateHash) return bytes;
   throw new RecordError(

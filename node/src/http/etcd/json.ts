@@ -3,6 +3,7 @@
  * fields with default values. Names in camel case are accepted too.
  */
 
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   checkDepth,
   clampToInt,
@@ -10,6 +11,7 @@ import {
   type Message,
   type Names,
 } from "../../stateMachine/etcd/message.ts";
+import { opsMax } from "../../stateMachine/etcd/txn.ts";
 import { MalformedError } from "../../stateMachine/etcd/wire.ts";
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -160,15 +162,20 @@ function parseEnum(names: Names, json: unknown, name: string): string {
   throw new MalformedError(`${name}: expected one of ${names.join(", ")}`);
 }
 
-/** JSON.parse would round numbers beyond 2^53, so they stay text here. @throws MalformedError */
-export function* jsonSteps(text: string): Steps<unknown> {
+/** JSON.parse would round numbers beyond 2^53, so they stay text here. @throws MalformedError; EtcdError tooManyOps */
+export function* jsonSteps(text: string, isTransaction = false): Steps<unknown> {
   try {
-    return yield* parseSteps(text, parseExactNumber);
+    return yield* parseSteps(text, parseExactNumber, isTransaction ? requireFewOps : undefined);
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     const expected = error.isTooDeep ? "the JSON is" : "expected a JSON object:";
     throw new MalformedError(`${expected} ${error.message}`);
   }
+}
+
+/** A transaction shares its limit with those around it. Decoded operations take far more memory than their text. */
+function requireFewOps(count: number): void {
+  if (count > opsMax) throw new EtcdError("tooManyOps");
 }
 
 function parseExactNumber(digits: string): number | string {

@@ -34,17 +34,22 @@ const valuesPerStep = 500;
  * Returns what `JSON.parse` would, except for numbers.
  *
  * @param parseNumber gets the digits as they were sent
+ * @param checkListed gets the number of values in the lists that are still open, and may throw to stop early
  * @throws JsonError
  */
 export function* parseSteps(
   json: string,
   parseNumber: (digits: string) => unknown,
+  checkListed?: (count: number) => void,
 ): Steps<unknown> {
   const cursor = { json, position: 0 };
   const listValues: unknown[] = [];
   const containers: Container[] = [];
   for (let valueCount = 1; ; valueCount += 1) {
-    if (valueCount % valuesPerStep === 0) yield;
+    if (valueCount % valuesPerStep === 0) {
+      checkListed?.(listValues.length);
+      yield;
+    }
     const opened = readOpening(cursor, listValues.length);
     if (opened !== null) {
       containers.push(opened);

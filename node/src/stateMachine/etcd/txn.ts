@@ -53,7 +53,7 @@ import {
 } from "./schema.ts";
 import { visibleIntervals } from "./visibleKeys.ts";
 
-const opsMax = 128;
+export const opsMax = 128;
 
 /** Executes the chosen operations, either in the leader's transaction or read-only. */
 export type TxnExecutor = {

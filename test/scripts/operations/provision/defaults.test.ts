@@ -62,7 +62,7 @@ test("secrets that a stopped run has stored are used again", async () => {
 test("a stored password that is too short is refused", async () => {
   const dir = temporaryFolder();
   writeFileSync(join(dir, "root-password"), "short\n");
-  await expect(chooseDefaults(dir, {}, gwei)).rejects.toThrow("fewer than 12 characters");
+  await expect(chooseDefaults(dir, {}, gwei)).rejects.toThrow("at least 12 characters");
 });
 
 test("a member gets a secret of the command's environment only if a value needs it", async () => {

@@ -1,0 +1,52 @@
+/** Lists on the command line, and options that are given several times. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseAppOptions } from "../../../scripts/commands/app/cli.ts";
+import { parseConnectOptions } from "../../../scripts/commands/connect/cli.ts";
+import { parseDeployOptions } from "../../../scripts/commands/deploy/cli.ts";
+
+const [a, b] = ["https://a.example/x", "https://b.example/y"];
+
+function captureWarnings(parse: () => unknown): string {
+  const write = vi.spyOn(process.stderr, "write").mockClear().mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  parse();
+  return write.mock.calls.map(([text]) => text).join("");
+}
+
+test.each([`${a},${b}`, `${a} ${b}`, `${a};${b};`, JSON.stringify([a, b])])(
+  "%s is two URLs",
+  (list) => {
+    expect(parseConnectOptions(["--rpc", list, "--cluster", list])).toMatchObject({
+      rpc: [a, b],
+      cluster: [a, b],
+    });
+    expect(parseDeployOptions(["--rpc", a, `RPC_URLS=${list}`]).values).toEqual({
+      RPC_URLS: `${a},${b}`,
+    });
+    expect(() => parseConnectOptions(["--url", list])).toThrow("one URL, not a list");
+    expect(() => parseDeployOptions(["--rpc", list])).toThrow("expected --rpc");
+  },
+);
+
+test("a repeated list is joined, without its default", () => {
+  const args = ["--tcb-policy", "OutOfDate", "--tcb-policy", "UpToDate"];
+  expect(parseConnectOptions(args).tcbPolicy).toEqual(["OutOfDate", "UpToDate"]);
+  expect(captureWarnings(() => parseConnectOptions(args))).toBe("");
+});
+
+test("no value of a repeated option is dropped silently", () => {
+  expect(captureWarnings(() => parseDeployOptions(["--rpc", a, "--rpc", b]))).toContain(
+    "--rpc is given several times",
+  );
+  expect(() => parseDeployOptions(["--with", "a.yaml", "--with", "b.yaml"])).toThrow("only once");
+});
+
+test("a role is no list, and a near miss of private gets a warning", () => {
+  expect(() => parseAppOptions(["bot", "--role", "shop,private"])).toThrow("not a list");
+  expect(captureWarnings(() => parseAppOptions(["bot", "--role", "Private"]))).toContain(
+    "did you mean private?",
+  );
+  expect(
+    captureWarnings(() => parseAppOptions(["bot", "--role", "private", "--role", "shop"])),
+  ).toBe("");
+});
