@@ -8,6 +8,7 @@ import type { Gateway } from "./gateway.ts";
 import { type Boot, readRootEpoch } from "./kms.ts";
 import { createMachine } from "./machine.ts";
 import type { Processes } from "./processes.ts";
+import { openEnvironment } from "./sealedEnvironment.ts";
 
 export type CvmSettings = {
   readonly name: string;
@@ -21,6 +22,8 @@ export type CvmSettings = {
   image: { readonly name: string; readonly hash: `0x${string}` };
   appCompose: string;
   encryptedEnv: string;
+  /** Takes the place of `encryptedEnv`, unless it is empty. */
+  sealedEnv?: string;
 };
 
 export type SimulatedCvm = CvmSettings & {
@@ -105,13 +108,16 @@ async function createCvm(
   };
 
   async function boot(): Promise<"running"> {
-    const { appCompose, encryptedEnv } = cvm;
+    const { appCompose, encryptedEnv, sealedEnv } = cvm;
     await machine.stop();
     cvm.instanceId = await machine.startGuest(appCompose, cvm.image.hash);
     gateway.routes
       .set(`${cvm.instanceId}-8080s.${domain}`, http)
       .set(`${cvm.instanceId}-8181s.${domain}`, peer);
-    const container = createNodeContainer(appCompose, decryptEnvironment(appId, encryptedEnv));
+    const environment = sealedEnv
+      ? await openEnvironment(appId, sealedEnv)
+      : decryptEnvironment(appId, encryptedEnv);
+    const container = createNodeContainer(appCompose, environment);
     // A provider does not notice whether the container runs.
     machine.startNode(container).catch(() => undefined);
     return "running";

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { developmentKms } from "../../../simulator/src/keys/kms.ts";
 import { signRecoverable } from "../../../simulator/src/keys/secp256k1.ts";
 
-const environmentSchema = z.object({
+export const environmentSchema = z.object({
   env: z.array(z.object({ key: z.string(), value: z.string() })),
 });
 

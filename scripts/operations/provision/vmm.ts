@@ -1,131 +1,182 @@
 /**
- * Runs the CVMs on your own hosts, with dstack's `vmm-cli.py` and the deployment's `vmm.sh`.
+ * Runs the CVMs on your own hosts, through the API of dstack's VMM.
  *
- * @see https://github.com/Dstack-TEE/dstack, vmm/src/vmm-cli.py and vmm/rpc/proto/vmm_rpc.proto
+ * It follows https://github.com/Dstack-TEE/dstack as of November 2026: dstack/vmm/src/vmm-cli.py at 05cd1196, and
+ * dstack/vmm/rpc/proto/vmm_rpc.proto at 030fbb21.
  */
-
-import { execFile } from "node:child_process";
-import { join } from "node:path";
 import { z } from "zod";
-import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
-import { describeError } from "../../lib/failure.ts";
-import { readJson } from "../../lib/readJson.ts";
-import { type Address, type Deployment, fileNames } from "../deploy/deployment.ts";
+import type { Address, Deployment } from "../deploy/deployment.ts";
+import { readEnvironment } from "../deploy/files.ts";
 import { chooseMachineSize } from "../deploy/machineSize.ts";
 import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
-import { type Cvm, type Machine, nameCvm, type Provider, toLowerHex } from "./provider.ts";
+import { findProductionImageName } from "../release/osImages.ts";
+import {
+  type App,
+  type Cvm,
+  type Machine,
+  nameCvm,
+  type Provider,
+  toLowerHex,
+} from "./provider.ts";
+import { openVmmApi, type VmmAccess, type VmmApi } from "./vmmApi.ts";
+import { encryptEnvironment, sealEnvironment } from "./vmmEnvironment.ts";
 import { waitUntilSolved } from "./wait.ts";
 
-export type VmmOptions = Pick<Deployment, "values"> & {
-  readonly urls: readonly string[];
-  /** The deployment's folder. */
-  readonly dir: string;
-  readonly environment: NodeJS.ProcessEnv;
-};
+export type VmmOptions = Pick<Deployment, "values" | "osImages"> &
+  VmmAccess & {
+    readonly urls: readonly string[];
+    /** The deployment's folder. */
+    readonly dir: string;
+  };
 
-const tool = "vmm-cli.py";
-const requestTimeoutMs = 30_000;
-const commandTimeoutMs = 300_000;
-/** `lsvm` prints the file of each VM on the host. */
-const outputBytesMax = 256 * 1_024 * 1_024;
+const processorCount = 2;
+const mebibytes: Readonly<Record<string, number>> = { M: 1, G: 1_024, T: 1_024 ** 2 };
 
 const settingsSchema = z.object({
   kms: z.object({ url: z.string() }),
   gateway: z.object({ url: z.string(), base_domain: z.string(), port: z.number() }),
+  resources: z.object({ max_cvm_number: z.number() }).nullish(),
 });
-const imagesSchema = z.array(z.object({ name: z.string(), is_dev: z.boolean() }));
-const vmsSchema = z.array(
-  z.object({
-    id: z.string().regex(/^\w[\w-]*$/),
-    status: z.string(),
-    app_id: z.string(),
-    instance_id: z.string().nullish(),
-    boot_error: z.string().default(""),
-    configuration: z.object({ compose_file: z.string() }),
-  }),
-);
+const imagesSchema = z.object({
+  images: z.array(
+    z.object({
+      name: z.string(),
+      version: z.string().default(""),
+      is_dev: z.boolean(),
+      sealed_env: z.boolean().default(false),
+    }),
+  ),
+});
+const statusSchema = z.object({
+  vms: z.array(
+    z.object({
+      id: z.string().regex(/^\w[\w-]*$/),
+      status: z.string(),
+      app_id: z.string(),
+      instance_id: z.string().nullish(),
+      boot_error: z.string().default(""),
+      configuration: z.object({
+        compose_file: z.string(),
+        image: z.string(),
+        memory: z.number(),
+        disk_size: z.number(),
+      }),
+    }),
+  ),
+});
 
+/** @throws UsageError for an invalid CVM_MEMORY or CVM_DISK */
 export function openVmm(options: VmmOptions): Provider {
-  const { urls, dir, values } = options;
-  const hashFile = ({ appCompose }: { readonly appCompose: string }) =>
-    toLowerHex(computeComposeHash(Buffer.from(appCompose)));
+  const { urls, dir } = options;
+  const size = chooseSize(options);
+  const connect = (url: string) => openVmmApi(options, url);
   return {
     name: "your hosts",
-    listMachines: () => Promise.all(urls.map((url) => readMachine(options, url))),
+    listMachines: () => Promise.all(urls.map((url) => readMachine(connect(url), url))),
     listCvms: async (contract) =>
       (await Promise.all(urls.map((url) => listCvms(options, url, contract)))).flat(),
-    async describeCvm() {
-      const { memory, disk } = chooseMachineSize(values);
-      return `2 processors, ${memory} GB of memory and ${disk} GB of disk`;
+    describeCvm: async () =>
+      `${processorCount} processors, ${size.memory / 1_024} GB of memory and ${size.disk_size} GB of disk`,
+    async findLimitProblems(newCvmCount) {
+      const counts = await Promise.all(urls.map((url) => countFreePlaces(connect(url))));
+      const free = counts.reduce((sum, count) => sum + count, 0);
+      if (newCvmCount <= free) return [];
+      return [
+        `your hosts have room for ${free} more CVMs: expected ${newCvmCount}; remove unused VMs, or raise cid_pool_size in vmm.toml`,
+      ];
     },
-    offerCvm: async (app) => ({ composeHash: hashFile(app), osImageHash: null, device: null }),
-    offerUpdate: async (app) => hashFile(app),
-    async create({ contract }, { member, machine: { name: url }, image }, beforeRequest) {
-      const { kms, gateway } = await fetchSettings(options, url);
-      const variables = { OS_IMAGE: image.name, KMS_URL: kms.url, GATEWAY_URL: gateway.url };
-      const keyOption = ["--kms-encrypt-url", await findKeyUrl(options, url)];
-      const args = [join(dir, "vmm.sh"), member, "--name", nameCvm(contract, member), ...keyOption];
+    offerCvm: async (app) => ({
+      composeHash: hashFile(app.appCompose),
+      osImageHash: null,
+      device: null,
+    }),
+    offerUpdate: async (app) => hashFile(app.appCompose),
+    async create(app, { member, machine, image }, beforeRequest) {
+      const api = connect(machine.name);
+      const environment = await protectEnvironment(api, app, { dir, member, image: image.name });
       await beforeRequest();
-      await run(
-        { ...options, environment: { ...options.environment, ...variables } },
-        url,
-        "sh",
-        args,
-      );
-    },
-    async update({ contract }, member, { id, machine: url, state }, beforeRestart) {
-      const keyOption = ["--kms-url", await findKeyUrl(options, url)];
-      // In this order `update-env` finds its variables in the file already, and leaves the file's bytes alone.
-      await run(options, url, tool, ["update-app-compose", id, join(dir, fileNames.appCompose)]);
-      await run(options, url, tool, [
-        "update-env",
-        id,
-        "--env-file",
-        join(dir, `${member}.env`),
-        ...keyOption,
-      ]);
-      await beforeRestart();
-      // A graceful shutdown goes through the guest agent, which a CVM that failed to boot does not run.
-      if (state !== "stopped")
-        await run(options, url, tool, ["stop", id]).catch(() =>
-          run(options, url, tool, ["stop", "--force", id]),
-        );
-      await waitUntilSolved(member, async () => {
-        const cvm = (await listCvms(options, url, contract)).find((one) => one.id === id);
-        return cvm?.state === "stopped" ? null : "its CVM shuts down";
+      // Without URLs of its own, the VM uses every KMS and gateway in the host's vmm.toml.
+      await api.send("CreateVm", {
+        name: nameCvm(app.contract, member),
+        image: image.name,
+        compose_file: app.appCompose,
+        app_id: app.contract.slice(2),
+        vcpu: processorCount,
+        ...size,
+        ...environment,
       });
-      await run(options, url, tool, ["start", id]);
     },
-    findLimitProblems: async () => [],
-    fetchBootLog: async () => null,
-    async changeImage(_app, member) {
-      throw new UsageError(`change the image of ${member} with ${tool}`);
+    async update(app, member, { id, machine }, beforeRestart) {
+      const api = connect(machine);
+      const { image } = (await findVm(api, id)).configuration;
+      const environment = await protectEnvironment(api, app, { dir, member, image });
+      await api.send("UpdateVm", { id, compose_file: app.appCompose, ...environment });
+      await beforeRestart();
+      await stopVm(api, member, id);
+      await api.send("StartVm", { id });
     },
-    async start({ id, machine: url }) {
-      await run(options, url, tool, ["start", id]);
+    async changeImage(app, member, { id, machine }, { name: image }, beforeRestart) {
+      const api = connect(machine);
+      // The new image may need the other kind of encryption.
+      const environment = await protectEnvironment(api, app, { dir, member, image });
+      await beforeRestart();
+      // A VMM changes only the image of a stopped VM. If it refuses, the member starts again on its old image.
+      await stopVm(api, member, id);
+      await api
+        .send("UpdateVm", { id, image, ...environment })
+        .finally(() => api.send("StartVm", { id }));
     },
-    async fetchFile({ id, machine: url }) {
-      const vm = (await runForJson(options, url, "lsvm", vmsSchema)).find((one) => one.id === id);
-      return parseAppCompose(Buffer.from(vm?.configuration.compose_file ?? "{}"));
+    async start({ id, machine }) {
+      await connect(machine).send("StartVm", { id });
+    },
+    fetchBootLog: async ({ id, machine }) => (await connect(machine).fetchConsole(id)) || null,
+    async fetchFile({ id, machine }) {
+      const { configuration } = await findVm(connect(machine), id);
+      return parseAppCompose(Buffer.from(configuration.compose_file));
     },
   };
 }
 
-async function readMachine(options: VmmOptions, url: string): Promise<Machine> {
-  const { gateway } = await fetchSettings(options, url);
-  const images = await runForJson(options, url, "lsimage", imagesSchema);
+/** In the VMM's units, MiB of memory and GiB of disk. The variables are the same as for vmm.sh. */
+function chooseSize({ values, environment }: VmmOptions) {
+  const { memory, disk } = chooseMachineSize(values);
+  const read = (name: string, defaultGibibytes: number, unit: "M" | "G") => {
+    const text = environment[name]?.trim() || `${defaultGibibytes}G`;
+    const [, number, given = unit] = /^([\d.]+)(?:([MGT])B?)?$/.exec(text.toUpperCase()) ?? [];
+    const count = (Number(number) * Number(mebibytes[given])) / Number(mebibytes[unit]);
+    if (Number.isSafeInteger(count) && count > 0) return count;
+    throw new UsageError(`${name} is ${text}: expected a size such as ${defaultGibibytes}G`);
+  };
+  return { memory: read("CVM_MEMORY", memory, "M"), disk_size: read("CVM_DISK", disk, "G") };
+}
+
+async function readMachine(api: VmmApi, url: string): Promise<Machine> {
+  const { kms, gateway } = await api.query("GetMeta", settingsSchema);
+  if (kms.url === "" || gateway.url === "" || gateway.base_domain === "") {
+    throw new UsageError(
+      `the VMM at ${url} names no KMS or no gateway: set both in its vmm.toml, or follow docs/deploy-by-hand.md`,
+    );
+  }
+  const { images } = await api.query("ListImages", imagesSchema);
   const domain = gateway.base_domain.replace(/^\./, "");
   return {
     name: url,
     region: null,
     device: null,
     gateway: gateway.port === 443 ? domain : `${domain}:${gateway.port}`,
-    hasRoom: true,
+    hasRoom: (await countFreePlaces(api)) > 0,
     images: images
       .filter(({ is_dev }) => !is_dev)
-      .map(({ name }) => ({ name, hash: null, version: null })),
+      .map(({ name, version }) => ({ name, hash: null, version: version || null })),
   };
+}
+
+/** A VMM also reports limits for processors and memory, but does not enforce them. */
+async function countFreePlaces(api: VmmApi): Promise<number> {
+  const { resources } = await api.query("GetMeta", settingsSchema);
+  const { vms } = await api.query("Status", statusSchema);
+  return Math.max(0, (resources?.max_cvm_number ?? Number.POSITIVE_INFINITY) - vms.length);
 }
 
 async function listCvms(
@@ -133,111 +184,69 @@ async function listCvms(
   url: string,
   contract: Address,
 ): Promise<readonly Cvm[]> {
-  const vms = await runForJson(options, url, "lsvm", vmsSchema);
+  const { vms } = await openVmmApi(options, url).query("Status", statusSchema);
   return vms
     .filter(({ app_id, status }) => toLowerHex(app_id) === contract && status !== "removing")
     .map(({ id, status, instance_id, boot_error, configuration }) => ({
       id,
       machine: url,
-      state: status === "running" ? "running" : status === "stopping" ? "changing" : "stopped",
-      composeHash: toLowerHex(computeComposeHash(Buffer.from(configuration.compose_file))),
-      osImageHash: null,
+      state: toState(status),
+      composeHash: hashFile(configuration.compose_file),
+      // A VMM reports only an image's name.
+      osImageHash:
+        options.osImages.find((hash) => findProductionImageName(hash) === configuration.image) ??
+        null,
+      size: { memory: configuration.memory / 1_024, disk: configuration.disk_size },
       instanceId: instance_id || null,
       gateway: null,
       bootError: boot_error || null,
     }));
 }
 
-/** The host's KMS and gateway. `vmm-cli.py` has no command for them. */
-async function fetchSettings({ environment }: VmmOptions, url: string) {
-  const authorization = buildAuthorization(environment);
-  const response = await defaultTransport
-    .fetch(`${url}/prpc/GetMeta?json`, {
-      method: "POST",
-      headers: {
-        "content-type": "application/json",
-        ...(authorization === null ? {} : { authorization }),
-      },
-      body: "{}",
-      signal: AbortSignal.timeout(requestTimeoutMs),
-    })
-    .catch((cause: unknown) => {
-      throw new Error(`the VMM at ${url} does not respond: ${describeError(cause)}`, { cause });
-    });
-  if (!response.ok) {
-    const remedy =
-      response.status === 401 ? "set DSTACK_VMM_TOKEN" : "expected the URL of dstack's VMM";
-    throw new Error(`${url} responds with status ${response.status}: ${remedy}`);
+async function findVm(api: VmmApi, id: string) {
+  const { vms } = await api.query("Status", statusSchema, { ids: [id] });
+  const vm = vms.find((one) => one.id === id);
+  if (vm === undefined) throw new Error(`the VMM no longer has the VM ${id}`);
+  return vm;
+}
+
+async function stopVm(api: VmmApi, member: string, id: string): Promise<void> {
+  // A graceful shutdown goes through the guest agent, which a CVM that failed to boot does not run.
+  await api.send("ShutdownVm", { id }).catch(() => api.send("StopVm", { id }));
+  await waitUntilSolved(member, async () =>
+    toState((await findVm(api, id)).status) === "stopped" ? null : "its CVM shuts down",
+  );
+}
+
+/** The KMS reads the app's epoch from the chain, so it has no key until it has seen the contract. */
+async function protectEnvironment(
+  api: VmmApi,
+  app: App,
+  { dir, member, image }: Readonly<Record<"dir" | "member" | "image", string>>,
+): Promise<object> {
+  const variables = Object.entries(await readEnvironment(dir, member));
+  const entries = variables.map(([key, value]) => ({ key, value }));
+  const { images } = await api.query("ListImages", imagesSchema);
+  const installed = images.find(({ name }) => name === image);
+  if (installed === undefined) {
+    throw new Error(
+      `the host of ${member} lacks the image ${image}, so its CVM would not start: install it, or choose another with --move-to-os-image`,
+    );
   }
-  const settings = readJson(await response.text(), settingsSchema);
-  if (!settings.ok) throw new Error(`${url} is not dstack's VMM: ${settings.problem}`);
-  const { kms, gateway } = settings.value;
-  if (kms.url !== "" && gateway.url !== "" && gateway.base_domain !== "") return settings.value;
-  throw new UsageError(
-    `the VMM at ${url} names no KMS or no gateway: set both in its vmm.toml, or follow docs/deploy-by-hand.md`,
-  );
-}
-
-function buildAuthorization(environment: NodeJS.ProcessEnv): string | null {
-  const {
-    DSTACK_VMM_TOKEN: token,
-    DSTACK_VMM_AUTH_USER: user,
-    DSTACK_VMM_AUTH_PASSWORD: password,
-  } = environment;
-  if (token) return `Bearer ${token}`;
-  return user && password ? `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}` : null;
-}
-
-/**
- * Where `vmm-cli.py` fetches the key for the environment. The KMS's URL may work only inside a CVM, so the VMM relays
- * the request. But `vmm-cli.py` sends it without credentials.
- */
-async function findKeyUrl(options: VmmOptions, url: string): Promise<string> {
-  return buildAuthorization(options.environment) === null
-    ? url
-    : (await fetchSettings(options, url)).kms.url;
-}
-
-async function runForJson<Value>(
-  options: VmmOptions,
-  url: string,
-  command: string,
-  schema: z.ZodType<Value>,
-): Promise<Value> {
-  const parsed = readJson(await run(options, url, tool, [command, "--json"]), schema);
-  if (parsed.ok) return parsed.value;
-  throw new Error(
-    `\`${tool} ${command}\` printed something unexpected for ${url}: ${parsed.problem}`,
-  );
-}
-
-function run(
-  { environment }: VmmOptions,
-  url: string,
-  program: string,
-  args: readonly string[],
-): Promise<string> {
-  const settings = {
-    env: { ...environment, DSTACK_VMM_URL: url },
-    timeout: commandTimeoutMs,
-    maxBuffer: outputBytesMax,
-  };
-  return new Promise((resolve, reject) => {
-    const child = execFile(program, args, settings, (error, stdout, stderr) => {
-      if (error === null) return resolve(stdout);
-      if (error.code === "ENOENT" || error.code === "EACCES") {
-        return reject(
-          new UsageError(`--vmm needs dstack's ${tool} as an executable file in your PATH`),
-        );
-      }
-      // The last line of Python's traceback has the cause.
-      const cause = stderr.trim().split("\n").at(-1) || describeError(error);
-      const reason = cause.startsWith("EOFError")
-        ? "it does not trust the signer of the KMS's key for the environment"
-        : cause;
-      return reject(new Error(`${tool} failed at ${url}: ${reason}`, { cause: error }));
-    });
-    // Otherwise it would wait for an answer to its question about an untrusted signer.
-    child.stdin?.end();
+  const protect = installed.sealed_env ? sealEnvironment : encryptEnvironment;
+  let field = {};
+  await waitUntilSolved(`the KMS's key for ${member}`, async () => {
+    field = await protect(api, app, entries);
+    return null;
   });
+  return field;
+}
+
+function toState(status: string): Cvm["state"] {
+  if (status === "running") return "running";
+  return status === "stopped" || status === "exited" ? "stopped" : "changing";
+}
+
+function hashFile(appCompose: string) {
+  return toLowerHex(computeComposeHash(Buffer.from(appCompose)));
 }

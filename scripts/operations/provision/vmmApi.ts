@@ -1,0 +1,76 @@
+/** Sends requests to dstack's VMM. Unknown fields in its responses are ignored. */
+import type { z } from "zod";
+import { defaultTransport } from "../../clusterAccess/transport.ts";
+import { describeError } from "../../lib/failure.ts";
+import { readJson } from "../../lib/readJson.ts";
+
+export type VmmAccess = {
+  /** May hold the VMM's credentials. */
+  readonly environment: NodeJS.ProcessEnv;
+  /** All requests go through it. */
+  readonly fetch?: typeof fetch;
+};
+
+export type VmmApi = {
+  /** @throws Error unless the VMM accepts the request */
+  send(method: string, body: object): Promise<string>;
+  /** @throws Error unless the response also has this form */
+  query<Value>(method: string, schema: z.ZodType<Value>, body?: object): Promise<Value>;
+  /** The end of a VM's serial console. */
+  fetchConsole(id: string): Promise<string>;
+};
+
+/** Creating a VM includes the allocation of its disk. */
+const timeoutMs = { change: 300_000, query: 30_000 };
+const consoleLinesMax = 200;
+const reasonCharactersMax = 500;
+
+export function openVmmApi(
+  { environment, fetch = defaultTransport.fetch }: VmmAccess,
+  url: string,
+): VmmApi {
+  const headers = { "content-type": "application/json", ...buildAuthorization(environment) };
+  async function request(path: string, body: object | null, limitMs: number): Promise<string> {
+    const response = await fetch(`${url}${path}`, {
+      ...(body === null ? { method: "GET" } : { method: "POST", body: JSON.stringify(body) }),
+      headers,
+      signal: AbortSignal.timeout(limitMs),
+    }).catch((cause: unknown) => {
+      throw new Error(`the VMM at ${url} does not respond: ${describeError(cause)}`, { cause });
+    });
+    const text = await response.text();
+    if (response.ok) return text;
+    const reason = remedies[response.status] ?? text.trim().slice(0, reasonCharactersMax);
+    throw new Error(`${url}${path} responds with status ${response.status}: ${reason}`);
+  }
+  return {
+    send: (method, body) => request(`/prpc/${method}?json`, body, timeoutMs.change),
+    async query(method, schema, body = {}) {
+      const parsed = readJson(await request(`/prpc/${method}?json`, body, timeoutMs.query), schema);
+      if (parsed.ok) return parsed.value;
+      throw new Error(`${url} does not respond to ${method} like dstack's VMM: ${parsed.problem}`);
+    },
+    fetchConsole: (id) =>
+      request(
+        `/logs?id=${id}&follow=false&ansi=false&lines=${consoleLinesMax}`,
+        null,
+        timeoutMs.query,
+      ),
+  };
+}
+
+const remedies: Readonly<Record<number, string>> = {
+  401: "set DSTACK_VMM_TOKEN, or DSTACK_VMM_AUTH_USER and DSTACK_VMM_AUTH_PASSWORD",
+  404: "expected the URL of a VMM of dstack 0.6 or newer",
+};
+
+function buildAuthorization(environment: NodeJS.ProcessEnv): { readonly authorization?: string } {
+  const {
+    DSTACK_VMM_TOKEN: token,
+    DSTACK_VMM_AUTH_USER: user,
+    DSTACK_VMM_AUTH_PASSWORD: password,
+  } = environment;
+  if (token) return { authorization: `Bearer ${token}` };
+  if (!user || !password) return {};
+  return { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}` };
+}

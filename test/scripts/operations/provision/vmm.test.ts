@@ -1,0 +1,126 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { nodeCountMax } from "../../../../scripts/clusterAccess/ports.ts";
+import { developmentRootKey } from "../../../../scripts/contracts/kms.ts";
+import type { CvmSettings, SimulatedCvm } from "../../../../scripts/local/rehearsal/cvms.ts";
+import { decryptEnvironment } from "../../../../scripts/local/rehearsal/environmentKey.ts";
+import {
+  openEnvironment,
+  signSealingKey,
+} from "../../../../scripts/local/rehearsal/sealedEnvironment.ts";
+import { createSimulatedVmm } from "../../../../scripts/local/rehearsal/simulatedVmm.ts";
+import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
+import type { App, Cvm, Machine } from "../../../../scripts/operations/provision/provider.ts";
+import { openVmm } from "../../../../scripts/operations/provision/vmm.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const appId = "c0".repeat(20);
+const [image] = productionImages;
+const oldImage = { ...image, name: "dstack-0.5.8" };
+const variables = { RPC_KEYS: "secret", LOG_LEVEL: "" };
+const app: App = {
+  contract: `0x${appId}`,
+  owner: `0x${appId}`,
+  kmsRoot: rootKeyToAddress(developmentRootKey(1)),
+  appCompose: "{}",
+  composeHash: `0x${"00".repeat(32)}`,
+};
+const proceed = async () => {};
+
+/** A host whose VMs start and stop at once, and run nothing. */
+function createHost({ rootEpoch = 1, environment = {} } = {}) {
+  const all: SimulatedCvm[] = [];
+  async function create(settings: CvmSettings) {
+    const vm = { ...settings, id: "vm", bootError: "" } as SimulatedCvm;
+    vm.start = () => Object.assign(vm, { status: "running" });
+    vm.stop = () => Object.assign(vm, { status: "stopped" });
+    all.push(vm);
+    return vm;
+  }
+  const vmm = createSimulatedVmm({ all, create, readRootEpoch: async () => rootEpoch }, "a", 443);
+  const dir = temporaryFolder();
+  writeFileSync(join(dir, "node1.env"), "RPC_KEYS=secret\nLOG_LEVEL=\n");
+  /** By method, a response that replaces the next one. */
+  const responses = new Map<string, Response>();
+  const provider = openVmm({
+    urls: ["http://localhost"],
+    values: {},
+    osImages: [image.hash],
+    dir,
+    environment,
+    async fetch(url, request) {
+      const [, method = ""] = /prpc\/(\w+)/.exec(String(url)) ?? [];
+      const response = responses.get(method);
+      responses.delete(method);
+      return response ?? (await vmm.request(String(url), request));
+    },
+  });
+  async function deploy(name: string = image.name) {
+    const machine = (await provider.listMachines())[0] as Machine;
+    await provider.create(app, { member: "node1", machine, image: { ...image, name } }, proceed);
+    return { vm: all[0] as SimulatedCvm, cvm: (await provider.listCvms(app.contract))[0] as Cvm };
+  }
+  return { all, provider, responses, deploy };
+}
+
+test("the environment is encrypted in the way that the CVM's image can read", async () => {
+  const { provider, deploy } = createHost();
+  const { vm, cvm } = await deploy(oldImage.name);
+  expect(decryptEnvironment(appId, vm.encryptedEnv)).toEqual(variables);
+
+  await provider.changeImage(app, "node1", cvm, image, proceed);
+  expect(await openEnvironment(appId, vm.sealedEnv ?? "")).toEqual(variables);
+  expect(await provider.listCvms(app.contract)).toMatchObject([
+    { state: "running", osImageHash: image.hash },
+  ]);
+});
+
+test.each([image.name, oldImage.name])(
+  "no CVM with %s gets secrets for another root's key",
+  async (name) => {
+    const { all, deploy } = createHost({ rootEpoch: 0 });
+    await expect(deploy(name)).rejects.toThrow("is not signed by the KMS root");
+    expect(all).toEqual([]);
+  },
+);
+
+test("a key with an old signature is refused", async () => {
+  const { responses, deploy } = createHost();
+  responses.set("GetSealedEnvPubKey", Response.json(signSealingKey(appId, 1)));
+  vi.setSystemTime(Date.now() + 3_600_000);
+  onTestFinished(() => void vi.useRealTimers());
+  await expect(deploy()).rejects.toThrow("expected at most 300 s");
+});
+
+test("a KMS that does not know the app yet is waited for", async () => {
+  const { responses, deploy } = createHost();
+  responses.set("GetSealedEnvPubKey", new Response("unknown app", { status: 400 }));
+  expect((await deploy()).cvm.state).toBe("running");
+});
+
+test("a member runs again if the VMM refuses its new image", async () => {
+  const { provider, responses, deploy } = createHost();
+  const { vm, cvm } = await deploy();
+  responses.set("UpdateVm", new Response("no space", { status: 400 }));
+  await expect(provider.changeImage(app, "node1", cvm, oldImage, proceed)).rejects.toThrow(
+    "no space",
+  );
+  expect(vm).toMatchObject({ status: "running", image });
+});
+
+test("a host reports its free places, and a CVM's console", async () => {
+  const { provider, deploy } = createHost();
+  const { vm, cvm } = await deploy();
+  expect(await provider.findLimitProblems(nodeCountMax - 1)).toEqual([]);
+  expect(await provider.findLimitProblems(nodeCountMax)).toHaveLength(1);
+  vm.bootError = "no keys";
+  expect(await provider.fetchBootLog(cvm)).toContain("no keys");
+});
+
+test("CVM_MEMORY and CVM_DISK choose the size", async () => {
+  const { deploy } = createHost({ environment: { CVM_MEMORY: "6144", CVM_DISK: "0.5tb" } });
+  expect((await deploy()).cvm).toMatchObject({ size: { memory: 6, disk: 512 } });
+  expect(() => createHost({ environment: { CVM_DISK: "big" } })).toThrow("CVM_DISK is big");
+});
