@@ -1,6 +1,5 @@
-/** What the simulated Phala Cloud offers, and how it describes it. The prices are made up. */
-import { computeComposeHash } from "../../operations/release/composeHash.ts";
-import type { SimulatedCvm } from "./cvms.ts";
+/** What the simulated Phala Cloud offers, and how it describes it. The prices and the limits are made up. */
+import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import { getDeviceId } from "./kms.ts";
 import { newerImage, simulatedImages } from "./simulatedImages.ts";
 
@@ -25,13 +24,15 @@ export type PhalaConditions = {
   kmsLagMs: number;
   /** The account's limit. */
   cvmCountMax: number;
+  creditDollars: number;
 };
 
 export function createPhalaConditions(): PhalaConditions {
   return {
     listedImages: new Set(simulatedImages.map(({ name }) => name)),
     kmsLagMs: 0,
-    cvmCountMax: 16,
+    cvmCountMax: nodeCountMax,
+    creditDollars: 100,
   };
 }
 
@@ -45,112 +46,116 @@ type CatalogOptions = {
 };
 
 const regions = ["US-WEST", "US-WEST", "EU-CENTRAL", "US-EAST", "EU-CENTRAL", "US-EAST"];
-const instanceTypes = [
-  { id: "tdx.medium", vcpu: 2, memory_mb: 4_096, hourly_rate: "0.1" },
-  { id: "tdx.large", vcpu: 4, memory_mb: 8_192, hourly_rate: "0.2" },
-].map((type) => ({ ...type, name: type.id, description: "", requires_gpu: false, family: "cpu" }));
+const kms_contract_id = "kc_simulated";
+
+export const instanceTypes = ["medium", "large", "xlarge", "2xlarge", "4xlarge", "8xlarge"].map(
+  (size, at) => ({
+    id: `tdx.${size}`,
+    name: `TDX, ${size}`,
+    vcpu: 2 * 2 ** at,
+    memory_mb: 4_096 * 2 ** at,
+    hourly_rate: (0.1 * 2 ** at).toFixed(6),
+    requires_gpu: false,
+    family: "cpu",
+  }),
+);
 
 export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }: CatalogOptions) {
   const nodes = regions.map((region, at) => {
     const name = `prod${at + 1}`;
-    const url = `https://kms.${name}.localhost:${gatewayPort}`;
+    // One machine uses a gateway that the catalog does not name.
+    const hasGateway = name !== "prod3";
     return {
-      id: at + 1,
       name,
       region,
+      hasGateway,
+      teepod_id: at + 21,
       deviceId: getDeviceId(name).slice(2),
-      // One machine's gateway cannot be guessed from its KMS.
-      domain: name === "prod3" ? "other.localhost" : `${name}.localhost`,
-      kms: {
-        id: `kms_${at}`,
-        slug: `base-${name}`,
-        url,
-        version: "",
-        chain_id: 8_453,
-        kms_contract_address: kms,
-        gateway_app_id: null,
-      },
+      domain: hasGateway ? `${name}.localhost` : "other.localhost",
     };
   });
+  const kmsInfo = {
+    id: "kms_simulated",
+    slug: "kms-base-prod2",
+    url: `https://kms.prod2.localhost:${gatewayPort}`,
+    kms_type: "base",
+    chain_id: 8_453,
+    kms_contract_id,
+    kms_contract_address: kms,
+  };
   const listImages = () =>
-    [...simulatedImages, newerImage]
-      .filter(({ name }) => conditions.listedImages.has(name))
-      .map(({ name, is_dev, hash }) => ({
+    [...simulatedImages, newerImage].filter(({ name }) => conditions.listedImages.has(name));
+  const describeTeepods = () => ({
+    tier: "simulated",
+    capacity: {
+      max_instances: conditions.cvmCountMax,
+      max_vcpu: null,
+      max_memory: null,
+      max_disk: null,
+    },
+    nodes: nodes.map(({ teepod_id, name, region, deviceId }, at) => ({
+      teepod_id,
+      name: `${name}-vmm`,
+      node_id: at + 1,
+      node: name,
+      listed: true,
+      remaining_vcpu: 64,
+      remaining_memory: 262_144,
+      remaining_cvm_slots: 32,
+      region_identifier: region,
+      device_id: deviceId,
+      kms_list: [],
+      images: listImages().map(({ name, is_dev, hash }) => ({
         name,
+        slug: `${name}-${hash.slice(2, 10)}`,
         is_dev,
+        enabled: true,
         version: name.match(/\d+/g)?.map(Number),
         os_image_hash: dishonesty.has("renames-development-image")
           ? "de".repeat(32)
           : hash.slice(2),
-      }));
-  const room = {
-    listed: true,
-    resource_score: 1,
-    remaining_vcpu: 64,
-    remaining_memory: 262_144,
-    remaining_cvm_slots: 32,
-  };
+      })),
+    })),
+  });
   return {
     nodes,
-    instanceTypes: { result: [{ name: "cpu", items: instanceTypes, total: instanceTypes.length }] },
-    hasInstanceType: (name: unknown) => instanceTypes.some(({ id }) => id === name),
-    listNodes: () => ({
-      tier: "simulated",
-      capacity: {},
-      nodes: nodes.map(({ id, name, region, deviceId, kms: { slug } }) => ({
-        ...room,
-        teepod_id: id,
-        name,
-        region_identifier: region,
-        device_id: deviceId,
-        kms_list: [slug],
-        images: listImages(),
+    kmsInfo,
+    listImages,
+    describeAvailable: () => ({ ...describeTeepods(), kms_list: [kmsInfo] }),
+    describeResources: () => ({
+      ...describeTeepods(),
+      kms_nodes: [kmsInfo],
+      node_kms_relations: nodes.map(({ teepod_id }) => ({
+        teepod_id,
+        kms_id: kmsInfo.id,
+        kms_contract_id,
+        supported_os_images: [...conditions.listedImages],
       })),
-      kms_list: nodes.map((node) => node.kms),
+      gateway_nodes: nodes
+        .filter(({ hasGateway }) => hasGateway)
+        .map(({ teepod_id, domain }) => ({
+          teepod_id,
+          kms_contract_id,
+          domain_suffix: `${domain}:${gatewayPort}`,
+          enabled: true,
+        })),
     }),
-    describeCvm: ({
-      id,
-      name,
-      appId,
-      instanceId,
-      status,
-      appCompose,
-      machine,
-      domain,
-      image,
-    }: SimulatedCvm) => ({
-      id: `cvm_${id.slice(0, 8)}`,
-      name,
-      app_id: appId,
-      vm_uuid: id,
-      instance_id: instanceId,
-      status,
-      compose_hash: computeComposeHash(Buffer.from(appCompose)),
-      resource: {},
-      os: { name: image.name, os_image_hash: image.hash.slice(2) },
-      node_info: { object_type: "node", name: machine },
-      gateway: { base_domain: `${domain}:${gatewayPort}` },
+    describeAccount: () => ({
+      user: { username: "operator", email: "operator@example.com" },
+      workspace: { slug: "simulated", billing_status: "active" },
+      credits: {
+        balance: conditions.creditDollars.toFixed(6),
+        granted_balance: "0",
+        is_post_paid: false,
+      },
     }),
+    describeQuotas(cvmCount: number) {
+      const unlimited = { limit: -1, remaining: -1 };
+      const vm_slots = {
+        limit: conditions.cvmCountMax,
+        remaining: conditions.cvmCountMax - cvmCount,
+      };
+      return { quotas: { vm_slots, vcpu: unlimited, memory_mb: unlimited, disk_gb: unlimited } };
+    },
   };
-}
-
-/** Phala Cloud fills in defaults, one of which is its own script, sorts the keys, and writes no spaces. */
-export function writeComposeFile(
-  fields: Readonly<Record<string, unknown>>,
-  addsRootScript: boolean,
-): string {
-  const defaults = {
-    features: ["kms", "tproxy-net"],
-    tproxy_enabled: true,
-    storage_fs: "zfs",
-    pre_launch_script: "echo Phala Cloud",
-  };
-  const script = addsRootScript ? { init_script: "cat /dstack/.host-shared/.appkeys.json" } : {};
-  const all = { ...defaults, ...fields, ...script, name: "" };
-  const { pre_launch_script, ...withoutScript } = all;
-  return JSON.stringify(pre_launch_script === "" ? withoutScript : all, (_, value: unknown) =>
-    typeof value !== "object" || value === null || Array.isArray(value)
-      ? value
-      : Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))),
-  );
 }

@@ -1,23 +1,142 @@
-/** Opens Phala Cloud's API through its own client library, and turns the library's errors into sentences. */
-import type * as Library from "@phala/cloud";
+/** Sends requests to Phala Cloud's API, repeats those that are safe to repeat, and turns its errors into sentences. */
+import { setTimeout as pause } from "node:timers/promises";
+import { stripVTControlCharacters } from "node:util";
 import { z } from "zod";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { readJson } from "../../lib/readJson.ts";
+import { toLowerHex } from "./provider.ts";
 
-export type PhalaApi = {
-  readonly library: typeof Library;
-  /** @param action completes "Phala Cloud cannot …" */
-  call<Value>(action: string, request: (client: Client) => Promise<Value>): Promise<Value>;
+type PhalaRequest = {
+  /** Completes "Phala Cloud cannot …". */
+  readonly action: string;
+  readonly method?: "GET" | "POST" | "PATCH";
+  readonly path: string;
+  readonly body?: object;
 };
 
-type Client = Library.BaseClient<"2026-01-21">;
+export type PhalaApi = {
+  /** For a request that changes no CVM. It is repeated after a transient failure. @throws PhalaError */
+  query<Value>(request: PhalaRequest, schema: z.ZodType<Value>): Promise<Value>;
+  /** For details that `deploy` can do without. @returns null if two attempts fail */
+  tryQuery<Value>(request: PhalaRequest, schema: z.ZodType<Value>): Promise<Value | null>;
+  /** For a request that creates or restarts a CVM. It is repeated only if it had no effect. @throws PhalaError */
+  change(request: PhalaRequest): Promise<void>;
+  /** Fetches a signed URL from a response, without the API key. @returns null if that fails */
+  download(url: URL): Promise<string | null>;
+};
 
+type Failure = {
+  /** null if there was no response. */
+  readonly status: number | null;
+  /** Such as ERR-03-001. */
+  readonly code?: string | undefined;
+  readonly commitToken?: string | undefined;
+  readonly retryAfterMs?: number;
+  readonly reason: string;
+};
+
+export class PhalaError extends Error {
+  override readonly name = "PhalaError";
+  readonly status: Failure["status"];
+  readonly code: Failure["code"];
+  /** With status 465, the API may hand out a token for a second request that completes the first. */
+  readonly commitToken: Failure["commitToken"];
+
+  constructor(action: string, { status, code, commitToken, reason }: Failure) {
+    super(`Phala Cloud cannot ${action}: ${reason}`);
+    this.status = status;
+    this.code = code;
+    this.commitToken = commitToken;
+  }
+}
+
+const defaultPrefix = "https://cloud-api.phala.com/api/v1";
+const apiVersion = "2026-11-11";
 const requestTimeoutMs = 120_000;
-const detailLengthMax = 300;
+const responseBytesMax = 16 * 1_024 * 1_024;
+const detailLengthMax = 600;
+/** The pauses between the attempts double, and add up to half a minute. */
+const attemptsMax = 8;
+const pauseMs = { first: 250, max: 60_000 };
 
-/** @throws UsageError without an API key, or without the library */
-export async function openPhalaApi(environment: NodeJS.ProcessEnv): Promise<PhalaApi> {
-  const { PHALA_CLOUD_API_KEY: apiKey = "", PHALA_CLOUD_API_PREFIX: baseURL = "" } = environment;
+/** @throws UsageError without an API key */
+export function openPhalaApi(environment: NodeJS.ProcessEnv, send = fetch): PhalaApi {
+  const { apiKey, prefix } = readSettings(environment);
+
+  async function sendOnce({ method = "GET", path, body }: PhalaRequest): Promise<string | Failure> {
+    try {
+      const response = await send(`${prefix}${path}`, {
+        method,
+        headers: {
+          "x-api-key": apiKey,
+          "x-phala-version": apiVersion,
+          "user-agent": "dstack-cluster",
+          accept: "application/json",
+          ...(body === undefined ? {} : { "content-type": "application/json" }),
+        },
+        ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+        // A redirect would take the API key to another host.
+        redirect: "manual",
+        signal: AbortSignal.timeout(requestTimeoutMs),
+      });
+      const text = await readBody(response);
+      return response.ok ? text : readFailure(response, text.replaceAll(apiKey, "…"));
+    } catch (error) {
+      return { status: null, reason: describeError(error) };
+    }
+  }
+
+  async function repeat(
+    request: PhalaRequest,
+    mayRepeat: (failure: Failure) => boolean,
+    attempts: number,
+  ) {
+    for (let attempt = 1; ; attempt += 1) {
+      const result = await sendOnce(request);
+      if (typeof result === "string" || attempt === attempts || !mayRepeat(result)) return result;
+      const backoffMs = pauseMs.first * 2 ** (attempt - 1);
+      await pause(Math.min(Math.max(backoffMs, result.retryAfterMs ?? 0), pauseMs.max));
+    }
+  }
+
+  async function query<Value>(
+    request: PhalaRequest,
+    schema: z.ZodType<Value>,
+    attempts = attemptsMax,
+  ) {
+    const result = await repeat(request, isTransient, attempts);
+    if (typeof result !== "string") throw new PhalaError(request.action, result);
+    const parsed = readJson(result, schema);
+    if (parsed.ok) return parsed.value;
+    const reason = `its response to ${request.path} does not match version ${apiVersion} of its API: ${parsed.problem}`;
+    throw new PhalaError(request.action, { status: 200, reason });
+  }
+
+  return {
+    query,
+    tryQuery: (request, schema) => query(request, schema, 2).catch(() => null),
+    async change(request) {
+      const result = await repeat(request, isRefusedForNow, attemptsMax);
+      if (typeof result === "string") return;
+      const advice =
+        isTransient(result) && !isRefusedForNow(result)
+          ? "; the request may still take effect, so run the same command again, which checks that first"
+          : "";
+      throw new PhalaError(request.action, { ...result, reason: `${result.reason}${advice}` });
+    },
+    async download(url) {
+      if (url.protocol !== "https:" && url.origin !== new URL(prefix).origin) return null;
+      const signal = AbortSignal.timeout(requestTimeoutMs);
+      return await send(url.href, { method: "GET", headers: {}, redirect: "manual", signal })
+        .then((response) => (response.ok ? readBody(response) : null))
+        .catch(() => null);
+    },
+  };
+}
+
+function readSettings(environment: NodeJS.ProcessEnv) {
+  const { PHALA_CLOUD_API_KEY: apiKey = "", PHALA_CLOUD_API_PREFIX: given } = environment;
   if (!/^[!-~]+$/.test(apiKey)) {
     const found =
       apiKey === "" ? "is not set" : "has a space, a line break or another unusual character";
@@ -25,48 +144,96 @@ export async function openPhalaApi(environment: NodeJS.ProcessEnv): Promise<Phal
       `PHALA_CLOUD_API_KEY ${found}: expected an API key from the settings of Phala Cloud; --rehearse needs none`,
     );
   }
-  const library = await import("@phala/cloud").catch((cause: unknown) => {
-    const message = "--phala needs Phala's client library: run `npm install @phala/cloud@0.2.9`";
-    throw new UsageError(message, { cause });
-  });
-  const client = library.createBaseClient({
-    apiKey,
-    version: "2026-01-21",
-    timeout: requestTimeoutMs,
-    ...(baseURL === "" ? {} : { baseURL }),
-  });
+  const prefix = (given || defaultPrefix).replace(/\/+$/, "");
+  if (/^https?:\/\//.test(prefix) && URL.canParse(prefix)) return { apiKey, prefix };
+  throw new UsageError(
+    `PHALA_CLOUD_API_PREFIX is not an HTTP URL: expected one such as ${defaultPrefix}, or unset it`,
+  );
+}
+
+/** Status 409 without a code means that another operation is under way. */
+export function isTransient({ status, code }: Pick<Failure, "status" | "code">): boolean {
+  if (status === null || status >= 500) return true;
+  return status === 408 || status === 429 || (status === 409 && code === undefined);
+}
+
+/** With 465 and 468, the service does not yet see that the contract allows the file. */
+function isRefusedForNow({ status, commitToken }: Failure): boolean {
+  return status === 429 || status === 468 || (status === 465 && commitToken === undefined);
+}
+
+async function readBody({ body }: Response): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    bytes += chunk.length;
+    if (bytes > responseBytesMax)
+      throw new Error(`its response has more than ${responseBytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+const optionalText = z.string().optional().catch(undefined);
+const envelopeSchema = z.object({
+  error_code: optionalText,
+  message: optionalText,
+  request_id: optionalText,
+  details: z
+    .array(z.object({ field: optionalText, value: optionalText, message: optionalText }))
+    .catch([]),
+});
+/** Errors without a code have a `detail`: a sentence, the invalid fields, or another envelope. */
+const errorSchema = envelopeSchema.extend({
+  detail: z
+    .union([
+      z.string().transform((message) => ({ message })),
+      z
+        .array(z.object({ loc: z.array(z.unknown()), msg: z.string() }))
+        .transform((issues) => ({
+          message: issues.map(({ loc, msg }) => `${loc.join(".")}: ${msg}`).join("; "),
+        })),
+      envelopeSchema,
+    ])
+    .optional()
+    .catch(undefined),
+});
+
+function readFailure({ status, headers }: Response, text: string): Failure {
+  const parsed = readJson(text, errorSchema);
+  const error: z.infer<typeof envelopeSchema> = parsed.ok
+    ? { ...parsed.value, ...parsed.value.detail }
+    : { message: text, details: [] };
+  const { error_code: code, details, request_id: requestId = headers.get("x-request-id") } = error;
+  const notes = details.flatMap(({ field, message }) =>
+    message ? [field ? `${field}: ${message}` : message] : [],
+  );
+  const parts = [`status ${status}`, code, error.message, ...notes].filter(Boolean);
+  const retryAfter = headers.get("retry-after") ?? "";
   return {
-    library,
-    call: (action, request) =>
-      request(client).catch((cause: unknown) => {
-        throw new Error(`Phala Cloud cannot ${action}: ${describeApiError(library, cause)}`, {
-          cause,
-        });
-      }),
+    status,
+    code,
+    commitToken: details.find(({ field }) => field === "commit_token")?.value,
+    retryAfterMs: Number(retryAfter) * 1_000 || Date.parse(retryAfter) - Date.now() || 0,
+    reason: [
+      toLine(parts.join(", ")),
+      requestId ? ` (request ${toLine(requestId)})` : "",
+      status === 401 ? "; check PHALA_CLOUD_API_KEY" : "",
+    ].join(""),
   };
 }
 
-const issuesSchema = z.object({
-  issues: z.array(z.object({ path: z.array(z.unknown()), message: z.string() })),
-});
-
-function describeApiError({ PhalaCloudError }: typeof Library, error: unknown): string {
-  const [issue] = issuesSchema.safeParse(error).data?.issues ?? [];
-  if (issue !== undefined)
-    return `unexpected data at ${issue.path.join(".") || "the top level"}: ${issue.message}`;
-  if (!(error instanceof PhalaCloudError) || error.status === 0) return describeError(error);
-  const remedy = error.status === 401 ? "; check PHALA_CLOUD_API_KEY" : "";
-  return `status ${error.status}, ${error.message.slice(0, detailLengthMax)}${remedy}`;
+/** Makes the service's text fit for one line of a terminal. */
+export function toLine(text: string): string {
+  return stripVTControlCharacters(text.slice(0, detailLengthMax))
+    .replace(/\p{Cc}+/gu, " ")
+    .trimEnd();
 }
 
-const preconditionSchema = z.object({
-  status: z.literal(465),
-  detail: z.object({ details: z.array(z.object({ field: z.string(), value: z.unknown() })) }),
-});
-
-/** With status 465 the API asks for the contract's permission first, and hands out a token for the second request. */
-export function readCommitToken(error: unknown): string | null {
-  const { details = [] } = preconditionSchema.safeParse(error).data?.detail ?? {};
-  const token = details.find(({ field }) => field === "commit_token")?.value;
-  return typeof token === "string" ? token : null;
+/** The API writes hex with or without 0x, in either case. */
+export function hexSchema(bytes: number) {
+  return z
+    .string()
+    .regex(new RegExp(`^(0x)?[0-9a-f]{${2 * bytes}}$`, "i"), `expected ${bytes} bytes in hex`)
+    .transform(toLowerHex);
 }

@@ -32,6 +32,8 @@ export type Cvm = {
   readonly gateway: string | null;
   /** Why its last boot failed, if the provider reports that. */
   readonly bootError: string | null;
+  /** In GiB, if the provider reports it. */
+  readonly size?: { readonly memory: number; readonly disk: number };
 };
 
 /** One cluster, as its provider sees it. */
@@ -78,12 +80,12 @@ export type Provider = {
    */
   create(app: App, placement: Placement, beforeRequest: () => Promise<void>): Promise<void>;
   /**
-   * Gives a CVM the file and the environment. It restarts, now or soon.
+   * Gives a CVM the file and the environment. It restarts, now or soon, but a stopped one may stay stopped.
    * @param beforeRestart called just before the request that restarts it
    */
   update(app: App, member: string, cvm: Cvm, beforeRestart: () => Promise<void>): Promise<void>;
   /**
-   * Gives a CVM another image. It keeps its disk, and restarts now or soon.
+   * Gives a CVM another image. It keeps its disk, and restarts as in `update`.
    * @param beforeRestart called just before the request that restarts it
    */
   changeImage(

@@ -1,0 +1,314 @@
+/** The client of Phala Cloud against the simulated service, in one process. No CVM boots. */
+import { randomBytes, randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { developmentCaKey, developmentRootKey } from "../../../../scripts/contracts/kms.ts";
+import type { Cvms, SimulatedCvm } from "../../../../scripts/local/rehearsal/cvms.ts";
+import { decryptEnvironment } from "../../../../scripts/local/rehearsal/environmentKey.ts";
+import { createPhalaConditions } from "../../../../scripts/local/rehearsal/phalaCatalog.ts";
+import { hashFile } from "../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
+import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
+import { createSimulatedPhala } from "../../../../scripts/local/rehearsal/simulatedPhala.ts";
+import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
+import { openPhala } from "../../../../scripts/operations/provision/phala.ts";
+import type {
+  App,
+  Cvm,
+  Image,
+  Machine,
+} from "../../../../scripts/operations/provision/provider.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { toPhalaFile } from "../../../../scripts/operations/release/phalaFile.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const [kms, contract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`] as const;
+const [oldImage] = productionImages;
+const apiKey = "phak_test";
+const nothing = async () => undefined;
+const releaseFields = {
+  manifest_version: 2,
+  runner: "docker-compose",
+  docker_compose_file: "services: { node: {} }",
+  allowed_envs: ["SECRET"],
+  kms_enabled: true,
+  gateway_enabled: true,
+  local_key_provider_enabled: false,
+  no_instance_id: false,
+  secure_time: true,
+  public_logs: false,
+  public_sysinfo: false,
+  public_tcbinfo: true,
+};
+
+function toApp(appCompose: string): App {
+  const kmsRoot = rootKeyToAddress(developmentRootKey(0)) as App["kmsRoot"];
+  return {
+    contract,
+    owner: contract,
+    kmsRoot,
+    appCompose,
+    composeHash: `0x${hashFile(appCompose)}`,
+  };
+}
+
+function makeApp(fields = {}, rootEpoch = 0): App {
+  return toApp(
+    toPhalaFile(
+      JSON.stringify({ ...releaseFields, ...fields }),
+      developmentCaKey(rootEpoch).slice(2),
+    ),
+  );
+}
+
+function createIdleCvms(): Cvms {
+  const all: SimulatedCvm[] = [];
+  return {
+    all,
+    readRootEpoch: async () => 0,
+    lose: () => expect.fail(),
+    async create(settings) {
+      const cvm: SimulatedCvm = {
+        ...settings,
+        id: randomUUID(),
+        status: "stopped",
+        instanceId: randomBytes(20).toString("hex"),
+        bootError: "",
+        bootCount: 0,
+        start: () => Object.assign(cvm, { status: "running", bootCount: cvm.bootCount + 1 }),
+        stop: () => Object.assign(cvm, { status: "stopped" }),
+      };
+      all.push(cvm);
+      return cvm;
+    },
+  };
+}
+
+type Sent = {
+  readonly path: string;
+  readonly body: Readonly<Record<string, unknown>>;
+  readonly headers: Headers;
+};
+type Hook = (sent: Sent, forward: (changes?: object) => Promise<Response>) => Promise<Response>;
+
+async function createCloud() {
+  const [cvms, conditions, dir] = [createIdleCvms(), createPhalaConditions(), temporaryFolder()];
+  const service = createSimulatedPhala({
+    cvms,
+    conditions,
+    kms,
+    apiKey,
+    gatewayPort: 443,
+    dishonesty: new Set(),
+  });
+  let hook: Hook = (_, forward) => forward();
+  const provider = await openPhala({
+    chainId: 8_453,
+    kms,
+    values: {},
+    dir,
+    environment: {
+      PHALA_CLOUD_API_KEY: apiKey,
+      PHALA_CLOUD_API_PREFIX: "http://127.0.0.1:1/api/v1/",
+    },
+    fetch(url, init) {
+      const body = JSON.parse(String(init?.body ?? "{}"));
+      const path = new URL(String(url)).pathname.replace("/api/v1", "");
+      return hook({ path, body, headers: new Headers(init?.headers) }, async (changes) =>
+        service.request(
+          url,
+          changes ? { ...init, body: JSON.stringify({ ...body, ...changes }) } : init,
+        ),
+      );
+    },
+  });
+  const machines = await provider.listMachines();
+  const place = (number: number, image: Image = oldImage) => ({
+    member: `node${number}`,
+    machine: machines[number] as Machine,
+    image,
+  });
+  return {
+    provider,
+    cvms,
+    conditions,
+    place,
+    intercept(next: Hook) {
+      hook = next;
+    },
+    find: async (number: number) => (await provider.listCvms(contract))[number - 1] as Cvm,
+    create(number: number, app = makeApp(), image: Image = oldImage) {
+      writeFileSync(join(dir, `node${number}.env`), `SECRET=${number}\n`);
+      return provider.create(app, place(number, image), nothing);
+    },
+  };
+}
+
+test("an offer has the hash of the file as it was sent, and creates nothing", async () => {
+  const { provider, place, cvms } = await createCloud();
+  expect(await provider.offerCvm(makeApp(), place(1))).toEqual({
+    composeHash: makeApp().composeHash,
+    osImageHash: oldImage.hash,
+    device: place(1).machine.device,
+  });
+  expect(cvms.all).toEqual([]);
+});
+
+test.each([
+  [{ teepod_id: 21 }, /status 422, .*teepod_id.* \(request [\w-]+\)/],
+  [{ node: "prod1-vmm" }, /ERR-01-001/],
+  [
+    { compose_file: { ...releaseFields, tproxy_enabled: true } },
+    /body\.compose_file: .*tproxy_enabled/,
+  ],
+])("a refused request is explained: %#", async (changes, message) => {
+  const { provider, place, intercept } = await createCloud();
+  intercept((_, forward) => forward(changes));
+  await expect(provider.offerCvm(makeApp(), place(1))).rejects.toThrow(message);
+});
+
+test("a member is added after its cluster's image was delisted, and no other restarts", async () => {
+  const { provider, create, find, cvms, conditions } = await createCloud();
+  await create(1);
+  conditions.listedImages.add(newerImage.name).delete(oldImage.name);
+  await expect(create(2)).rejects.toMatchObject({ code: "ERR-03-006" });
+  await create(2, makeApp(), newerImage);
+  expect(await find(2)).toMatchObject({
+    machine: "prod3",
+    state: "running",
+    osImageHash: newerImage.hash,
+    instanceId: cvms.all[1]?.instanceId,
+    size: { memory: 4, disk: 20 },
+  });
+  expect(
+    cvms.all.map((cvm) => [cvm.bootCount, decryptEnvironment(cvm.appId, cvm.encryptedEnv)]),
+  ).toEqual([
+    [1, { SECRET: "1" }],
+    [1, { SECRET: "2" }],
+  ]);
+  await provider.changeImage(makeApp(), "node1", await find(1), newerImage, nothing);
+  expect(cvms.all[0]).toMatchObject({ image: newerImage, bootCount: 2 });
+});
+
+test("a member with a new file begins with the old one, and only if it can be updated", async () => {
+  const { provider, create, find, cvms } = await createCloud();
+  await create(1);
+  await expect(create(2, makeApp({}, 1))).rejects.toMatchObject({ code: "ERR-03-040" });
+  expect(cvms.all).toHaveLength(1);
+  const next = makeApp({ allowed_envs: ["SECRET", "OTHER"], requirements: { health_check: true } });
+  await create(2, next);
+  await provider.update(next, "node2", await find(2), nothing);
+  expect(await provider.fetchFile(await find(2))).toEqual(JSON.parse(next.appCompose));
+  expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual([1, 2]);
+});
+
+test("a CVM with the name and the file of 0.4.0 can be updated, started and joined", async () => {
+  const { provider, create, find, cvms } = await createCloud();
+  const app = toApp(JSON.stringify(releaseFields));
+  const old = await cvms.create({
+    name: "cluster-22222222-node1-rep-1",
+    appId: contract.slice(2),
+    machine: "prod1",
+    domain: "prod1.localhost",
+    image: oldImage,
+    appCompose: app.appCompose,
+    encryptedEnv: "",
+  });
+  await provider.update(app, "node1", await find(1), nothing);
+  expect(old).toMatchObject({ status: "stopped", encryptedEnv: expect.stringMatching(/./) });
+  await provider.start(await find(1));
+  await create(2, app);
+  expect(cvms.all).toMatchObject(Array(2).fill({ status: "running", appCompose: app.appCompose }));
+});
+
+test("a request for a CVM is not sent again after its response was lost", async () => {
+  const { create, intercept, cvms } = await createCloud();
+  let commitCount = 0;
+  intercept(async ({ body }, forward) => {
+    const response = await forward();
+    if (!("token" in body)) return response;
+    commitCount += 1;
+    return new Response("<html>", { status: 504 });
+  });
+  for (const number of [1, 2]) {
+    await expect(create(number)).rejects.toThrow("may still take effect");
+    await create(number);
+  }
+  expect([commitCount, cvms.all.length]).toEqual([2, 2]);
+});
+
+test("a member gets no second CVM while the list lacks its first", async () => {
+  const { create, intercept, cvms } = await createCloud();
+  await create(1);
+  await create(2);
+  intercept(async ({ path }, forward) => {
+    if (path !== "/cvms/paginated") return await forward();
+    const { items } = JSON.parse(await (await forward()).text());
+    return Response.json({ items: items.slice(0, 1), pages: 1 });
+  });
+  await expect(create(2)).rejects.toMatchObject({ code: "ERR-01-004" });
+  expect(cvms.all).toHaveLength(2);
+});
+
+test("a lagging KMS, an outage and a rate limit are waited for", async () => {
+  const { create, intercept, cvms, conditions } = await createCloud();
+  conditions.kmsLagMs = Number.POSITIVE_INFINITY;
+  const [queryFailures, commitFailures] = [[503], [429, 468]];
+  intercept(async ({ body }, forward) => {
+    const status = ("token" in body ? commitFailures : queryFailures).shift();
+    const response = status === undefined ? await forward() : new Response("", { status });
+    if (response.status === 400) conditions.kmsLagMs = 0;
+    return response;
+  });
+  await create(1);
+  expect([cvms.all.length, conditions.kmsLagMs, commitFailures]).toEqual([1, 0, []]);
+});
+
+test("the account's limits count its existing CVMs and its credit", async () => {
+  const { provider, create, conditions, intercept } = await createCloud();
+  conditions.cvmCountMax = 3;
+  expect(await provider.findLimitProblems(3)).toEqual([]);
+  await create(1);
+  conditions.creditDollars = 0;
+  expect(await provider.findLimitProblems(0)).toEqual([]);
+  expect(await provider.findLimitProblems(3)).toEqual([
+    expect.stringContaining("CVMs leaves 2, and the new members need 3"),
+    expect.stringContaining("no credit"),
+  ]);
+  intercept(async ({ path }, forward) =>
+    path === "/auth/me" ? new Response("", { status: 403 }) : forward(),
+  );
+  expect(await provider.findLimitProblems(4)).toEqual([expect.stringContaining("CVMs leaves 3")]);
+});
+
+test("a running CVM counts as changing while its instance id is unknown", async () => {
+  const { create, find, intercept } = await createCloud();
+  await create(1);
+  intercept(async ({ path }, forward) =>
+    path.endsWith("/attestation") ? Response.json({ tcb_info: null }) : forward(),
+  );
+  expect(await find(1)).toMatchObject({ state: "changing", instanceId: null });
+});
+
+test("a failed boot shows its error and the end of its log, whose server gets no API key", async () => {
+  const { provider, create, find, cvms, intercept } = await createCloud();
+  await create(1);
+  Object.assign(cvms.all[0] ?? {}, {
+    status: "stopped",
+    bootError: `${"x\n".repeat(150)}\u001b[31mno keys`,
+  });
+  const keys: unknown[] = [];
+  intercept(({ path, headers }, forward) => {
+    if (path.startsWith("/logs/")) keys.push(headers.get("x-api-key"));
+    return forward();
+  });
+  expect((await find(1)).bootError).toMatch(/x x no keys$/);
+  expect(await provider.fetchBootLog(await find(1))).toBe(`${"x\n".repeat(99)}no keys`);
+  expect(keys).toEqual([null]);
+});
+
+test("a response that lacks a needed field names it", async () => {
+  const { provider, intercept } = await createCloud();
+  intercept(async () => Response.json({ items: [{ name: "other" }], pages: 1, cursor: null }));
+  await expect(provider.listCvms(contract)).rejects.toThrow(/\/cvms\/paginated.*items\.0\.status/);
+});
