@@ -14,7 +14,7 @@ type Settings = {
   /** The hashes of `--compose-hash`. */
   readonly otherHashes: readonly Bytes32[];
   /** The contract's lists before this run. */
-  readonly allowed: Pick<Allowlists, "restrictsOsImages" | "composeHashes">;
+  readonly allowed: Pick<Allowlists, "restrictsOsImages" | "composeHashes" | "osImages">;
 };
 
 const composeSchema = z.object({
@@ -41,10 +41,10 @@ function findAllowlistGaps({ deployment, allowed }: Settings): readonly string[]
           `a host may boot any OS image that the KMS allows, even one with a root shell: add --os-image; ${names}`,
         ]),
     ...osImages
-      .filter((hash) => findProductionImageName(hash) === null)
+      .filter((hash) => findProductionImageName(hash) === null && !allowed.osImages.includes(hash))
       .map(
         (hash) =>
-          `the OS image ${hash} is not a known production image, so it may let the host in; ${names}`,
+          `the OS image ${hash} is not a known production image: check that dstack's release notes list it, because a development image lets the host in`,
       ),
     // With a provider, the devices are pinned before any member is admitted.
     ...(devices === "any" && hosting === undefined

@@ -202,3 +202,28 @@ test("a way back to the old compose hash is refused until its removal is cancell
   await transact(anvil, { from: multisig, to: address, data });
   expect(await deploy("CHAIN_POLL_MS=800")).toMatchObject({ exitCode: 0 });
 });
+
+test("an old OS image is removed for good, and nobody goes back to it while its removal is scheduled", async () => {
+  const [oldImage, newImage] = [`0x${"01".repeat(32)}`, `0x${"02".repeat(32)}`];
+  const { first, deploy } = await deployCluster(
+    ...terms,
+    "--os-image",
+    oldImage,
+    "--os-image",
+    newImage,
+  );
+  await paste(first);
+  await passDays(2);
+  expect((await deploy("--move-to-os-image", newImage)).text).toContain("again with --prune");
+  const pruning = await deploy("--prune");
+  expect((pruning.document as Document).timelock.calls).toMatchObject([
+    { what: `no longer allow the OS image ${oldImage}` },
+  ]);
+  await paste(pruning);
+  expect((await deploy("--move-to-os-image", oldImage)).document).toMatchObject({
+    refusals: [expect.stringContaining("scheduled to remove the OS image")],
+  });
+  await passDays(2);
+  expect(await deploy("--prune")).toMatchObject({ exitCode: 0 });
+  expect(await deploy("--prune")).toMatchObject({ exitCode: 0, document: { missing: [] } });
+});
