@@ -127,9 +127,9 @@ export async function awaitWallet(
   const booted = await awaitMember(rollout, placed, name, ({ url }) =>
     url === null ? "its CVM boots" : null,
   );
-  await requireReleaseFile(rollout, name, booted.member.cvm);
-  // Phala Cloud names a CVM's gateway only once the CVM exists.
+  // Phala Cloud names a CVM's gateway only once the CVM exists, and starts a further one with the others' file.
   if (booted.member.isOutdated) await updateMember(rollout, placed, booted.member);
+  await requireReleaseFile(rollout, name, booted.member.cvm);
   const { member, state } = await awaitMember(rollout, placed, name, (_, { wallet, problem }) =>
     wallet === null ? (problem ?? "it has no wallet yet") : null,
   );
