@@ -1,4 +1,5 @@
 /** Sends transactions from a development chain's unlocked account, and awaits them together. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import * as Hex from "ox/Hex";
 import { z } from "zod";
@@ -9,6 +10,7 @@ import {
   RpcRefusal,
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../node/src/chain/errors.ts";
+import { printError } from "../lib/terminal.ts";
 
 export type Call = {
   readonly to?: string;
@@ -36,12 +38,17 @@ export type Outbox = {
   waitUntilMined(timeoutMs: number): Promise<void>;
 };
 
-type SentTransaction = { readonly purpose: string; readonly hash: string };
+type SentTransaction = {
+  readonly purpose: string;
+  readonly transaction: { readonly nonce: string };
+  hash: string;
+};
 
 const accountsSchema = z.array(z.templateLiteral(["0x", z.string()]));
 const hashSchema = z.string();
 const receiptSchema = z.object({ status: hexNumber }).nullable();
 const pollMs = 20;
+const pollsPerLookup = 50;
 
 /**
  * @param account an unlocked account of the RPC endpoint; by default its first one
@@ -68,7 +75,11 @@ export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbo
       const usedNonce = nonce++;
       const transaction = { ...fields, nonce: Hex.fromNumber(usedNonce) };
       const response = await rpc.call("eth_sendTransaction", [transaction]).catch(refuse);
-      sent.push({ purpose, hash: parseResult(hashSchema, response, "eth_sendTransaction") });
+      sent.push({
+        purpose,
+        transaction,
+        hash: parseResult(hashSchema, response, "eth_sendTransaction"),
+      });
       return usedNonce;
     },
     async waitUntilMined(timeoutMs) {
@@ -101,12 +112,9 @@ function hexFields({ to, data, value, gas }: Call): Record<string, string> {
   };
 }
 
-async function requireSuccess(
-  rpc: Endpoint,
-  { purpose, hash }: SentTransaction,
-  deadlineMs: number,
-) {
-  for (;;) {
+async function requireSuccess(rpc: Endpoint, sent: SentTransaction, deadlineMs: number) {
+  for (let polls = 1; ; polls += 1) {
+    const { purpose, hash } = sent;
     const response = await rpc.call("eth_getTransactionReceipt", [hash]);
     const receipt = parseResult(receiptSchema, response, "eth_getTransactionReceipt");
     if (receipt !== null && BigInt(receipt.status) === 1n) return;
@@ -114,6 +122,20 @@ async function requireSuccess(
     if (performance.now() > deadlineMs) {
       throw new Error(`cannot ${purpose}: transaction ${hash} was not mined in time`);
     }
+    if (polls % pollsPerLookup === 0) await resendIfLost(rpc, sent);
     await delay(pollMs);
+  }
+}
+
+/** The chain chooses the price anew, and the nonce stays. */
+async function resendIfLost(rpc: Endpoint, sent: SentTransaction): Promise<void> {
+  const { purpose, transaction, hash } = sent;
+  if ((await rpc.call("eth_getTransactionByHash", [hash])) !== null) return;
+  const name = `The transaction ${hash} (nonce ${Number(transaction.nonce)}, to ${purpose})`;
+  try {
+    sent.hash = hashSchema.parse(await rpc.call("eth_sendTransaction", [transaction]));
+    printError(`${name} was lost, and is sent again: ${sent.hash}`);
+  } catch (error) {
+    printError(`${name} is lost, and could not be sent again: ${describeRpcError(error as Error)}`);
   }
 }

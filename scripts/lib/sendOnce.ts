@@ -72,6 +72,20 @@ export async function sendOnce(
   }
 }
 
+/** Why a chain has rejected a transaction. Chains give all rejections one code, so only their texts tell them apart. */
+export function classifyRejection(
+  error: unknown,
+): "nonceUsed" | "noncePending" | "underpriced" | null {
+  if (!(error instanceof RpcRefusal)) return null;
+  if (/nonce too low/i.test(error.message)) return "nonceUsed";
+  if (/replace/i.test(error.message)) return "noncePending";
+  return /underpriced|fee ?too ?low|gas price (is )?(below|too low)|per gas less/i.test(
+    error.message,
+  )
+    ? "underpriced"
+    : null;
+}
+
 async function findSigned(rpc: Endpoint, transaction: Hex): Promise<string | null> {
   const hash = Hash.keccak256(transaction);
   return (await rpc.call("eth_getTransactionByHash", [hash])) === null ? null : hash;

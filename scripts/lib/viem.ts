@@ -14,6 +14,7 @@ export type Actions = Pick<PublicActions & WalletActions, (typeof actionNames)[n
 const actionNames = [
   "call",
   "estimateGas",
+  "estimateMaxPriorityFeePerGas",
   "getAddresses",
   "getBalance",
   "getBlock",
@@ -104,19 +105,23 @@ const pollMs = { initial: 50, max: 2_000 } as const;
  * Waits for a transaction's receipt. Unlike viem's `waitForTransactionReceipt`, it continues after an error: endpoints
  * refuse receipt requests while they are indexing or rate-limited, and the transaction is mined regardless.
  *
+ * @param hashes several if they have the same nonce, so that only one can be mined
  * @returns null if there is no receipt within the timeout
  */
 export async function waitForReceipt(
   rpc: Endpoint,
-  hash: Hash,
+  hashes: Hash | readonly Hash[],
   timeoutMs: number,
 ): Promise<TransactionReceipt | null> {
   const endMs = performance.now() + timeoutMs;
   for (let waitMs: number = pollMs.initial; ; waitMs = Math.min(2 * waitMs, pollMs.max)) {
-    const receipt = await createViemActions(rpc)
-      .getTransactionReceipt({ hash })
-      .catch(() => null);
-    if (receipt !== null || performance.now() >= endMs) return receipt;
+    for (const hash of [hashes].flat()) {
+      const receipt = await createViemActions(rpc)
+        .getTransactionReceipt({ hash })
+        .catch(() => null);
+      if (receipt !== null) return receipt;
+    }
+    if (performance.now() >= endMs) return null;
     await pause(waitMs);
   }
 }

@@ -16,10 +16,10 @@ import { RefusedError } from "../../../node/client/errors.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import type { Account, MinedTransaction } from "../jobs/account.ts";
+import type { Account, MinedTransaction, SignedTransaction } from "../jobs/account.ts";
 import { refuse } from "./fields.ts";
 import type { PaymentRecord, PaymentRecords } from "./paymentRecords.ts";
-import { findOutcome, type RecordedTransaction, type SignedTransaction } from "./transactions.ts";
+import { findOutcome } from "./transactions.ts";
 
 export type Payments = ReturnType<typeof createPayments>;
 type Result = { readonly id: string };
@@ -170,28 +170,33 @@ async function payAndRecord<Paid extends Result>(
   const { account, records, log } = context;
   const { what, names, post } = payment;
   let sent = null as PaymentRecord | null;
+  /** By hash. A transaction and each of its replacements have a record, because any of them may be mined. */
+  const signed = new Map<string, PaymentRecord>();
 
   async function record({ hash, nonce }: SignedTransaction): Promise<void> {
     if (nonce > nonceMax) throw new Error("an earlier attempt may still be mined; try again later");
     const unfinished = { signedMs: Date.now(), result: null, isAnswered: false };
     const saved = { format: 1 as const, hash, nonce, what, names, post, ...unfinished };
+    signed.set(hash, saved);
     await records.save(saved);
     // Each adapter writes before it reads, so if two have the same request, at least one sees the other's record.
     const rival = (await records.refresh()).find(
-      (other) => sharesName(payment, other) && ![hash, ...checked].includes(other.hash),
+      (other) => sharesName(payment, other) && ![...signed.keys(), ...checked].includes(other.hash),
     );
     if (rival !== undefined)
       refuseRepeat(what, findSharedName(names, rival), "another adapter is posting it");
     sent = saved;
   }
 
-  const send: Account["send"] = (purpose, outgoing) => {
-    const recorded: RecordedTransaction = {
+  const send: Account["send"] = async (purpose, outgoing) => {
+    const mined = await account.send(purpose, {
       ...outgoing,
       data: `${outgoing.data}${randomBytes(16).toString("hex")}`,
-      beforeSend: (signed) => record(signed).catch(refuseUnsent),
-    };
-    return account.send(purpose, recorded);
+      beforeSend: (attempt) =>
+        sent === null ? record(attempt).catch(refuseUnsent) : record(attempt),
+    });
+    sent = signed.get(mined.transactionHash ?? "") ?? sent;
+    return mined;
   };
   const result = await payment.pay({ ...account, send }).catch((error: unknown) => {
     if (sent === null) refuseUnsent(error);

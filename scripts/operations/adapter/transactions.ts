@@ -1,46 +1,31 @@
 /** Lets the adapter record a transaction before it is sent, and find out later what became of it. */
-import * as Hash from "ox/Hash";
+
 import type { Hex } from "ox/Hex";
-import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { classifyRejection } from "../../lib/sendOnce.ts";
 import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 import {
   type Account,
   createAccount,
   type MinedTransaction,
-  type OutgoingTransaction,
+  type SignedTransaction,
 } from "../jobs/account.ts";
 import { refuse } from "./fields.ts";
 
-export type SignedTransaction = { readonly hash: string; readonly nonce: number };
-
-export type RecordedTransaction = OutgoingTransaction & {
-  /** Called once the transaction is signed. If it rejects, nothing is sent, and `send` rejects with the same error. */
-  readonly beforeSend?: (signed: SignedTransaction) => Promise<void>;
-};
-
-/** An account whose `send` accepts a `RecordedTransaction`. */
+/** An account that refuses a payment as unsent if another program has taken its nonce. */
 export function createRecordingAccount(privateKey: string, rpc: Endpoint): Account {
   const account = createAccount(privateKey, rpc);
   return {
     ...account,
-    async send(purpose, outgoing: RecordedTransaction) {
-      let recording: Promise<void> | undefined;
+    async send(purpose, outgoing) {
       let signed: SignedTransaction | undefined;
-      const call: Endpoint["call"] = async (method, params, takeItem) => {
-        if (method === "eth_sendRawTransaction") {
-          const raw = params[0] as Hex;
-          const { nonce = 0 } = (await import("viem")).parseTransaction(raw);
-          signed = { hash: Hash.keccak256(raw), nonce };
-          recording = outgoing.beforeSend?.(signed);
-        }
-        // After a failure, this also ends the account's search for a transaction that was never sent.
-        await recording;
-        return await rpc.call(method, params, takeItem);
-      };
+      async function beforeSend(attempt: SignedTransaction): Promise<void> {
+        await outgoing.beforeSend?.(attempt);
+        signed = attempt;
+      }
       try {
-        return await createAccount(privateKey, { ...rpc, call }).send(purpose, outgoing);
+        return await account.send(purpose, { ...outgoing, beforeSend });
       } catch (error) {
-        await recording;
         if (signed !== undefined && (await hasLostNonce(rpc, account.address, signed, error)))
           refuseSharedKey(purpose);
         throw error;
@@ -61,8 +46,8 @@ async function hasLostNonce(
   signed: SignedTransaction,
   error: unknown,
 ): Promise<boolean> {
-  if (!(error instanceof RpcRefusal)) return false;
-  if (!/nonce too low|replacement transaction underpriced/i.test(error.message)) return false;
+  const rejection = classifyRejection(error);
+  if (rejection !== "nonceUsed" && rejection !== "noncePending") return false;
   // A transaction that is sent twice is refused in the same words.
   const outcome = await findOutcome(rpc, address, signed).catch(() => null);
   return outcome?.kind === "failed" || outcome?.kind === "unknown";

@@ -1,4 +1,5 @@
 /** Explains why a transaction reverted, for our contracts and the contracts that they build on. */
+
 import * as AbiError from "ox/AbiError";
 import {
   clusterGovernorAbi,
@@ -9,6 +10,7 @@ import {
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
+import { classifyRejection } from "../../lib/sendOnce.ts";
 import { phases } from "../governance/phases.ts";
 
 const knownErrors = [
@@ -39,7 +41,10 @@ export function describeTransactionError(error: unknown): string {
   const data = error instanceof RpcRefusal ? error.revertData : null;
   if (data !== null)
     return `the contract refused: ${describePhaseError(data) ?? decodeRevert(data)}`;
-  if (!/nonce too low/i.test(reason)) return reason;
+  const rejection = classifyRejection(error);
+  if (rejection === "noncePending")
+    return "a pending transaction of the account has the same nonce, and was not outbid: run this again once it is mined";
+  if (rejection !== "nonceUsed") return reason;
   return "the account has sent another transaction in the meantime: run this command again, it skips what is already done";
 }
 

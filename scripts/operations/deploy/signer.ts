@@ -2,21 +2,23 @@
  * Sends transactions with viem, and signs them with `cast`. `cast` opens keystores and talks to hardware wallets
  * itself, so no key passes through this program. `cast` never contacts the chain.
  */
+
 import assert from "node:assert";
 import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { text } from "node:stream/consumers";
-import { setTimeout as pause } from "node:timers/promises";
 import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
-import { lagRetryDelaysMs } from "../../../node/src/chain/endpoints/retries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
+import { deliverTransaction, type Pace } from "../../lib/deliverTransaction.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { addGasMargin } from "../../lib/gasLimit.ts";
-import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
+import { printError } from "../../lib/terminal.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import { openPasswordFile } from "./keystorePassword.ts";
+import { readNonce, takeOver } from "./pendingTransaction.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
 
@@ -38,6 +40,7 @@ export type Chain = {
   readonly rpc: Endpoint;
   /** The maximum gas price to bid, in wei per gas. */
   readonly priceMax: bigint;
+  readonly pace?: Partial<Pace>;
 };
 
 export type Signer = {
@@ -61,31 +64,35 @@ export type Receipt = {
   readonly price: bigint;
 };
 
-/** A timeout is needed because a transaction is never mined if another one has taken its nonce. */
-const miningTimeoutMs = 600_000;
-
 /** @returns null if nobody signs. @throws UsageError; Error if the wallet cannot be used */
 export async function openSigner(
   options: SignerOptions,
-  { rpc, priceMax }: Chain,
+  { rpc, priceMax, pace = {} }: Chain,
 ): Promise<Signer | null> {
   const account = await openAccount(options);
   if (account === null) return null;
   const address = account.address.toLowerCase() as Address;
   const viem = createViemActions(rpc);
-  let nonce = await nextNonce(rpc, address);
+  let { nonce, pending } = await readNonce(rpc, address);
+  const { log = printError } = pace;
+  if (pending !== null) log(`warning: ${pending.description}`);
   return {
     address,
-    async send({ to, data, value }) {
+    async send(step) {
+      const { what: purpose, to, data, value } = step;
       const call = { account: address, to, data, value };
       const gas = addGasMargin(await viem.estimateGas({ ...call, prepare: false }));
-      const bid = { gas, nonce, maxFeePerGas: priceMax };
-      const hash = await viem.sendTransaction({ ...call, ...bid, account, chain: null });
+      const receipt = await deliverTransaction(rpc, {
+        ...pace,
+        ...(pending && (await takeOver(pending, step))),
+        account,
+        purpose,
+        priceMax,
+        transaction: { to, data, value, gas, nonce },
+      });
       nonce += 1;
-      const receipt = await waitForReceipt(rpc, hash, miningTimeoutMs);
-      if (receipt === null) {
-        throw new Error(`the transaction ${hash} is not mined yet: run this again once it is`);
-      }
+      pending = null;
+      const hash = receipt.transactionHash;
       if (receipt.status !== "success") {
         // The cause may be a transaction that was mined just before this one.
         const reason = await viem.call(call).then(() => "", describeTransactionError);
@@ -125,23 +132,6 @@ export async function openTextSigner(
   if (rpc === null) throw new UsageError("--unlocked: expected --rpc as well");
   const viem = createViemActions(rpc);
   return { address, sign: (message) => viem.signMessage({ account, message }) };
-}
-
-/** @throws Error while the account has pending transactions, because this program may have sent them */
-async function nextNonce(rpc: Endpoint, address: Address): Promise<number> {
-  const { getTransactionCount } = createViemActions(rpc);
-  const pendingCount = await getTransactionCount({ address, blockTag: "pending" });
-  let minedCount = await getTransactionCount({ address });
-  // The transaction may be mined already, in a block that only some of the endpoint's machines have.
-  for (const ms of lagRetryDelaysMs) {
-    if (pendingCount <= minedCount) break;
-    await pause(ms);
-    minedCount = await getTransactionCount({ address });
-  }
-  if (pendingCount <= minedCount) return minedCount;
-  throw new Error(
-    `${address} has a pending transaction, with nonce ${minedCount}: run this again once it is mined`,
-  );
 }
 
 /**

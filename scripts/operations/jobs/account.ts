@@ -1,8 +1,10 @@
 /** An account that pays and is paid on the cluster's chain. */
+
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
 import { signerAddress } from "../../../node/src/services/signed.ts";
+import { type Delivery, deliverTransaction, type Pace } from "../../lib/deliverTransaction.ts";
 import { describeError } from "../../lib/failure.ts";
 import { addGasMargin } from "../../lib/gasLimit.ts";
 import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
@@ -12,8 +14,15 @@ export type OutgoingTransaction = {
   readonly to: string;
   readonly data: HexText;
   readonly value?: bigint;
+  /**
+   * Called for the signed transaction, and for each replacement. If it rejects, that one is not sent. For the first,
+   * `send` then rejects with the same error.
+   */
+  readonly beforeSend?: (signed: SignedTransaction) => Promise<void>;
 };
+export type SignedTransaction = { readonly hash: string; readonly nonce: number };
 export type MinedTransaction = {
+  readonly transactionHash?: string;
   readonly logs: readonly { readonly topics: readonly HexText[]; readonly data: HexText }[];
 };
 
@@ -33,13 +42,17 @@ const jobBookErrors = jobBookAbi.filter((item) => item.type === "error");
 const miningTimeoutMs = 120_000;
 const developmentFundsWei = 10n ** 19n;
 
-export function createAccount(privateKey: string, rpc: Endpoint): Account {
+export function createAccount(
+  privateKey: string,
+  rpc: Endpoint,
+  pace: Partial<Pace> = {},
+): Account {
   const address = signerAddress(privateKey) as HexText;
   const viem = createViemActions(rpc);
   return {
     address,
     balance: () => viem.getBalance({ address }),
-    async send(purpose, { to, data, value = 0n }) {
+    async send(purpose, { to, data, value = 0n, beforeSend }) {
       const call = { to: to as HexText, data, value };
       // A call to an address without code would succeed, and its coins would be lost.
       if (data !== "0x" && (await viem.getCode({ address: call.to })) === undefined) {
@@ -54,28 +67,31 @@ export function createAccount(privateKey: string, rpc: Endpoint): Account {
           throw new Error(`cannot ${purpose}: ${reason}`, { cause: error });
         });
       const { privateKeyToAccount } = await import("viem/accounts");
-      const hash = await viem.sendTransaction({
-        ...call,
+      const nonce = await viem.getTransactionCount({ address, blockTag: "pending" });
+      return await deliver(rpc, {
+        ...pace,
         account: privateKeyToAccount(privateKey as HexText),
-        chain: null,
-        gas: addGasMargin(gas),
-        // Twice the current gas price, so that a rising price does not delay the transaction.
-        maxFeePerGas: 2n * (await viem.getGasPrice()),
+        purpose,
+        transaction: { ...call, gas: addGasMargin(gas), nonce },
+        beforeSend: async (hash) => await beforeSend?.({ hash, nonce }),
       });
-      return await waitUntilMined(rpc, purpose, hash);
     },
   };
 }
 
-async function waitUntilMined(
+async function deliver(
   rpc: Endpoint,
-  purpose: string,
-  hash: HexText,
+  delivery: Omit<Delivery, "priceMax">,
 ): Promise<MinedTransaction> {
-  const receipt = await waitForReceipt(rpc, hash, miningTimeoutMs);
-  if (receipt?.status === "success") return receipt;
-  if (receipt !== null) throw new Error(`cannot ${purpose}: ${hash} was mined, and reverted`);
-  throw new Error(`the transaction to ${purpose} has no result yet: ${hash} is not mined yet`);
+  // Twice the current gas price, so that a rising price does not delay the transaction.
+  const priceMax = 2n * (await createViemActions(rpc).getGasPrice());
+  const receipt = await deliverTransaction(rpc, {
+    timeoutMs: miningTimeoutMs,
+    priceMax,
+    ...delivery,
+  });
+  if (receipt.status === "success") return receipt;
+  throw new Error(`cannot ${delivery.purpose}: ${receipt.transactionHash} was mined, and reverted`);
 }
 
 /** On a development chain, funds an empty account with test ether. */
@@ -95,7 +111,10 @@ export async function fundOnDevelopmentChain(
     value: developmentFundsWei,
   };
   try {
-    await waitUntilMined(rpc, "fund the account", await viem.sendTransaction(fundingTransfer));
+    // The chain chooses the nonce, because several commands may fund their accounts at once.
+    const hash = await viem.sendTransaction(fundingTransfer);
+    if ((await waitForReceipt(rpc, hash, miningTimeoutMs)) === null)
+      throw new Error(`cannot fund the account: ${hash} is not mined: run this again`);
   } catch (error) {
     // The transfer may have succeeded even though its response was lost.
     if ((await viem.getBalance({ address })) === 0n) throw error;

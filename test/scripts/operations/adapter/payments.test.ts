@@ -4,7 +4,11 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { RefusedError } from "../../../../node/client/errors.ts";
-import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import {
+  createRpcEndpoint,
+  type Endpoint,
+  RpcRefusal,
+} from "../../../../node/src/chain/endpoints/rpc.ts";
 import { withBudget } from "../../../../scripts/operations/adapter/budget.ts";
 import {
   findDefaultFolder,
@@ -276,4 +280,19 @@ test("a transaction that was never sent is not charged for what the account spen
   const account = withBudget({ ...owner, send }, 1n);
   await expect(transfer(account)).rejects.toThrow(RefusedError);
   await expect(transfer(account)).resolves.toBeDefined();
+});
+
+test("a transaction that is replaced by a higher bid is paid once, also after a restart", async () => {
+  const { start, countPayments, chain } = await setUp();
+  const sent = new Set<unknown>();
+  const { post } = await start({
+    async call(method, params) {
+      if (method === "eth_sendRawTransaction" && sent.add(params[0]).size === 1)
+        throw new RpcRefusal(-32_000, "transaction underpriced", null);
+      return await chain.call(method, params);
+    },
+  });
+  expect(await post("a")).toBe("c1");
+  expect(await (await start()).post("a")).toBe("job.exists: a is not paid again: it is the job c1");
+  expect([sent.size, await countPayments()]).toEqual([2, 1]);
 });

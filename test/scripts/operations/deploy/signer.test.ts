@@ -50,11 +50,13 @@ test("another transaction from the account stops a deployment, which can then be
   expect(await (await signerAt()).send()).toBe("sent");
 });
 
-test("an account with a pending transaction is refused, because it may be the same step", async () => {
+test("a pending transaction of another program is not replaced without asking", async () => {
   await anvil.rpc("evm_setAutomine", [false]);
   onTestFinished(() => anvil.rpc<void>("evm_setAutomine", [true]));
   await payMyself();
-  await expect(signerAt()).rejects.toThrow(/has a pending transaction, with nonce \d+: run this/);
+  await expect((await signerAt()).send()).rejects.toThrow(/with nonce \d+ .* another program's/);
+  await payMyself();
+  await expect(signerAt()).rejects.toThrow(/with nonces \d+ to \d+/);
   await anvil.rpc("evm_mine");
   await signerAt();
 });
@@ -70,7 +72,7 @@ test("a keystore signs each transaction as planned, in order", async () => {
   const { send } = await signerAt(10n * gwei, { keystore, passwordFile });
   expect([await send(), await send()]).toEqual(["sent", "sent"]);
   expect(await anvil.rpc("eth_getBlockByNumber", ["latest", true])).toMatchObject({
-    transactions: [{ to: wallet, value: "0x1", nonce: "0x1", maxFeePerGas: "0x2540be400" }],
+    transactions: [{ to: wallet, value: "0x1", nonce: "0x1", maxFeePerGas: "0x1bf08eb00" }],
   });
   await anvil.rpc("eth_sendTransaction", [{ from: await secondAccount(), to: wallet }]);
   await expect(send()).rejects.toThrow(
