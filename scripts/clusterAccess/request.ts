@@ -1,13 +1,15 @@
 /** Requests to a single node whose responses are small enough to read whole. */
+
 import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
-import type { z } from "zod";
+import { z } from "zod";
 import { readResponseBody } from "../../node/src/lib/httpResponse.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
+import { type Condition, readCondition } from "./conditions.ts";
 import { anyKey, hashKey, pinAdvice, readPeerCertificate, type TlsOptions } from "./tls.ts";
 import { createTransport, type HttpRequest, type Transport } from "./transport.ts";
 
@@ -57,9 +59,11 @@ export class UnavailableError extends Error {
 /** The node has responded with an error that another member would return too. */
 export class RefusedError extends Error {
   readonly status: number;
+  readonly condition: Condition | null;
 
-  constructor(message: string, status: number) {
+  constructor(message: string, status: number, condition: Condition | null = null) {
     super(message);
+    this.condition = condition;
     this.status = status;
   }
 }
@@ -152,7 +156,9 @@ export async function postPinned<Body>(
   });
   if (status === 200) return parseResponse(url, text, schema);
   const message = `${url.origin} responded with status ${status}: ${printable(readErrorDetail(text))}`;
-  if (!unavailableStatuses.includes(status)) throw new RefusedError(message, status);
+  const problem = readJson(text, z.unknown());
+  if (!unavailableStatuses.includes(status))
+    throw new RefusedError(message, status, problem.ok ? readCondition(problem.value) : null);
   throw new UnavailableError(message, { hasResponded: true });
 }
 

@@ -7,7 +7,7 @@ import { StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
 import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
-import { hasStarted, nodeService, whyNotServing } from "./node.ts";
+import { checkHealth, type HealthCheck, hasStarted, nodeService, whyNotServing } from "./node.ts";
 
 /** The name of the process that serves the guest agents of the initial nodes. */
 export const agentsName = "simulator";
@@ -106,8 +106,12 @@ async function fetchSnapshotProgress(
   context: Context,
   numbers: readonly number[],
 ): Promise<string> {
-  const lines = await Promise.all(numbers.map((number) => describeWaiting(context, number)));
-  return lines.filter((line) => line?.includes("snapshot")).join("\n");
+  const checks = await Promise.all(
+    numbers.map((number) => checkHealth(nodeUrl(context.record(), number))),
+  );
+  return checks
+    .flatMap(({ condition, problem }, at) => (condition === "snapshot" ? [`${at} ${problem}`] : []))
+    .join("\n");
 }
 
 /** If a start takes long, reports what it waits for, whenever that changes. */
@@ -132,21 +136,22 @@ async function reportWaiting(
 async function describeWaiting(context: Context, number: number): Promise<string | null> {
   const url = nodeUrl(context.record(), number);
   if (await hasStarted(url)) return null;
-  return `${nodeName(number).padEnd(10)} ${describeStarting(await whyNotServing(url))}`;
+  return `${nodeName(number).padEnd(10)} ${describeStarting(await checkHealth(url))}`;
 }
 
 /**
  * Rewords the health check's reason for a starting node. It is normal that the node does not serve yet, so only what it
  * is waiting for is shown.
- *
- * @param reason the result of `whyNotServing`
  */
-export function describeStarting(reason: string): string {
-  const [, waiting] = /\bit waits for (.*)$/s.exec(reason) ?? [];
-  if (waiting !== undefined) return `is starting, and is waiting for ${waiting}`;
-  return /^(does not answer|no active leader|recovering|the node is starting)/.test(reason)
-    ? "is starting"
-    : reason;
+export function describeStarting({
+  responded,
+  problem,
+  condition,
+  waitingFor,
+}: HealthCheck): string {
+  if (waitingFor != null) return `is starting, and is waiting for ${waitingFor}`;
+  const isUsual = !responded || condition === "noLeader" || condition === "recovering";
+  return isUsual ? "is starting" : (problem ?? "is healthy now");
 }
 
 /** The extra time to add to a timeout if blocks are mined at fixed intervals. */

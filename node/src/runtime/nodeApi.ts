@@ -202,7 +202,26 @@ export type LogPage = {
 export type Health =
   | { readonly ok: true }
   /** `isReady` is set if the node serves requests all the same. */
-  | { readonly ok: false; readonly reason: string; readonly isReady?: true };
+  | {
+      readonly ok: false;
+      readonly reason: string;
+      readonly condition?: HealthCondition;
+      readonly waitingFor?: string;
+      readonly isReady?: true;
+    };
+
+/** Why a node is unhealthy, for programs. */
+export type HealthCondition =
+  | "starting"
+  | "snapshot"
+  | "stopping"
+  | "disk"
+  | "rollback"
+  | "notMember"
+  | "noLeader"
+  | "recovering"
+  | "restoring"
+  | "daemon";
 
 /** Everything needed to verify this boot as the members do. Apart from the chain, this works offline. */
 export type Attestation = BootProof & {

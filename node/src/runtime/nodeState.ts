@@ -49,6 +49,8 @@ type Progress = {
     readonly pruneFailure: string | null;
   };
   waitingFor: string | null;
+  /** Set once only the snapshot keeps the node from starting. */
+  hasOpenedSnapshot?: true;
   stopping: boolean;
 };
 

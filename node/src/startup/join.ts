@@ -49,6 +49,7 @@ export async function join(
   const secrets = await openSecrets(context, enclave, chain, confirmed, firstAdmission);
   nodeState.secrets = secrets;
 
+  nodeState.hasOpenedSnapshot = true;
   const member = await createMember(context, enclave, chain, secrets);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
   if (confirmed !== null) startFromStoredView(context, member, confirmed);

@@ -1,5 +1,9 @@
 /** Writes a backup to a new file, or checks a backup. */
+
 import { isComplete } from "../../../node/src/runtime/backup/format.ts";
+import { codes } from "../../../node/src/stateMachine/etcd/errors.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
+import { NoMemberError } from "../../clusterAccess/failover.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { requireUnused } from "../../lib/newFile.ts";
@@ -13,7 +17,7 @@ import { formatCounts, type RestoreSource } from "../../operations/backup/source
 import { ok } from "../../operations/receipts/certificate.ts";
 import { formatSteps } from "../../operations/receipts/report.ts";
 import { writeRoster } from "../../operations/receipts/roster.ts";
-import { type Etcd, openEtcd } from "../../operations/store/etcd.ts";
+import { type Etcd, openEtcd, RefusalError } from "../../operations/store/etcd.ts";
 import { findSurvivorPin } from "../../operations/verify/survivors.ts";
 import { checkBackupSigners } from "../shared/backupSigners.ts";
 import { resolveAccess, withStore } from "../shared/openStore.ts";
@@ -28,13 +32,19 @@ export async function main(args: readonly string[]): Promise<Result> {
   requireUnused(options.file);
   if (options.lastSigned) return await exportLastSigned(options);
   return await withStore(options, (etcd) => backUp(etcd, options.file)).catch((cause: unknown) => {
-    const reason = describeError(cause);
-    if (!/leader|quorum|rejoin/.test(reason)) throw cause;
+    if (!mayLackQuorum(cause)) throw cause;
     throw new Error(
-      `${reason}; if most members are lost, --last-signed takes a backup from one that is left`,
+      `${describeError(cause)}; if most members are lost, --last-signed takes a backup from one that is left`,
       { cause },
     );
   });
+}
+
+/** Whether no member could serve. etcd's routes, such as that for signing in, use gRPC's codes. */
+function mayLackQuorum(error: unknown): boolean {
+  if (!(error instanceof Error) || hasCondition(error, "restoring")) return false;
+  if (error instanceof RefusalError) return error.problemCode === codes.unavailable;
+  return error instanceof NoMemberError || mayLackQuorum(error.cause);
 }
 
 /** Signing in needs a leader, so the password goes with the request. */

@@ -1,5 +1,5 @@
 /** Checks a backup, and writes it into an empty cluster. */
-import { damagedReason, replacedReason } from "../../../node/src/stateMachine/backup/commands.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createProgressReporter } from "../../lib/progress.ts";
@@ -62,9 +62,7 @@ async function restore(
   }
   return await restoreSource(etcd, source, { bump, startsOver, onPosition }).catch(
     (cause: unknown) => {
-      const isFinal = [replacedReason, damagedReason].some((reason) =>
-        describeError(cause).includes(reason),
-      );
+      const isFinal = hasCondition(cause, "restoreReplaced", "backupDamaged");
       if (written === null || isFinal) throw cause;
       throw new Error(
         `${describeError(cause)}; ${written} of ${itemCount} items are written, and the same command goes on from there`,

@@ -12,9 +12,9 @@
 import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { EtcdError } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { admit } from "../../clusterAccess/admit.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { postPinned } from "../../clusterAccess/request.ts";
 import { anyKey } from "../../clusterAccess/tls.ts";
@@ -101,7 +101,7 @@ async function isAccepted(node: URL, identity: Identity | null): Promise<boolean
     await postPinned(new URL("/v3/kv/range", node), range, tls, z.object({}));
     return true;
   } catch (error) {
-    if (describeError(error).endsWith(new EtcdError("userEmpty").message)) return false;
+    if (hasCondition(error, "userEmpty")) return false;
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 /** A workload's certificate, which is requested from verified members only. Its key never leaves this process. */
 import { z } from "zod";
 import { admit } from "../../clusterAccess/admit.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { memberUrl, postPinned } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
 import { type Identity, parseIdentity } from "./identity.ts";
@@ -91,7 +92,5 @@ export function createWorkloadLogin(
 
 function classifyRefusal(cause: unknown): never {
   const message = describeError(cause);
-  throw message.includes("expected a user of the store")
-    ? new NotAllowedError(message, { cause })
-    : cause;
+  throw hasCondition(cause, "unknownWorkload") ? new NotAllowedError(message, { cause }) : cause;
 }

@@ -4,8 +4,7 @@
  */
 import { createHash, type Hash, hash } from "node:crypto";
 import { services } from "../../../node/src/services/registry.ts";
-import { errors } from "../../../node/src/stateMachine/etcd/errors.ts";
-import { describeError } from "../../lib/failure.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import type { Etcd } from "../store/etcd.ts";
 import type { SavedKey, SavedKeys } from "../store/file.ts";
 import { servicesPrefix } from "../store/leftOut.ts";
@@ -167,7 +166,7 @@ export async function copyKeys(
       await deleteKeys(etcd, toDelete.get(table) ?? []);
       await restoreKeys(etcd, withValues(toPut.get(table) ?? [], oldStore), "overwrite");
     } catch (error) {
-      if (table === "" || !describeError(error).includes(errors.guardedKey[0])) throw error;
+      if (table === "" || !hasCondition(error, "guardedKey")) throw error;
       guarded.push(table);
     }
   }

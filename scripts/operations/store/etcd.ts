@@ -3,6 +3,7 @@
 import { createSecureContext } from "node:tls";
 import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
 import { readPem } from "../../../node/src/lib/textFile.ts";
+import { type Condition, readCondition } from "../../clusterAccess/conditions.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
 import { explainProxyStatus } from "../../clusterAccess/proxyStatus.ts";
 import { memberUrl, unavailableStatuses } from "../../clusterAccess/request.ts";
@@ -86,6 +87,7 @@ type Failure = { readonly cause?: unknown; readonly isTemporary: boolean };
 
 type HttpResponse = {
   readonly url: string;
+  readonly path: string;
   readonly status: number;
   /** null if it is not a JSON object. */
   readonly body: JsonObject | null;
@@ -130,7 +132,8 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       // An error code shows that this is a member, for example of a cluster that has only just started.
       const { code } = response.body ?? {};
       hasServed ||= typeof code === "string";
-      fail(describeRefusal(response), { isTemporary: true });
+      const cause = new RefusalError(describeRefusal(response), code, readCondition(response.body));
+      fail(cause.message, { cause, isTemporary: true });
     }
     if (!isFromEtcd(response, call)) fail(describeWrongServer(response), { isTemporary: false });
     hasServed = true;
@@ -184,10 +187,12 @@ export async function openEtcd(access: Access): Promise<Etcd> {
 export class RefusalError extends Error {
   /** The error code of a node's own route, such as `members.behind`. */
   readonly problemCode: unknown;
+  readonly condition: Condition | null;
 
-  constructor(message: string, problemCode: unknown) {
+  constructor(message: string, problemCode: unknown, condition: Condition | null = null) {
     super(message);
     this.problemCode = problemCode;
+    this.condition = condition;
   }
 }
 
@@ -237,12 +242,12 @@ async function post(
     const status = response.statusCode ?? 0;
     if (read === undefined || status !== 200) {
       const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
-      return { url, status, body: parseJsonObject(text), sentBytes };
+      return { url, path: call.path, status, body: parseJsonObject(text), sentBytes };
     }
     const result = await read(withIdleTimeout(response), url)
       .catch((cause: unknown) => Promise.reject(new ReadError("", { cause })))
       .finally(() => response.destroy());
-    return { url, status, body: { result }, sentBytes };
+    return { url, path: call.path, status, body: { result }, sentBytes };
   } catch (error) {
     throw timeout.signal.aborted && !(error instanceof ReadError) ? timeout.signal.reason : error;
   } finally {
@@ -281,27 +286,27 @@ function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown
   const fields = response.body;
   const { error, code } = fields ?? {};
   if (fields !== null && response.status === 200 && error === undefined) return fields;
-  throw new RefusalError(describeRefusal(response), code);
+  throw new RefusalError(describeRefusal(response), code, readCondition(fields));
 }
 
 function describeRefusal(response: HttpResponse): string {
-  const { url, status } = response;
+  const { url, path, status } = response;
   const fields = response.body;
   if (fields === null) {
     const explanation = explainProxyStatus(new URL(url), status, response.sentBytes);
     return `${url} responded with status ${status} and no JSON: ${explanation ?? "is it an etcd client URL?"}`;
   }
   const { error, message, detail, code } = fields;
-  if (code === "request.unknownPath" && String(detail).includes("/last-signed"))
+  if (code === "request.unknownPath" && path.includes("/last-signed"))
     return `${url} runs a release that does not keep its last signed state: restore the last backup`;
-  if (code === "request.unknownPath" && String(detail).includes("/@cluster/effects"))
+  if (code === "request.unknownPath" && path.includes("/@cluster/effects"))
     return `${url} runs a release that does not list effects: upgrade that member`;
-  if (code === "request.unknownPath" && String(detail).includes("/@cluster/"))
+  if (code === "request.unknownPath" && path.includes("/@cluster/"))
     return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
-  if (reason.startsWith("no token"))
+  if (readCondition(fields) === "noToken")
     return `${url}: permissions are on: expected --user or --token`;
-  const isUnauthenticated = reason.includes("user name is empty");
+  const isUnauthenticated = readCondition(fields) === "userEmpty";
   return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token, or a --cert that the member accepts" : ""}`;
 }
 

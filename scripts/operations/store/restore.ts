@@ -2,6 +2,7 @@
  * Restores saved keys. A key that has the saved value already is skipped, so an interrupted restore can simply be
  * repeated.
  */
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { UnknownOutcomeError } from "../../clusterAccess/failover.ts";
 import type { Etcd } from "./etcd.ts";
 import type { SavedKey, SavedKeys } from "./file.ts";
@@ -57,7 +58,7 @@ export async function restoreKeys(
       processedCount += batch.length;
     }
   } catch (error) {
-    const isFull = (error as Error).message.includes("database space exceeded");
+    const isFull = hasCondition(error, "noSpace");
     const quotaHint = isFull ? "raise the quota that the nodes' logs name, and " : "";
     const resumeHint = `${quotaHint}run the command again to continue`;
     const progress = `${processedCount} of ${saved.length} keys are done: ${resumeHint}`;

@@ -1,6 +1,8 @@
 /** Reads all keys at one revision, however long that takes. */
+
 import { prefixInterval, toBytes } from "../../../node/src/store/bytes.ts";
 import { toUtf8 } from "../../../node/src/store/utf8.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import type { Etcd } from "./etcd.ts";
 import { base64, type SavedKey } from "./file.ts";
 import { countLeftOut, type LeftOut, servicesPrefix } from "./leftOut.ts";
@@ -91,13 +93,13 @@ async function readPage(request: Etcd["request"], range: Range, limit: number): 
   try {
     return (await request("kv/range", { ...range, limit })) as unknown as Page;
   } catch (error) {
-    if (String(error).includes("has been compacted")) {
+    if (hasCondition(error, "compacted")) {
       const advice = "run this again, and pause any compaction if it happens again";
       throw new Error(`the store was compacted while its keys were read; ${advice}`, {
         cause: error,
       });
     }
-    if (limit === 1 || !String(error).includes("too large")) throw error;
+    if (limit === 1 || !hasCondition(error, "answerTooLarge")) throw error;
     return await readPage(request, range, Math.ceil(limit / 4));
   }
 }

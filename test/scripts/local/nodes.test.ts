@@ -2,6 +2,7 @@ import { createServer } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { findBasePort, getNodePorts, host } from "../../../scripts/clusterAccess/ports.ts";
 import { prepare } from "../../../scripts/local/context.ts";
+import { checkHealth } from "../../../scripts/local/node.ts";
 import { blockDelayMs, describeStarting, waitUntilServing } from "../../../scripts/local/nodes.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -30,13 +31,20 @@ test("the start times out once no node makes progress with its snapshot", async 
 });
 
 test.each([
-  ["does not answer (connect ECONNREFUSED 127.0.0.1:8081)", "is starting"],
   ["no active leader is known", "is starting"],
   [leaderless, "is starting, and is waiting for members in slot 1"],
   ["the node is starting: it waits for its chain", "is starting, and is waiting for its chain"],
   ["the disk is full", "the disk is full"],
-])("a slow start reports the reason %j as %j", (reason, expected) => {
-  expect(describeStarting(reason)).toBe(expected);
+])("a slow start reports the reason %j of 0.4.0 as %j", async (reason, expected) => {
+  const { basePort } = (await startFakeCluster([() => reason])).record();
+  const health = await checkHealth(`http://${host}:${getNodePorts(basePort, 1).http}`);
+  expect(describeStarting(health)).toBe(expected);
+});
+
+test("a slow start goes by a node's condition, whatever its words", () => {
+  const problem = "other words";
+  expect(describeStarting({ responded: false, problem })).toBe("is starting");
+  expect(describeStarting({ responded: true, problem, condition: "noLeader" })).toBe("is starting");
 });
 
 test("the start's timeout grows with the number of confirmations", async () => {

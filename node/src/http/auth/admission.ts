@@ -16,7 +16,7 @@ import {
 } from "../credentials/workloads.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { ensureSharedSecret } from "../etcd/tokens.ts";
-import { RequestError } from "../message/problem.ts";
+import { isDeclared, RequestError } from "../message/problem.ts";
 import { createNonces } from "./nonces.ts";
 
 export type Admission = {
@@ -81,7 +81,7 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
           `the nonce: expected an unused one, issued within the last ${nonceMsMax} ms`,
         );
       }
-      const { user, publicKey } = await service.admit(proof, isUser);
+      const { user, publicKey } = await admit(service, proof, isUser);
       const key = readKey(publicKey);
       const signal = AbortSignal.timeout(callMsMax);
       const call = { service, caller: null, address: "", signal };
@@ -97,6 +97,23 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       };
     },
   };
+}
+
+/** Marks the refusal of a workload that is not a user, because a sidecar waits until it is one. */
+async function admit(
+  service: Pick<NodeApi, "admit">,
+  ...[proof, isUser]: Parameters<NodeApi["admit"]>
+) {
+  let isKnown = true;
+  try {
+    return await service.admit(proof, async (user) => {
+      isKnown = await isUser(user);
+      return isKnown;
+    });
+  } catch (error) {
+    if (isKnown || !isDeclared(error) || error.fault.code !== "command.denied") throw error;
+    throw new RequestError({ ...error.fault, condition: "unknownWorkload" }, error.message);
+  }
 }
 
 function readKey(hex: string): KeyObject {

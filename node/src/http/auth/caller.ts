@@ -97,6 +97,6 @@ export function createDenialHandler({ token, socket }: RequestCredentials) {
     if (isCertified || (typeof token === "string" && token !== "")) throw denied;
     const message =
       "no token: expected the header Authorization: Bearer …, with a token from POST /login or /v3/auth/authenticate";
-    throw new RequestError({ code: "request.unauthorized" }, message);
+    throw new RequestError({ code: "request.unauthorized", condition: "noToken" }, message);
   };
 }

@@ -3,12 +3,14 @@
  *
  * `outcome` tells the client whether the work may still happen. If that is unknown, it is `indefinite`.
  */
+
 import { ClusterError, type Outcome } from "../../errors.ts";
 import type { MembersBehindFault } from "../../framework/membersBehind.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import type { CallFault } from "../../runtime/ports.ts";
 import type { ProofFault } from "../../runtime/proofs/proofs.ts";
 import type { ReceiptFault } from "../../runtime/proofs/receipts.ts";
+import { damagedReason, replacedReason } from "../../stateMachine/backup/commands.ts";
 import type { HttpResponse } from "./response.ts";
 
 /** The client's mistakes. The error's message says what was wrong, and what was expected. */
@@ -29,9 +31,14 @@ export type RequestFault =
   | { readonly code: "request.contentEncoding" }
   | { readonly code: "request.timeout" }
   /** There is no token, or one that is invalid or has expired. */
-  | { readonly code: "request.unauthorized" }
+  | { readonly code: "request.unauthorized"; readonly condition?: "noToken" }
   /** A login without a valid proof, or for somebody who is not a user. */
   | { readonly code: "login.refused" }
+  | {
+      readonly code: "command.denied";
+      readonly reason: string;
+      readonly condition: "unknownWorkload";
+    }
   | { readonly code: "request.unknownPath" }
   | { readonly code: "request.methodNotAllowed"; readonly allowed: readonly string[] };
 
@@ -134,10 +141,22 @@ export function problemResponse(error: unknown, path = "/"): HttpResponse {
     detail,
     outcome,
     ...(leader === null ? {} : { leader: leader.origin }),
+    condition: findCondition(fault),
     ...problemExtensions(fault),
   };
   const headers = problemHeaders(fault, leader, path);
   return { status, type: problemType, headers, body: printable(JSON.stringify(document)) };
+}
+
+/** Tells apart refusals that share a code, because released codes stay as they are. */
+export type RefusalCondition = "noToken" | "unknownWorkload" | "backupDamaged" | "restoreReplaced";
+
+function findCondition(fault: Fault): RefusalCondition | undefined {
+  if ("condition" in fault) return fault.condition;
+  if (fault.code !== "command.refused") return undefined;
+  // The formats in which members store and forward a refusal have room only for its reason.
+  if (fault.reason === replacedReason) return "restoreReplaced";
+  return fault.reason.startsWith(damagedReason) ? "backupDamaged" : undefined;
 }
 
 export const problemType = "application/problem+json";

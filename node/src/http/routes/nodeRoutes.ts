@@ -387,7 +387,8 @@ async function health(
   const details = { ...(away && { away }), ...storedView, ...verboseFields };
   const currentHealth = service.health();
   if (!currentHealth.ok) {
-    const fields = { ...details, ...(currentHealth.isReady && { ready: true }) };
+    const { condition, waitingFor, isReady } = currentHealth;
+    const fields = { ...details, condition, waitingFor, ...(isReady && { ready: true }) };
     throw new RequestError({ code: "node.unhealthy", details: fields }, currentHealth.reason);
   }
   const request = { service, route: "GET /health", credentials: getCredentials(context) };

@@ -215,6 +215,7 @@ test("a member with a failing daemon is unhealthy but ready", () => {
   nodeState.failingDaemons.add({ service: "deployments", daemon: "workloads" });
   expect(getHealth(nodeState, nowMs)).toEqual({
     ok: false,
+    condition: "daemon",
     reason: `the daemon "workloads" of the service "deployments" keeps failing: see the node's log`,
     isReady: true,
   });
@@ -446,7 +447,12 @@ test("a node without a leader reports a member that uses another protocol versio
     `and for all members to run the same release: one uses another version of the peer protocol (${said})`,
   );
   expect(getNodeStatus(nodeState, nowMs)).toMatchObject({ waitingFor: reason });
-  expect(getHealth(nodeState, nowMs)).toEqual({ ok: false, reason });
+  expect(getHealth(nodeState, nowMs)).toEqual({
+    ok: false,
+    reason,
+    condition: "noLeader",
+    waitingFor: reason,
+  });
 });
 
 test("the status has the names of this node and of the leader, and the id of its own token", () => {
@@ -569,10 +575,12 @@ test("a member is unhealthy while it fetches or reads the leader's snapshot", ()
   const [ahead, applied] = [1, 0].map((by) => ({ at: { index: follower.commitIndex + by } }));
   expect(healthWith({ incomingSnapshot: ahead, snapshot: applied })).toEqual({
     ok: false,
+    condition: "snapshot",
     reason: "behind: it is fetching the leader's snapshot",
   });
   expect(healthWith({ snapshot: ahead })).toEqual({
     ok: false,
+    condition: "snapshot",
     reason: "behind: it is reading the leader's snapshot",
   });
   expect(healthWith({ incomingSnapshot: applied, snapshot: applied })).toEqual({ ok: true });
@@ -582,6 +590,7 @@ test("a member whose disk completes no write is unhealthy, though no write has f
   const diskWaitMs = 7 * alone.setup.suspectAfterMs;
   expect(getHealth(createNodeState({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({
     ok: false,
+    condition: "disk",
     reason: `the disk has completed no write for ${diskWaitMs / 1_000} s`,
   });
 });

@@ -36,7 +36,7 @@ async function startMember(roles = ["root"]) {
   const admit: NodeApi["admit"] = async (proof, isUser) => {
     quotes.push(proof);
     if (await isUser(user)) return { user, publicKey: (proof as WorkloadProof).publicKey };
-    const reason = `${user}, expected a user of the store`;
+    const reason = `${user} is unknown`;
     throw new CallError({ code: "command.denied", reason }, reason);
   };
   const { certificate, privateKey, tlsKey } = await createTlsIdentity(host);
