@@ -13,6 +13,7 @@ import {
   transactionCostMax,
   walletGas,
 } from "../../operations/deploy/gas.ts";
+import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { type Plan, planDeployment } from "../../operations/deploy/plan.ts";
@@ -127,10 +128,22 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     warnings: [
       ...findForgottenProvider(options, deployment),
       ...findSecrets(deployment.values),
-      ...findMissingProtections({ ...settings, otherHashes: options.composeHash }),
+      ...findMissingProtections({
+        ...settings,
+        otherHashes: options.composeHash,
+        kmsCaKey: await findKmsCaKey(rpc, options, deployment),
+      }),
       ...(fundsWallets || !isDeployed ? fundWarnings : []),
     ],
   };
+}
+
+/** Only a warning about `--compose-hash` depends on it, and a KMS of your own need not publish it. */
+async function findKmsCaKey(rpc: Endpoint, { composeHash }: DeployOptions, { kms }: Deployment) {
+  if (composeHash.length === 0) return undefined;
+  return await kmsReader(rpc, kms)
+    .caKey()
+    .catch(() => undefined);
 }
 
 /** Without a provider, the operator restarts the CVMs. */

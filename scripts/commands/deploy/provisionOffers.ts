@@ -23,12 +23,14 @@ export async function checkOffers(
 ): Promise<{ readonly form: Hosting["form"]; readonly devices: readonly (Bytes32 | null)[] }> {
   const hashes = new Map<string, Bytes32>();
   const devices: (Bytes32 | null)[] = [];
+  // The offer is for a first CVM, which gets a CA key. A further one inherits a file of an earlier release without it.
+  const inheritsFile = recorded?.provider === "phala" && recorded.pin === undefined;
   for (const placement of placements) {
     const offer = await attempt(() => provider.offerCvm(app, placement));
     devices.push(offer?.device ?? placement.machine.device);
     if (offer === null) continue;
     add(findOfferMismatches(offer, { ...placement, composeHash: offer.composeHash }));
-    hashes.set(placement.member, offer.composeHash);
+    if (!inheritsFile) hashes.set(placement.member, offer.composeHash);
   }
   for (const { name, cvm } of stale)
     await attempt(async () => hashes.set(name, await provider.offerUpdate(app, cvm)));

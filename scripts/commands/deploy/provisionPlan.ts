@@ -27,7 +27,11 @@ import {
   type Defaults,
 } from "../../operations/provision/defaults.ts";
 import { chooseImageChange } from "../../operations/provision/imageChanges.ts";
-import { chooseKmsPin, describeRetired } from "../../operations/provision/kmsPin.ts";
+import {
+  chooseKmsPin,
+  describeRetired,
+  requirePresentKey,
+} from "../../operations/provision/kmsPin.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { openPhala } from "../../operations/provision/phala.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
@@ -95,6 +99,7 @@ export async function planProvision(
   const retired = existing.filter(({ isRetired }) => isRetired);
   if (retired.length > 0 && !previous?.composeHashes.includes(recordedHash))
     mismatches.add([`the release and the values cannot change yet: ${describeRetired(retired)}`]);
+  if (placements.length > 0) await attempt(() => requirePresentKey(source, retiredHashes));
   const hasNewPin = pin?.kmsCaKey !== recorded?.pin?.kmsCaKey;
   const stale = existing.filter(({ hasOtherFile }) => hasOtherFile);
   const { form, devices } = await checkOffers(

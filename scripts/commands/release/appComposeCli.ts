@@ -1,7 +1,8 @@
 /** Defines and checks the options of `app-compose`. */
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { newCommand } from "../../lib/command.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
+import { kmsCaKeySchema } from "../../operations/release/providerFile.ts";
 import { collectValues } from "../shared/clusterValues.ts";
 
 export type AppComposeOptions = {
@@ -11,6 +12,7 @@ export type AppComposeOptions = {
   readonly with?: string;
   readonly gateway: boolean;
   readonly publicLogs?: boolean;
+  readonly kmsCaKey?: string;
   readonly output: string;
   readonly record: string;
 };
@@ -19,7 +21,16 @@ export type AppComposeOptions = {
 export function parseAppComposeOptions(args: readonly string[]): AppComposeOptions {
   const appCompose = command().parse(args, { from: "user" });
   const [values = {}] = appCompose.processedArgs as readonly ClusterValues[];
-  return { values, ...appCompose.opts<Omit<AppComposeOptions, "values">>() };
+  const options = appCompose.opts<Omit<AppComposeOptions, "values">>();
+  if (options.kmsCaKey !== undefined && !options.gateway)
+    appCompose.error("error: --kms-ca-key and --no-gateway cannot be used together: choose one");
+  return { values, ...options };
+}
+
+function parseCaKey(text: string): string {
+  const key = kmsCaKeySchema.safeParse(text.toLowerCase().replace(/^0x/, "")).data;
+  if (key !== undefined) return key;
+  throw new InvalidArgumentError("expected a P-256 key of 91 bytes in hex, which begins with 3059");
 }
 
 export function command(): Command {
@@ -49,6 +60,11 @@ export function command(): Command {
     .option("--no-gateway", "for CVMs without dstack's gateway; no effect on 0.2.0 and earlier")
     .option("--public-logs", "let anyone read the logs of all containers")
     .option("--no-public-logs", "keep the logs private (the default after 0.2.0)")
+    .option(
+      "--kms-ca-key <hex>",
+      "write Phala Cloud's form, with the caPubkey of the KMS contract's kmsInfo()",
+      parseCaKey,
+    )
     .option("--output <file>", "the file to write", "app-compose.json")
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }

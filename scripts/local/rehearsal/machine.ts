@@ -88,7 +88,9 @@ export async function createMachine(
   }
 
   async function startNode({ environment }: Container): Promise<void> {
-    const env = { ...environment, ...ownVariables };
+    const { HEALTH_FILE } = environment;
+    const health = HEALTH_FILE ? { HEALTH_FILE: join(disk, "health") } : {};
+    const env = { ...environment, ...ownVariables, ...health };
     await processes.start(name, ["--import", localhostNamesModule, nodeMain], {
       env,
       restartCode: replacedExitCode,

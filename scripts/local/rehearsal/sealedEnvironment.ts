@@ -49,8 +49,12 @@ export async function openEnvironment(
     JSON.parse(Buffer.from(sealed, "hex").toString()),
   );
   const suite = new CipherSuite(KEM_DHKEM_X25519_HKDF_SHA256, KDF_HKDF_SHA256, AEAD_AES_256_GCM);
+  const key = derivePrivateKey(appId, root_epoch);
   const plaintext = await suite.Open(
-    await suite.DeserializePrivateKey(derivePrivateKey(appId, root_epoch), true),
+    {
+      privateKey: await suite.DeserializePrivateKey(key),
+      publicKey: await suite.DeserializePublicKey(x25519.getPublicKey(key)),
+    },
     Buffer.from(enc, "base64"),
     Buffer.from(ciphertext, "base64"),
     { info: Buffer.from(`dstack-sealed-env-v1:${root_epoch}:0`) },

@@ -41,7 +41,7 @@ const hosting = z.strictObject({
   pin: z
     .strictObject({
       kmsCaKey: kmsCaKeySchema,
-      /** The hashes of the earlier files, which have another CA key or none. */
+      /** The hashes of the earlier files, which have another CA key. */
       retiredHashes: z.array(bytes32),
     })
     .optional(),

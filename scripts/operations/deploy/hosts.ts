@@ -2,12 +2,12 @@
  * Generates the scripts that start a member's CVM: one uses dstack's `vmm-cli.py` on a self-hosted machine, and one
  * uses `phala` on Phala Cloud, if Phala Cloud has a KMS on the cluster's chain.
  *
- * @see https://github.com/Dstack-TEE/dstack, vmm/src/vmm-cli.py @see https://github.com/Phala-Network/phala-cloud,
- * cli/docs/deploy.md
+ * The options are those of November 2026: Dstack-TEE/dstack 05cd1196, dstack/vmm/src/vmm-cli.py, and
+ * Phala-Network/phala-docs 0e473e3f, phala-cloud/phala-cloud-cli/deploy.mdx.
  */
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
-import { proxiedPorts } from "../release/gatewaySettings.ts";
+import { portPolicySchema, proxiedPorts } from "../release/gatewaySettings.ts";
 import { productionImages } from "../release/osImages.ts";
 import { type Address, type Deployment, fileNames } from "./deployment.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "./machineSize.ts";
@@ -40,15 +40,18 @@ export function hostFiles(
     ["vmm.sh", vmmScript(deployment, content)],
     ["phala.sh", phalaScript(deployment, content, kms)],
     ["docker-compose.yaml", String(compose)],
-    ...(port_policy === undefined ? [] : [["phala.toml", phalaPortPolicy] as const]),
+    ...(port_policy === undefined ? [] : [["phala.toml", formatPortPolicy(port_policy)] as const]),
   ];
 }
 
 /** Phala Cloud writes its own app-compose.json, and takes the port policy from `phala.toml`. */
-const phalaPortPolicy = `[port_policy]
-restrict_mode = false
-ports = [${proxiedPorts.map((port) => `{ port = ${port}, pp = true }`).join(", ")}]
+function formatPortPolicy(policy: unknown): string {
+  const { ports, restrict_mode } = portPolicySchema.parse(policy);
+  return `[port_policy]
+restrict_mode = ${restrict_mode}
+ports = [${ports.map(({ port, pp }) => `{ port = ${port}, pp = ${pp} }`).join(", ")}]
 `;
+}
 
 /** Shell code. A node is unreachable unless it and the gateway agree on whether to use PROXY headers. */
 function portPolicyCheck(needsHeaders: boolean): string {
@@ -130,6 +133,7 @@ function vmmScript(deployment: Deployed, appCompose: AppCompose): string {
   return `#!/bin/sh
 # Starts a member's CVM on a dstack host of your own: sh vmm.sh node1 [options of vmm-cli.py deploy]
 # vmm-cli.py is dstack's, vmm/src/vmm-cli.py; DSTACK_VMM_URL is the URL of the host's VMM.
+# It needs the KMS's root key first: vmm-cli.py kms add KEY, with the first value of the KMS contract's kmsInfo().
 # CVM_MEMORY and CVM_DISK choose another size.
 ${[...notes, memberCheck(deployment), ...check].join("\n")}
 exec vmm-cli.py deploy --name "$cvm" --app-id ${deployment.contract.slice(2)} \\
@@ -185,7 +189,7 @@ version="$(phala --version)"
 case "\${version#v}" in
   0.* | 1.[01].*) echo "error: phala is $version: expected 1.2.0 or newer" >&2; exit 2 ;;
 esac
-${portPolicyCheck(port_policy !== undefined)}
+${portPolicyCheck(portPolicySchema.safeParse(port_policy).data?.ports.some(({ pp }) => pp) ?? false)}
 log="$(mktemp)"
 trap 'rm -f "$log"' EXIT
 { phala deploy --name "$cvm" --custom-app-id ${deployment.contract} \\

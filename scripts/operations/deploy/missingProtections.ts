@@ -3,6 +3,7 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findProductionImageName, productionImages } from "../release/osImages.ts";
+import { listManualHashes } from "../release/phalaFile.ts";
 import { findProviderForm } from "../release/providerFile.ts";
 import type { Allowlists } from "./allowlists.ts";
 import type { Bytes32, Deployment } from "./deployment.ts";
@@ -13,6 +14,8 @@ type Settings = {
   readonly appCompose: AppCompose;
   /** The hashes of `--compose-hash`. */
   readonly otherHashes: readonly Bytes32[];
+  /** With it, the hashes of Phala Cloud's files are recognised. */
+  readonly kmsCaKey?: string | undefined;
   /** The contract's lists before this run. */
   readonly allowed: Pick<Allowlists, "restrictsOsImages" | "composeHashes" | "osImages">;
 };
@@ -55,8 +58,15 @@ function findAllowlistGaps({ deployment, allowed }: Settings): readonly string[]
   ];
 }
 
-function findUncheckedHashes({ appCompose, otherHashes, allowed }: Settings): readonly string[] {
+function findUncheckedHashes({
+  appCompose,
+  otherHashes,
+  allowed,
+  kmsCaKey,
+}: Settings): readonly string[] {
+  const known = kmsCaKey === undefined ? [] : listManualHashes(appCompose.text, kmsCaKey);
   return [...new Set(otherHashes)]
+    .filter((hash) => !known.includes(hash))
     .filter((hash) => hash !== appCompose.hash && !allowed.composeHashes.includes(hash))
     .filter((hash) => findProviderForm(appCompose.text, hash.slice(2)) === null)
     .map(

@@ -11,24 +11,24 @@ import { buildSentFile } from "../deploy/files.ts";
 import { kmsReader } from "../deploy/kms.ts";
 import type { DeployOptions } from "../deploy/options.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
+import type { Rollout } from "./rollout.ts";
 
 type PinQuery = {
   readonly deployment: Deployment & { readonly contract: Address };
   readonly previous: Pick<Deployment, "hosting" | "composeHashes"> | null;
   readonly placed: Hosting["members"];
-  readonly placements: readonly unknown[];
 };
 
 /** @returns the recorded pin itself if it stays. @throws Error if the endpoints do not confirm a new key */
 export async function chooseKmsPin(
   rpc: Endpoint,
   options: Pick<DeployOptions, "phala" | "rpc" | "dir" | "record" | "kmsRoot" | "unlocked">,
-  { deployment, previous, placed, placements }: PinQuery,
+  { deployment, previous, placed }: PinQuery,
 ): Promise<Hosting["pin"]> {
   const recorded = previous?.hosting?.pin;
-  // The folder of an earlier release keeps its file until it needs a new CVM.
-  const keepsFile = previous !== null && recorded === undefined && placements.length === 0;
-  if (options.phala !== true || keepsFile) return undefined;
+  const hasCvms = Object.values(placed).some(({ cvm }) => cvm !== null);
+  // The CVMs of an earlier release keep their file without a key, and further ones inherit it.
+  if (options.phala !== true || (hasCvms && recorded === undefined)) return undefined;
   const read = (endpoint: Endpoint) => kmsReader(endpoint, deployment.kms).caKey();
   const kmsCaKey = await read(rpc);
   if (kmsCaKey === recorded?.kmsCaKey) return recorded;
@@ -45,15 +45,26 @@ export async function chooseKmsPin(
   // The key may have been the present one before, if an endpoint lagged in between.
   const file = await buildSentFile(options.record, deployment, { kmsCaKey, retiredHashes: [] });
   const present = `0x${computeComposeHash(Buffer.from(file))}`;
-  const hasCvms = Object.values(placed).some(({ cvm }) => cvm !== null);
   const earlier = hasCvms ? (previous?.composeHashes ?? []) : [];
   return { kmsCaKey, retiredHashes: earlier.filter((hash) => hash !== present) };
 }
 
+/** A further CVM inherits the CA key of an existing one. @throws Error if they all have an earlier key */
+export async function requirePresentKey(
+  { provider, contract }: Pick<Rollout, "provider" | "contract">,
+  retiredHashes: readonly string[],
+): Promise<void> {
+  const cvms = retiredHashes.length === 0 ? [] : await provider.listCvms(contract);
+  if (cvms.length === 0 || cvms.some(({ composeHash }) => !retiredHashes.includes(composeHash)))
+    return;
+  throw new Error(
+    `a new CVM would inherit the KMS's earlier CA key, and so would not boot: ${remedy}`,
+  );
+}
+
+const remedy = 'follow "On Phala Cloud" in docs/kms-rotation.md';
+
 export function describeRetired(members: readonly { readonly name: string }[]): string {
   const names = members.map(({ name }) => name).join(", ");
-  return (
-    `the file of ${names} lacks the KMS's present CA key, which Phala Cloud cannot change. Such a CVM gets no update, ` +
-    "and may not boot again: replace one at a time, with --remove NAME and the present number of --members"
-  );
+  return `the file of ${names} pins the KMS's earlier CA key. Such a CVM gets no update, and would not boot again: ${remedy}`;
 }

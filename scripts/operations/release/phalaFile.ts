@@ -7,7 +7,7 @@
  */
 import { parse } from "yaml";
 import { z } from "zod";
-import { parseAppCompose } from "./composeHash.ts";
+import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
 import { type PortPolicy, portPolicySchema, proxiedPorts } from "./gatewaySettings.ts";
 import { toProviderFile } from "./providerFile.ts";
 
@@ -39,10 +39,25 @@ export function toPhalaFile(appCompose: string, kmsCaKey: string): string {
 }
 
 /**
+ * The hashes that a CVM of phala.sh may have. `phala deploy` sends no health checks, and usually no port policy. The
+ * service then restricts the ports, unless services share a network.
+ */
+export function listManualHashes(appCompose: string, kmsCaKey: string): readonly string[] {
+  const file = toPhalaFile(appCompose, kmsCaKey);
+  const fields = parseAppCompose(Buffer.from(appCompose));
+  const policy = choosePortPolicy(fields);
+  const policies = "port_policy" in fields ? [policy] : [{ ...policy, restrict_mode: true }, null];
+  const files = policies.map((port_policy) =>
+    toProviderFile(file, { layout: "compact", changes: { port_policy, requirements: null } }),
+  );
+  return [file, ...files].map((text) => `0x${computeComposeHash(Buffer.from(text))}`);
+}
+
+/**
  * A node that runs alone needs only its own ports. Otherwise the gateway forwards whatever is published, as it does on
  * other hosts, because deployments publish their ports at run time.
  */
-export function choosePortPolicy(fields: Readonly<Record<string, unknown>>): PortPolicy {
+function choosePortPolicy(fields: Readonly<Record<string, unknown>>): PortPolicy {
   const { port_policy: own, docker_compose_file: composeFile } = fields;
   if (own !== undefined) return portPolicySchema.parse(own);
   const [node, ...others] = Object.values(composeSchema.parse(parse(String(composeFile))).services);

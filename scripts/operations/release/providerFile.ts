@@ -56,6 +56,8 @@ export function findChangedFields(measured: Fields, release: Fields): readonly s
 function isAccepted(name: string, value: unknown, expected: unknown): boolean {
   if (isDeepStrictEqual(value, expected)) return true;
   if (name === "port_policy") return isCompatiblePortPolicy(value, expected);
+  // A release requires only health checks, for which `phala deploy` has no option.
+  if (name === "requirements") return value === null;
   if (name !== "key_provider_id") return isHarmless(name, value);
   // A file without a CA key accepts every KMS, so adding one only restricts it. Nobody may replace or remove one.
   const isPinned = expected !== "" && expected !== null;

@@ -24,19 +24,17 @@ export async function compareWithKms(
     kmsRoots: roots.map((address) => ({ address, standing: "unknown" as const })),
   });
   if (kms === undefined) return withoutKms("no KMS contract is known on this chain");
-  const standings = await readRootStandings(rpc, kms);
-  if (standings === null) return withoutKms(`${kms} is not a KMS contract on this chain`);
+  const keys = await readKeys(rpc, kms);
+  if (keys === null) return withoutKms(`${kms} is not a KMS contract on this chain`);
+  const { standings, caKey } = keys;
   const kmsRoots = roots.map((address): KmsRoot => {
     return { address, standing: standings.get(address) ?? "foreign" };
   });
-  return { kms: { address: kms }, kmsRoots };
+  return { kms: { address: kms, ...(caKey === "" ? {} : { caKey }) }, kmsRoots };
 }
 
-/** @returns the roots that the KMS contract publishes; null if there is no such contract */
-async function readRootStandings(
-  rpc: Endpoint,
-  kms: Address,
-): Promise<ReadonlyMap<Address, KmsRoot["standing"]> | null> {
+/** @returns the roots and the CA key that the KMS contract publishes; null if there is no such contract */
+async function readKeys(rpc: Endpoint, kms: Address) {
   const { readContract } = createViemActions(rpc);
   const contract = { address: kms, abi: kmsAbi };
   const info = await readContract({ ...contract, functionName: "kmsInfo" }).catch(nullIfLacking);
@@ -53,5 +51,6 @@ async function readRootStandings(
     if (keys === null) break;
     standings.set(rootKeyToAddress(keys[1]), epoch < current ? "earlier" : "announced");
   }
-  return standings.set(rootKeyToAddress(info[0]), "current");
+  standings.set(rootKeyToAddress(info[0]), "current");
+  return { standings, caKey: info[1].slice(2) };
 }

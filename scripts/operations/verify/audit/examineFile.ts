@@ -9,7 +9,7 @@ import { describeError } from "../../../lib/failure.ts";
 import { type ClusterValues, findValueProblems } from "../../release/appCompose.ts";
 import { parseAppCompose } from "../../release/composeHash.ts";
 import { renderReleaseAppCompose } from "../../release/machine.ts";
-import { findChangedFields } from "../../release/providerFile.ts";
+import { findChangedFields, readKmsCaKey } from "../../release/providerFile.ts";
 import { readReleases, readTemplate } from "../../release/records.ts";
 import type { FileFacts, ReleaseMatch, Unknown } from "./facts.ts";
 import { type AppComposeFields, type RecoveredInputs, recoverInputs } from "./recoverInputs.ts";
@@ -39,7 +39,13 @@ export async function examineFile(file: string, record: string): Promise<FileFac
     name,
     image: typeof image === "string" ? image : "no image",
   }));
-  return { release, services, settings: readSettings(fields, inputs.values) };
+  const kmsCaKey = readKmsCaKey(fields);
+  return {
+    release,
+    ...(kmsCaKey === null ? {} : { kmsCaKey }),
+    services,
+    settings: readSettings(fields, inputs.values),
+  };
 }
 
 /** @returns the closest of the releases that have the node's image. @throws RecordError */

@@ -69,6 +69,8 @@ export type MeasuredFile = {
 
 export type FileFacts = {
   readonly release: ReleaseMatch | Unknown;
+  /** The CA key of the only KMS from which it takes keys; absent if it pins none. */
+  readonly kmsCaKey?: string;
   /** The services beside the node. */
   readonly services: readonly { readonly name: string; readonly image: string }[];
   readonly settings: Settings;
@@ -103,8 +105,8 @@ export type ContractFacts = {
   readonly osImageCount: number;
   /** The listed images that a member runs, or that are known production images. */
   readonly knownOsImages: readonly Bytes32[];
-  /** dstack's KMS contract. */
-  readonly kms: { readonly address: Address } | Unknown;
+  /** dstack's KMS contract, with its present CA key if it publishes one. */
+  readonly kms: { readonly address: Address; readonly caKey?: string } | Unknown;
   readonly kmsRoots: readonly KmsRoot[];
   /** The allowed compose hashes that were found. */
   readonly composeHashes: readonly Bytes32[];

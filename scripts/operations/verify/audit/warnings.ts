@@ -36,6 +36,7 @@ export function findWarnings(
       remedy: "fix or replace them",
     }),
     ...files.flatMap((file) => checkFile(file, trusted)),
+    ...checkCaKeys(facts),
     ...checkPermissions(facts),
     ...checkMemberImages(members),
     ...checkSharedMachines(members),
@@ -119,6 +120,17 @@ function checkSettings(settings: Settings, { standbyKeys }: Trusted): readonly W
       remedy: "deploy with ANCHOR_EVERY_MS=3600000",
     }),
   ];
+}
+
+function checkCaKeys({ files, contract }: Facts): readonly Warning[] {
+  if ("unknown" in contract || "unknown" in contract.kms) return [];
+  const { caKey } = contract.kms;
+  return files.flatMap(({ members, content }) =>
+    warnIf("kmsCaKey" in content && content.kmsCaKey !== caKey, "KMS root", {
+      found: `the measured file of ${members.join(", ")} pins another CA key than the KMS contract names, so it boots only with another or an earlier KMS`,
+      remedy: 'do not restart these members, and follow "On Phala Cloud" in docs/kms-rotation.md',
+    }),
+  );
 }
 
 function checkPermissions({ files, arePermissionsOn }: Facts): readonly Warning[] {

@@ -1,17 +1,27 @@
 /** What `deploy` and `rotate-app-key` sign must not rest on the word of one RPC endpoint. */
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { deployDevelopmentKms, developmentRootKey } from "../../../../scripts/contracts/kms.ts";
+import {
+  deployDevelopmentKms,
+  developmentCaKey,
+  developmentRootKey,
+} from "../../../../scripts/contracts/kms.ts";
 import { createRetryingEndpoint } from "../../../../scripts/lib/patientEndpoint.ts";
-import { readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
+import { 
+  type Address,
+  type Deployment,readDeployment, 
+  readDeployment,} from "../../../../scripts/operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../../../scripts/operations/deploy/endpointQuorum.ts";
 import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
 import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
+import { chooseKmsPin } from "../../../../scripts/operations/provision/kmsPin.ts";
+import { listManualHashes } from "../../../../scripts/operations/release/phalaFile.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { sharedFolder, temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -152,4 +162,36 @@ test("rotate-app-key does not go back to an epoch that only --rpc reports", asyn
   });
   expect(await rotate(liar.url, "start", "--epoch", "1")).toMatchObject({ code: 1 });
   expect(await rotate(anvil.url, "start", "--epoch", "1")).toMatchObject({ code: 0 });
+});
+
+const [caKey, foreignCaKey] = [developmentCaKey(0).slice(2), developmentCaKey(7).slice(2)];
+
+test("a CA key is pinned only if the endpoints confirm it, and never for CVMs that lack one", async () => {
+  const dir = temporaryFolder();
+  await deploy(dir, anvil.url, "--unlocked", owner, `RPC_URLS=${anvil.url}`);
+  const deployment = (await readDeployment(dir)) as Deployment & { contract: Address };
+  const choose = (rpc: string, cvm: string | null) =>
+    chooseKmsPin(
+      createRetryingEndpoint(rpc, patienceMs),
+      { phala: true, rpc, dir, record },
+      { deployment, previous: deployment, placed: { node1: { machine: "a", cvm } } },
+    );
+  const liar = await startProxy((response) => response.replace(caKey, foreignCaKey));
+  await expect(choose(liar.url, null)).rejects.toThrow(`reports ${caKey}`);
+  expect(await choose(anvil.url, null)).toEqual({ kmsCaKey: caKey, retiredHashes: [] });
+  expect(await choose(anvil.url, "id")).toBeUndefined();
+});
+
+test("--compose-hash recognises Phala Cloud's file only with the chain's CA key", async () => {
+  const dir = temporaryFolder();
+  const args = ["--unlocked", owner, `RPC_URLS=${anvil.url}`, "--gateway", "dstack.example"];
+  await deploy(dir, anvil.url, ...args);
+  const file = readFileSync(join(dir, "app-compose.json"), "utf8");
+  const [own = "", foreign = ""] = [caKey, foreignCaKey].map(
+    (key) => listManualHashes(file, key)[0],
+  );
+  const hashes = ["--compose-hash", own, "--compose-hash", foreign];
+  const { complaint } = await deploy(dir, anvil.url, ...args, "--dry-run", ...hashes);
+  expect(complaint).toContain(`${foreign} may run anything`);
+  expect(complaint).not.toContain(own);
 });

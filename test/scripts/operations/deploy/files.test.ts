@@ -269,7 +269,11 @@ test("phala.sh asks for a CVM that holds the limits, keeps logs private, and pas
   ).toMatch(/ --instance-type tdx.xlarge .* --public-logs --secure-time$/);
 });
 
-const withPortPolicy = { settings: { port_policy: {} } };
+const withPortPolicy = {
+  settings: {
+    port_policy: { restrict_mode: false, ports: [8080, 8181].map((port) => ({ port, pp: true })) },
+  },
+};
 
 test("phala.sh starts a CVM only if its port policy will match PROXY_PROTOCOL_FROM", async () => {
   const folder = await writeDeploymentFiles(8_453, withPortPolicy);

@@ -1,4 +1,3 @@
-import { withComposeMethods } from "@phala/cloud";
 import { getComposeHash } from "@phala/dstack-sdk/get-compose-hash";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -30,8 +29,8 @@ const rewritten = {
 test.each([
   { library: "dstack's SDK", hash: getComposeHash(rewritten), layout: "compact" },
   {
-    library: "Phala Cloud's client",
-    hash: withComposeMethods(rewritten).getHash(),
+    library: "Phala Cloud's client 0.2.9",
+    hash: "ab32974e611be11f4ad02f2ab92a978b50957c07fe41329fc53b6ab47162b871",
     layout: "indented",
   },
 ])("a harmless change is found from the hash that $library computes", ({ hash, layout }) => {

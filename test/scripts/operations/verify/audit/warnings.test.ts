@@ -166,3 +166,10 @@ test("a trusted compose hash needs no record and no member, but its settings sti
   expect(find()).toEqual(["release", "anchor", "compose hash"]);
   expect(find("0xc1", "0xc2")).toEqual(["anchor"]);
 });
+
+test("a pinned CA key must be the one that the KMS contract names", () => {
+  const contract = { kms: { address: "0x01", caKey: "30aa" } } as const;
+  const check = (kmsCaKey: string) => findWarnings(createFacts({ contract, file: { kmsCaKey } }));
+  expect(check("30aa")).toEqual([]);
+  expect(check("30bb")).toMatchObject([{ topic: "KMS root" }]);
+});
