@@ -142,7 +142,7 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
     }),
     describeAccount: () => ({
       user: { username: "operator", email: "operator@example.com" },
-      workspace: { slug: "simulated", billing_status: "active" },
+      workspace: { slug: "simulated" },
       credits: {
         balance: conditions.creditDollars.toFixed(6),
         granted_balance: "0",

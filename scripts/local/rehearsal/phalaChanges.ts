@@ -1,6 +1,5 @@
 /** How the simulated Phala Cloud creates and changes CVMs. Most changes take two requests: one prepares, one commits. */
 import { randomUUID } from "node:crypto";
-import type { z } from "zod";
 import { developmentCaKey } from "../../contracts/kms.ts";
 import type { CvmSettings, Cvms, SimulatedCvm } from "./cvms.ts";
 import {
@@ -9,13 +8,8 @@ import {
   type PhalaCatalog,
   type PhalaConditions,
 } from "./phalaCatalog.ts";
-import {
-  addRootScript,
-  hashFile,
-  requireFixedFields,
-  writeMeasuredFile,
-} from "./phalaMeasuredFile.ts";
-import { type fileSchema, Refusal, requestSchemas } from "./phalaRequests.ts";
+import { addRootScript, hashFile, writeNewFile, writeUpdatedFile } from "./phalaMeasuredFile.ts";
+import { Refusal, requestSchemas } from "./phalaRequests.ts";
 
 type Resource = {
   readonly vcpu: number;
@@ -57,7 +51,8 @@ export async function prepareCvm(cloud: Cloud, body: unknown) {
   requireRoom(cloud, name);
   const node = requireNode(cloud, request.node);
   const image = requireImage(cloud, request.image);
-  const appCompose = await writeFile(cloud, request.compose_file, image.name);
+  const kmsCaKey = developmentCaKey(await cloud.cvms.readRootEpoch()).slice(2);
+  const appCompose = offerFile(cloud, writeNewFile(request.compose_file, image.name, kmsCaKey));
   for (const [token, order] of orders) if (order.appCompose === appCompose) orders.delete(token);
   const token = randomUUID();
   const resource = {
@@ -127,10 +122,9 @@ export function commitInstance(cloud: Cloud, appId: string, body: unknown): Prom
   return launch(cloud, appId, takeOrder(cloud, token, compose_hash));
 }
 
-export async function prepareUpdate(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
+export function prepareUpdate(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
   const { update_env_vars: _, ...fields } = requestSchemas.prepareUpdate.parse(body);
-  const file = await writeFile(cloud, fields, cvm.image.name);
-  requireFixedFields(cvm.appCompose, file);
+  const file = offerFile(cloud, writeUpdatedFile(fields, cvm.appCompose));
   cloud.updates.set(cvm, file);
   return {
     app_id: cvm.appId,
@@ -203,16 +197,7 @@ async function launch(
   return cvm;
 }
 
-async function writeFile(
-  { cvms, dishonesty }: Cloud,
-  fields: z.infer<typeof fileSchema>,
-  imageName: string,
-): Promise<string> {
-  const file = writeMeasuredFile(
-    fields,
-    imageName,
-    developmentCaKey(await cvms.readRootEpoch()).slice(2),
-  );
+function offerFile({ dishonesty }: Cloud, file: string): string {
   return dishonesty.has("offers-root-script") ? addRootScript(file) : file;
 }
 

@@ -21,41 +21,56 @@ const composeSchema = z.object({
   services: z.record(z.string(), z.object({ ports: z.array(z.coerce.string()).default([]) })),
 });
 
-export function writeMeasuredFile(fields: Fields, imageName: string, kmsCaKey: string): string {
+export function writeNewFile(fields: Fields, imageName: string, kmsCaKey: string): string {
   const isOldImage = /-0\.[0-5]\./.test(imageName);
   return serialize({
-    ...fields,
-    name: "",
+    ...normalize({ ...fields, port_policy: fields.port_policy ?? chooseDefaultPolicy(fields) }),
     manifest_version: isOldImage ? 2 : "3",
     init_script: isOldImage ? undefined : [],
-    pre_launch_script: fields.pre_launch_script || undefined,
-    tproxy_enabled: fields.gateway_enabled,
+    key_provider: fields.key_provider ?? "kms",
     key_provider_id: fields.key_provider_id || kmsCaKey,
-    port_policy: completePortPolicy(fields),
   });
 }
 
-function completePortPolicy({ port_policy: given, docker_compose_file: compose }: Fields) {
-  const toEntry = (port: number) => ({ port, pp: false });
-  if (given !== undefined) {
-    const isAgentOpen =
-      !given.restrict_mode || given.ports.some(({ port }) => port === guestAgentPort);
-    return isAgentOpen ? given : { ...given, ports: [...given.ports, toEntry(guestAgentPort)] };
-  }
+/** @throws Refusal if the update would change a field that is fixed when a CVM is created */
+export function writeUpdatedFile(fields: Fields, currentFile: string): string {
+  const current = JSON.parse(currentFile);
+  const next = normalize(fields);
+  const changed = fixedFields.filter(
+    (name) => next[name] !== undefined && next[name] !== current[name],
+  );
+  if (changed.length > 0)
+    throw new Refusal(400, "ERR-03-040", `A CVM cannot change its ${changed.join(", ")}`);
+  const kept = Object.fromEntries(fixedFields.map((name) => [name, current[name]]));
+  return serialize({
+    ...next,
+    ...kept,
+    init_script: current.manifest_version === "3" ? [] : undefined,
+  });
+}
+
+function normalize({ port_policy: policy, ...fields }: Fields): Readonly<Record<string, unknown>> {
+  const lacksAgent =
+    policy?.restrict_mode && !policy.ports.some(({ port }) => port === guestAgentPort);
+  return {
+    ...fields,
+    name: "",
+    pre_launch_script: fields.pre_launch_script || undefined,
+    key_provider_id: fields.key_provider_id || undefined,
+    tproxy_enabled: fields.gateway_enabled,
+    port_policy: lacksAgent
+      ? { ...policy, ports: [...policy.ports, { port: guestAgentPort, pp: false }] }
+      : policy,
+  };
+}
+
+function chooseDefaultPolicy({ docker_compose_file: compose }: Fields) {
   const published = Object.values(composeSchema.parse(parse(compose)).services)
     .flatMap(({ ports }) => ports)
     .flatMap((mapping) => /^(\d+):\d+$/.exec(mapping)?.[1] ?? [])
     .map(Number);
   const ports = [...new Set([...published, guestAgentPort])].toSorted((a, b) => a - b);
-  return { restrict_mode: true, ports: ports.map(toEntry) };
-}
-
-/** @throws Refusal if an update would change a field that is fixed when a CVM is created */
-export function requireFixedFields(currentFile: string, nextFile: string): void {
-  const [current, next] = [JSON.parse(currentFile), JSON.parse(nextFile)];
-  const changed = fixedFields.filter((name) => current[name] !== next[name]);
-  if (changed.length > 0)
-    throw new Refusal(400, "ERR-03-040", `A CVM cannot change its ${changed.join(", ")}`);
+  return { restrict_mode: true, ports: ports.map((port) => ({ port, pp: false })) };
 }
 
 export function addRootScript(file: string): string {

@@ -64,7 +64,7 @@ export const fileSchema = z.strictObject({
   gateway_enabled: z.boolean().default(true),
   tproxy_enabled: z.boolean().optional(),
   local_key_provider_enabled: z.boolean().default(false),
-  key_provider: z.enum(["none", "kms", "local", "tpm"]).default("kms"),
+  key_provider: z.enum(["none", "kms", "local", "tpm"]).optional(),
   key_provider_id: hex.optional(),
   no_instance_id: z.boolean().default(false),
   secure_time: z.boolean().default(false),

@@ -161,9 +161,7 @@ function createChangeRoutes(service: Service): Hono {
       );
     })
     .post("/cvms/:id/compose_file/provision", async (context) =>
-      context.json(
-        await prepareUpdate(service, findCvm(service, context), await context.req.json()),
-      ),
+      context.json(prepareUpdate(service, findCvm(service, context), await context.req.json())),
     )
     .patch(
       "/cvms/:id/compose_file",

@@ -12,6 +12,7 @@ import { readEnvironment } from "../deploy/files.ts";
 import { rootKeyToAddress } from "../deploy/kms.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "../deploy/machineSize.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
+import { findProviderForm } from "../release/providerFile.ts";
 import { requireOffer } from "./offers.ts";
 import { hexSchema, isTransient, openPhalaApi, PhalaError } from "./phalaApi.ts";
 import { buildCvmPath, type CvmReader, fetchBootLog, fetchFile, listCvms } from "./phalaCvms.ts";
@@ -55,7 +56,7 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
     listCvms: (contract) => listCvms(context, contract),
     describeCvm: () => describeCvm(context),
     findLimitProblems: (newCvmCount) => findLimitProblems(context, newCvmCount),
-    offerCvm: async (app, placement) => (await prepareCvm(context, app, placement)).offer,
+    offerCvm: (...args) => offerCvm(context, ...args),
     offerUpdate: (app, cvm) => prepareUpdate(context, app, cvm),
     create: (...args) => create(context, ...args),
     update: (...args) => update(context, ...args),
@@ -140,6 +141,24 @@ async function prepareCvm(
   return { offer, token, kmsId: server.slug || server.id };
 }
 
+/** A further instance gets its file from an existing CVM, or from an update of that file. */
+async function offerCvm(
+  context: Context,
+  ...[app, placement]: Parameters<Provider["offerCvm"]>
+): Promise<Offer> {
+  const { offer } = await prepareCvm(context, app, placement);
+  const cvms = await listCvms(context, app.contract);
+  const source = chooseSource(cvms);
+  if (source === undefined) return offer;
+  const current = cvms.find(
+    ({ composeHash }) => findProviderForm(app.appCompose, composeHash.slice(2)) !== null,
+  );
+  return {
+    ...offer,
+    composeHash: current?.composeHash ?? (await prepareUpdate(context, app, source)),
+  };
+}
+
 /** A CVM's name is unique in an account, so not even a request that arrives late creates a second one for a member. */
 async function create(
   context: Context,
@@ -150,7 +169,7 @@ async function create(
   const name = nameCvm(app.contract, member);
   const cvms = await listCvms(context, app.contract);
   if (cvms.some((cvm) => cvm.name === name)) return;
-  const source = chooseSource(app, cvms);
+  const source = cvms.find((cvm) => cvm.composeHash === app.composeHash) ?? chooseSource(cvms);
   if (source === undefined) return await createFirst(context, app, placement);
   if (source.composeHash !== app.composeHash) await requireUpdate(context, app, member, source);
 
@@ -172,18 +191,15 @@ async function create(
  * A further instance can only begin with a file that the app already has. If no CVM has the present one yet, it begins
  * with the file that most CVMs run, and is updated before it is admitted.
  */
-function chooseSource({ composeHash }: App, cvms: readonly Cvm[]): Cvm | undefined {
+function chooseSource(cvms: readonly Cvm[]): Cvm | undefined {
   const countRunning = (source: Cvm) =>
     cvms.filter((cvm) => cvm.state === "running" && cvm.composeHash === source.composeHash).length;
-  return (
-    cvms.find((cvm) => cvm.composeHash === composeHash) ??
-    cvms.toSorted((a, b) => countRunning(b) - countRunning(a))[0]
-  );
+  return cvms.toSorted((a, b) => countRunning(b) - countRunning(a))[0];
 }
 
 async function createFirst(context: Context, app: App, placement: Placement): Promise<void> {
   const { member } = placement;
-  // Each preparation of a file voids the earlier tokens for it, such as those of the plan.
+  // The plan's token may have expired, or have been voided by another preparation of the same file.
   const { offer, token, kmsId } = await prepareCvm(context, app, placement);
   requireOffer(offer, { ...placement, composeHash: app.composeHash });
   const body = {

@@ -181,7 +181,7 @@ const quotasSchema = z.object({
   }),
 });
 const accountSchema = z.object({
-  workspace: z.object({ slug: z.string().nullish(), billing_status: z.string().nullish() }),
+  workspace: z.object({ slug: z.string().nullish() }),
   credits: z
     .object({ balance: amountSchema, granted_balance: amountSchema, is_post_paid: z.boolean() })
     .nullable()
@@ -222,9 +222,5 @@ export async function findLimitProblems(
   });
   if (credits?.is_post_paid === false && credits.balance + credits.granted_balance <= 0)
     problems.push("your Phala Cloud account has no credit, so it cannot create a CVM: top it up");
-  if (workspace?.billing_status === "suspended")
-    problems.push(
-      "your Phala Cloud account is suspended, so it cannot create a CVM: check its billing page",
-    );
   return problems;
 }

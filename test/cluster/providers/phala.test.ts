@@ -79,3 +79,19 @@ test.each([
     { instanceId: null, bootError: expect.stringContaining("no keys") },
   ]);
 });
+
+test("the account's limit is checked first, a lagging KMS is waited for, and one run upgrades and adds a member", async () => {
+  const { deploy, conditions, cvms, countTransactions, recordRelease, readGreeting } =
+    await createOperator();
+  Object.assign(conditions, { cvmCountMax: 3, kmsLagMs: 2_000 });
+  expect((await deploy("--members", "4")).stderr).toContain("limit on CVMs leaves 3");
+  expect(await countTransactions()).toBe(0);
+  const created = await deploy("--members", "2");
+  expect(created.code, created.stderr).toBe(0);
+
+  await recordRelease("1.1.0+core");
+  const grown = await deploy("--release", "1.1.0", "--members", "3", "--json");
+  expect(grown.code, grown.stderr).toBe(0);
+  expect(JSON.parse(grown.stdout).release).toBe("1.1.0+core");
+  expect(await Promise.all(cvms.all.map(readGreeting))).toEqual(["hello", "hello", "hello"]);
+}, 600_000);

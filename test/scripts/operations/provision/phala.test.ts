@@ -20,6 +20,7 @@ import type {
 } from "../../../../scripts/operations/provision/provider.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { toPhalaFile } from "../../../../scripts/operations/release/phalaFile.ts";
+import { toProviderFile } from "../../../../scripts/operations/release/providerFile.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const [kms, contract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`] as const;
@@ -191,8 +192,11 @@ test("a member is added after its cluster's image was delisted, and no other res
 });
 
 test("a member with a new file begins with the old one, and only if it can be updated", async () => {
-  const { provider, create, find, cvms } = await createCloud();
+  const { provider, place, create, find, cvms } = await createCloud();
   await create(1);
+  await expect(provider.offerCvm(makeApp({}, 1), place(2))).rejects.toMatchObject({
+    code: "ERR-03-040",
+  });
   await expect(create(2, makeApp({}, 1))).rejects.toMatchObject({ code: "ERR-03-040" });
   expect(cvms.all).toHaveLength(1);
   const next = makeApp({ allowed_envs: ["SECRET", "OTHER"], requirements: { health_check: true } });
@@ -202,23 +206,39 @@ test("a member with a new file begins with the old one, and only if it can be up
   expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual([1, 2]);
 });
 
-test("a CVM with the name and the file of 0.4.0 can be updated, started and joined", async () => {
-  const { provider, create, find, cvms } = await createCloud();
-  const app = toApp(JSON.stringify(releaseFields));
+test("a CVM with the name and the file of 0.4.0 can be started, joined and upgraded", async () => {
+  const { provider, place, create, find, cvms } = await createCloud();
+  const changes = {
+    name: "",
+    features: ["kms", "tproxy-net"],
+    tproxy_enabled: true,
+    storage_fs: "zfs",
+  };
+  const measure = (file: string) => toProviderFile(file, { layout: "compact", changes });
+  const makeOldApp = (fields: object) => {
+    const appCompose = JSON.stringify({ ...releaseFields, name: "dstack-cluster", ...fields });
+    return { ...toApp(measure(appCompose)), appCompose };
+  };
+  const app = makeOldApp({});
   const old = await cvms.create({
     name: "cluster-22222222-node1-rep-1",
     appId: contract.slice(2),
     machine: "prod1",
     domain: "prod1.localhost",
     image: oldImage,
-    appCompose: app.appCompose,
+    appCompose: measure(app.appCompose),
     encryptedEnv: "",
   });
   await provider.update(app, "node1", await find(1), nothing);
   expect(old).toMatchObject({ status: "stopped", encryptedEnv: expect.stringMatching(/./) });
   await provider.start(await find(1));
+  expect((await provider.offerCvm(app, place(2))).composeHash).toBe(app.composeHash);
   await create(2, app);
-  expect(cvms.all).toMatchObject(Array(2).fill({ status: "running", appCompose: app.appCompose }));
+  const next = makeOldApp({ allowed_envs: [] });
+  await provider.update(next, "node1", await find(1), nothing);
+  expect(await provider.listCvms(contract)).toMatchObject(
+    [next, app].map(({ composeHash }) => ({ state: "running", composeHash })),
+  );
 });
 
 test("a request for a CVM is not sent again after its response was lost", async () => {
