@@ -120,6 +120,8 @@ export type NodeStatus = {
   readonly uptimeMs: number;
   /** The external dependencies that are unreachable, if there are any. */
   readonly away?: readonly Outage[];
+  /** The variables for which the store has a value of its own; absent until the node has rejoined. */
+  readonly overridden?: readonly string[];
   /** The number of values that this disk lacks and that no member has supplied, if there are any. */
   readonly missingValues?: number;
   /** The reason why the node waits, if it does. */

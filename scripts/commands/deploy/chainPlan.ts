@@ -36,6 +36,7 @@ import {
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
+import { checkSettings } from "./checkSettings.ts";
 
 export type ChainPlan = Plan &
   ResolvedOptions & {
@@ -95,7 +96,8 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
   );
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
   const prunings = await findScheduledPrunings(rpc, desiredState, chainState.membership);
-  const refusals = [...rootRefusals, ...prunings, ...planned.refusals];
+  const checked = await checkSettings(rpc, options, resolved);
+  const refusals = [...rootRefusals, ...prunings, ...planned.refusals, ...checked.refusals];
   const steps = adjustGas(routed.steps, costs);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const problems = [...planned.problems, ...unreachable];
@@ -127,6 +129,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     ],
     warnings: [
       ...findForgottenProvider(options, deployment),
+      ...checked.warnings,
       ...findSecrets(deployment.values),
       ...findMissingProtections({
         ...settings,

@@ -4,6 +4,7 @@ import { isHttpUrl } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Deployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { listOf } from "../../lib/arguments.ts";
 
 export function withProviderOptions(deploy: Command): Command {
   return deploy
@@ -22,6 +23,11 @@ export function withProviderOptions(deploy: Command): Command {
     .option(
       "--root <file>",
       "with --phala or --vmm: the root certificate of quotes (default: Intel's)",
+    )
+    .option(
+      "--unset <names>",
+      "with --phala or --vmm: clear these variables of the members' files",
+      listOf(parseClearable),
     )
     .option("--keep", "with --rehearse and --phala or --vmm: keep it all running until Ctrl-C");
 }
@@ -61,12 +67,19 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
 }
 
 /** @throws UsageError if an option is given that means something only with a provider */
-export function requireNoProviderOptions({ full, shareMachines, root, keep }: DeployOptions): void {
+export function requireNoProviderOptions({
+  full,
+  shareMachines,
+  root,
+  keep,
+  unset,
+}: DeployOptions): void {
   const options = {
     [full === false ? "--no-full" : "--full"]: full,
     "--share-machines": shareMachines,
     "--root": root,
     "--keep": keep,
+    "--unset": unset,
   };
   const [name] = Object.entries(options).find(([, value]) => value !== undefined) ?? [];
   if (name !== undefined) throw new UsageError(`${name}: expected --phala or --vmm as well`);
@@ -77,6 +90,14 @@ export function splitVmmArguments(args: readonly string[] | undefined) {
   const urls = args?.filter((text) => !isValue(text));
   if (urls?.length === 0) throw new UsageError("--vmm: expected the URL of at least one VMM");
   return { vmm: urls === undefined ? {} : { vmm: urls }, values: args?.filter(isValue) ?? [] };
+}
+
+function parseClearable(name: string): string {
+  const names = ["RPC_KEYS", "DATABASE_PASSWORD", "BACKUP_S3_CREDENTIALS", "TOKEN_ID", "LOG_LEVEL"];
+  if (names.includes(name)) return name;
+  throw new InvalidArgumentError(
+    `Expected some of ${names.join(", ")}. NAME= clears a value of the cluster.`,
+  );
 }
 
 function isValue(text: string): boolean {

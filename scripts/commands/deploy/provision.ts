@@ -51,6 +51,8 @@ import { findLimitProblems, listTransactions, requireBalance } from "./provision
 import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
 import { formatClosing, formatProvisionPlan, provisionPlanToJson } from "./provisionReport.ts";
 import { InterruptedRunError, sendPlan } from "./sendPlan.ts";
+import { checkMembers } from "./checkMembers.ts";
+import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
 
 const callTimeoutMs = 30_000;
 const verifyTimeoutMs = 60_000;
@@ -61,6 +63,7 @@ export function provision(options: DeployOptions, environment = process.env): Pr
     const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
     const plan = await withMismatches(async (mismatches) => {
       const planned = await planProvision(rpc, options, environment, mismatches);
+      await checkMembers(planned, mismatches);
       // Somebody who cannot pay yet still wants to see the plan.
       if (mismatches.isEmpty()) printPlan(planned);
       await mismatches.attempt(() => requireBalance(rpc, planned));
@@ -136,6 +139,8 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     await updateMembers(rollout, hosting.members, imageChanges);
   }
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
+  for (const member of await listMembers(rollout, hosting.members))
+    if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);
   if (formerHashes.length + formerImages.length > 0 || plan.options.prune) {
     const pruning = { ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true };
     waitLines = await send(rpc, pruning);

@@ -32,7 +32,6 @@ import {
   describeRetired,
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
-import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { openPhala } from "../../operations/provision/phala.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
 import type { Image, Placement } from "../../operations/provision/provider.ts";
@@ -60,6 +59,8 @@ export type ProvisionPlan = {
   readonly placements: readonly Placement[];
   /** The size and price of a CVM; null if none is created. */
   readonly cvmDescription: string | null;
+  /** The members that have a CVM. */
+  readonly existing: readonly Member[];
   /** The members whose CVMs get another file or environment. */
   readonly outdated: readonly Member[];
   /** The members whose CVMs can only be replaced. */
@@ -90,8 +91,6 @@ export async function planProvision(
   const pin = (await attempt(() => chooseKmsPin(rpc, given, draft))) ?? recorded?.pin;
   const retiredHashes = pin?.retiredHashes ?? [];
   const appCompose = await buildSentFile(given.record, deployment, pin);
-  for (const { member, machine } of placements)
-    await attempt(() => buildEnvironment(source, member, machine.gateway));
   const findMembers = async (composeHash: Bytes32) =>
     (await attempt(() => listMembers({ ...source, composeHash, retiredHashes }, placed))) ?? [];
   const { hash: recordedHash } = await buildAppCompose(given.record, deployment);
@@ -156,6 +155,7 @@ export async function planProvision(
     secrets: draft.secrets,
     placements,
     cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
+    existing,
     outdated: (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated),
     retired,
     imageChanges: await planImageChanges(rpc, draft, existing, mismatches),
@@ -244,7 +244,17 @@ async function draftPlan(
     previous,
     draftOptions: { ...draftOptions, gateway },
     secrets,
-    source: { dir, environment, values, contract, provider, machines, members, gateway },
+    source: {
+      unset: given.unset,
+      dir,
+      environment,
+      values,
+      contract,
+      provider,
+      machines,
+      members,
+      gateway,
+    },
     placed,
     placements,
     deployment,

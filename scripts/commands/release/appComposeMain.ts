@@ -9,6 +9,8 @@ import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { readFurtherServices } from "../../operations/release/furtherServices.ts";
 import { renderReleaseAppCompose } from "../../operations/release/machine.ts";
 import { parseAppComposeOptions } from "./appComposeCli.ts";
+import { findStartProblems } from "../../operations/release/startProblems.ts";
+import { readReleases, requireRelease } from "../../operations/release/records.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppComposeOptions(args);
@@ -19,6 +21,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const file = new TextEncoder().encode(
     await renderReleaseAppCompose(options, values, extraServices),
   );
+  const release = requireRelease(await readReleases(options.record), options.release);
+  const startProblems = findStartProblems(new TextDecoder().decode(file), release);
+  if (startProblems.length > 0) throw new UsageError(startProblems.join("\nerror: "));
   const previousHash = readComposeHash(output);
   await writeFile(output, file);
   for (const secret of findSecrets(values)) printError(`warning: ${secret}`);

@@ -103,6 +103,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     report(`serving    all ${cluster.positions().length} nodes are ready`);
     // In the production shape, as after a deployment, only root can make the members follow contracts.
     if (options.governance && !cluster.production) await setUpGovernance(cluster, report);
+    await reportOverridden(cluster, report);
     const owner = await readOwner(cluster);
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
@@ -153,6 +154,20 @@ async function setUpGovernance(cluster: Cluster, report: (line: string) => void)
       `the members do not follow the deployment book: ${describeError(error)}; run ${remedy} to set it up`,
     );
   });
+}
+
+/** A resumed cluster may have stored its own value for a variable. */
+async function reportOverridden(cluster: Cluster, report: (line: string) => void): Promise<void> {
+  const { ROOT_PASSWORD, SUSPECT_AFTER_MS } = process.env;
+  const given: NodeJS.ProcessEnv = {
+    ROOT_PASSWORD: cluster.rootPassword ?? ROOT_PASSWORD,
+    SUSPECT_AFTER_MS,
+  };
+  if (!Object.values(given).some(Boolean)) return;
+  // Loaded only now, because it would delay every other start.
+  const { describeOverridden } = await import("../../operations/deploy/overriddenValues.ts");
+  for (const line of await describeOverridden(given, firstNodeUrl(cluster)))
+    report(`warning: ${line}`);
 }
 
 function readOwner({ rpcUrl, deployment }: Cluster): Promise<string> {

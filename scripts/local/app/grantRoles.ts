@@ -11,7 +11,8 @@ import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "../../operations/deploy/deployment.ts";
 import { sendSteps } from "../../operations/deploy/sendSteps.ts";
 import { isUnlocked, openSigner } from "../../operations/deploy/signer.ts";
-import { planRoleChange } from "../../operations/deploy/workloadRoles.ts";
+import { planRoleChange, readRoles } from "../../operations/deploy/workloadRoles.ts";
+import { printError } from "../../lib/terminal.ts";
 
 const callTimeoutMs = 30_000;
 const lockRetryMs = 100;
@@ -28,6 +29,13 @@ export async function grantRoles(
   } finally {
     lock.release();
   }
+  const { rpc, contract } = await findContract({ dataDir: layout.dataDir }, callTimeoutMs);
+  const others = (await readRoles(rpc, contract, user)).filter((role) => !roles.includes(role));
+  if (others.length === 0) return;
+  const command = formatCommand(`workload ${user} --remove`, layout);
+  printError(
+    `warning: the app keeps its earlier roles, ${others.join(", ")}; ${command} revokes all`,
+  );
 }
 
 async function grantRole(layout: Layout, user: string, role: string): Promise<void> {

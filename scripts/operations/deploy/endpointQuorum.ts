@@ -33,7 +33,7 @@ type Report = { readonly url: string } & (
 
 const callTimeoutMs = 15_000;
 /** The names that RFC 2606 reserves for examples. */
-const exampleHost = /(?:^|\.)(?:example|invalid|example\.(?:com|net|org))\.?$/;
+export const exampleHost = /(?:^|\.)(?:example|invalid|example\.(?:com|net|org))\.?$/;
 
 /**
  * No endpoint may report another value, and a majority of the hosts, at least two, must report this one. A development

@@ -9,6 +9,9 @@ const guestBytes = { memory: 512 * mebibyte, disk: 4 * gibibyte };
 /** The files may take twice the size of the live values, and a lagging member downloads a second copy of them. */
 const diskBytesPerQuotaByte = 4;
 
+/** The memory of a node in the smallest CVM. */
+export const smallestNodeBytes = gibibytesMin.memory * gibibyte - guestBytes.memory;
+
 /** @returns whole GiB */
 export function chooseMachineSize(values: Deployment["values"]): typeof gibibytesMin {
   const { NODE_MEMORY_LIMIT: limit = "", STORE_DISK_QUOTA: quota = "" } = values;

@@ -60,6 +60,8 @@ export type DeployOptions = SignerOptions & {
   readonly full?: boolean;
   /** With a provider: whether the loss of one machine may stop the cluster. */
   readonly shareMachines?: boolean;
+  /** With a provider: the variables of the members' files to clear. */
+  readonly unset?: readonly string[];
   /** With a provider: the root certificate of the members' quotes, as for `verify`. */
   readonly root?: string;
   /** Whether a rehearsal with a provider keeps running until it is stopped. */

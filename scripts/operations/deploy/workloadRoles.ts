@@ -31,9 +31,7 @@ export async function planRoleChange(
   rpc: Endpoint,
   { contract, owner, user, role }: RoleChange,
 ): Promise<readonly Step[]> {
-  const calls = createViewCalls(rpc, workloadsContract);
-  const workloads = await readWorkloads(calls, contract, "latest");
-  const roles = workloads.filter((each) => each.user === user).map((each) => each.role);
+  const roles = await readRoles(rpc, contract, user);
   if (role === null ? roles.length === 0 : roles.includes(role)) return [];
   const [appId, composeHash] = user.split("/").map((part) => `0x${part}` as const);
   const workloadArgs = [contract, appId ?? "0x", composeHash ?? "0x"] as const;
@@ -46,6 +44,19 @@ export async function planRoleChange(
   const call = { to: workloadsContract, data, value: 0n, gas: gasLimits.change } as const;
   const contractExists = await hasCode(rpc, workloadsContract);
   return [...(contractExists ? [] : [createContractStep]), { what, by: owner, ...call }];
+}
+
+export async function readRoles(
+  rpc: Endpoint,
+  contract: string,
+  user: string,
+): Promise<readonly string[]> {
+  const workloads = await readWorkloads(
+    createViewCalls(rpc, workloadsContract),
+    contract,
+    "latest",
+  );
+  return workloads.filter((each) => each.user === user).map((each) => each.role);
 }
 
 /** Creates the contract that lists workloads. Anyone can send this transaction, which is needed once per chain. */

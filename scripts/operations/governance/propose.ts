@@ -29,6 +29,7 @@ import {
 } from "./readView.ts";
 import { findRuleViolation } from "./rules.ts";
 import type { ProposalOptions } from "./tasks.ts";
+import { governedParameters } from "../../../node/src/services/governance/parameters.ts";
 
 /** The base gas limit of the transaction, and the additional gas for each proposed call. */
 const gas = { propose: 200_000n, call: 150_000n };
@@ -111,10 +112,13 @@ async function planParameterCalls(
       const names = parameters.map((candidate) => candidate.name).join(", ");
       throw new UsageError(`there is no parameter ${name}: expected one of ${names}`);
     }
-    if (value < parameter.least || value > parameter.most) {
-      throw new UsageError(
-        `${name}=${value}: expected a value from ${parameter.least} to ${parameter.most}`,
-      );
+    // Members keep a value within their own bounds, whatever the contract allows.
+    const [, own = parameter] =
+      Object.entries(governedParameters).find(([known]) => known === name) ?? [];
+    const least = own.least > parameter.least ? own.least : parameter.least;
+    const most = own.most < parameter.most ? own.most : parameter.most;
+    if (value < least || value > most) {
+      throw new UsageError(`${name}=${value}: expected a value from ${least} to ${most}`);
     }
     return { to, value: 0n, data: AbiFunction.encodeData(functions.set, [name, value]) };
   });

@@ -1,5 +1,4 @@
-/** Fills in the members' environment files, and remembers what each CVM has booted with. */
-import { rm } from "node:fs/promises";
+/** Fills in the members' environment files. */
 import { join } from "node:path";
 import { readConfig } from "../../../node/src/config/config.ts";
 import {
@@ -8,12 +7,13 @@ import {
   withGatewayDomain,
 } from "../../../node/src/config/placeholders.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { readEnvironmentText, readTextIfExists } from "../../../node/src/lib/textFile.ts";
+import { readEnvironmentText } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
-
-type Variables = Readonly<Record<string, string>>;
+import { readLocalRecord, readSharedRecord, recordProcess, type Variables } from "./bootRecords.ts";
+import { withCommas } from "../../../node/src/config/listVariables.ts";
+import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
 
 /** What a member's environment is made from. */
 export type EnvironmentSource = {
@@ -21,6 +21,8 @@ export type EnvironmentSource = {
   readonly dir: string;
   /** The environment of this process, which may hold the members' secrets. */
   readonly environment: NodeJS.ProcessEnv;
+  /** The variables to take from all members. */
+  readonly unset?: readonly string[] | undefined;
   readonly values: Deployment["values"];
   readonly members: readonly string[];
   readonly contract: Address;
@@ -35,8 +37,16 @@ const secretUses: Readonly<Record<string, (values: Variables) => boolean>> = {
   BACKUP_S3_CREDENTIALS: ({ BACKUP_S3_URL = "" }) => BACKUP_S3_URL !== "",
 };
 
+/** The variables that are not secret, and that a member can do without. */
+export const optionalSettings = ["TOKEN_ID", "LOG_LEVEL"];
+
+export function listUsedSecrets(values: Variables): readonly string[] {
+  return Object.keys(secretUses).filter((name) => secretUses[name]?.(values));
+}
+
 /**
- * The member's file, with the secrets of this process and the addresses at this gateway. Empty variables are left out.
+ * The member's file, with the secrets of this process and the addresses at this gateway. Where the file lacks a setting,
+ * the member keeps the one that it has. A variable is empty only if it is to be cleared.
  *
  * @param gateway a domain, perhaps with a port
  * @throws UsageError if the node would not start with it
@@ -46,22 +56,31 @@ export async function buildEnvironment(
   member: string,
   gateway: string,
 ): Promise<Variables> {
-  const { dir, environment, values, contract } = source;
+  const { dir, environment, values, contract, unset = [] } = source;
   const [domain = "", port = "443", ...rest] = gateway.split(":");
   if (readDomain(domain) === undefined || !/^\d{1,5}$/.test(port) || rest.length > 0) {
     throw new Error(
       `the provider reports the gateway ${gateway.slice(0, 200)} for ${member}: expected a domain`,
     );
   }
-  const stored = Object.entries(await readEnvironment(dir, member)).filter(
-    ([, value]) => value !== "" && !value.includes("{gatewayDomain}"),
+  const booted = readSharedRecord(dir, member)?.variables ?? (await readLocalRecord(dir, member));
+  const kept = Object.entries(booted).filter(
+    ([name]) => !(name in secretUses) && hostSettableVariables.includes(name),
+  );
+  const given = Object.entries(await readEnvironment(dir, member)).filter(
+    ([, value]) => value !== "",
+  );
+  const stored = Object.entries(Object.fromEntries([...kept, ...given])).filter(
+    ([, value]) => !value.includes("{gatewayDomain}"),
   );
   // A new member has the same secrets as the others.
   const files = await Promise.all(
     [member, ...source.members].map((name) => readEnvironment(dir, name)),
   );
   const secrets = Object.entries(secretUses).flatMap(([name, isUsed]) => {
-    const value = [environment, ...files].map((variables) => variables[name]).find(Boolean) ?? "";
+    if (unset.includes(name)) return [];
+    const found = [environment, ...files].map((variables) => variables[name]).find(Boolean);
+    const value = withCommas(name, found ?? "");
     if (/[\s#'"\\]/.test(value) && isUsed(values)) {
       throw new UsageError(
         `${name} has a blank, #, quote or backslash: expected a value without them`,
@@ -72,7 +91,7 @@ export async function buildEnvironment(
   const variables: Variables = {
     ENDPOINT: `https://{instanceId}-8080s.{gatewayDomain}${port === "443" ? "" : `:${port}`}`,
     PEER_ENDPOINT: `{instanceId}-8181s.{gatewayDomain}:${port}`,
-    ...Object.fromEntries([...stored, ...secrets]),
+    ...Object.fromEntries([...stored, ...secrets, ...unset.map((name) => [name, ""])]),
     GATEWAY_DOMAIN: domain,
   };
   const { NODE_MEMORY_LIMIT: _, ...shared } = values;
@@ -80,7 +99,7 @@ export async function buildEnvironment(
   if (parsed.ok) return variables;
   throw new UsageError(
     `${member} would not start: ${parsed.problems.join("; ")}. ` +
-      `Secrets such as RPC_KEYS come from this command's environment, or from ${join(dir, `${member}.env`)}`,
+      `Secrets such as RPC_KEYS come from this command's environment, or from ${join(dir, `${member}.env`)}, and --unset clears one`,
   );
 }
 
@@ -91,10 +110,20 @@ export async function writeEnvironment(
   variables: Variables,
 ): Promise<void> {
   const file = join(dir, `${member}.env`);
-  const text = (readEnvironmentText(file) ?? "").replace(/^(\w+)=.*$/gm, (line, name: string) =>
-    name in variables ? `${name}=${variables[name]}` : line,
+  const text = withDeletedLines(readEnvironmentText(file) ?? "").replace(
+    /^(\w+)=.*$/gm,
+    (line, name: string) => (name in variables ? `${name}=${variables[name]}` : line),
   );
   await writeDurably(file, text, { mode: 0o600 });
+}
+
+/** A variable without a line would not reach the CVM. `writeFiles` adds the lines that are missing at the end. */
+function withDeletedLines(environment: string): string {
+  return hostSettableVariables.reduceRight((text, name, index) => {
+    const next = hostSettableVariables[index + 1];
+    if (next === undefined || new RegExp(`^${name}=`, "m").test(text)) return text;
+    return text.replace(new RegExp(`^${next}=`, "m"), `${name}=\n$&`);
+  }, environment);
 }
 
 export function buildMemberUrl(
@@ -106,45 +135,11 @@ export function buildMemberUrl(
   return fillPlaceholders(ENDPOINT, { instanceId, appId: contract.slice(2) });
 }
 
-/**
- * A CVM's environment is encrypted, so only this record shows whether the CVM was given the present one.
- *
- * @returns null if it was not; else the boot key of the process that had to end for it, if that is not confirmed yet
- */
-export function readBootRecord(
+/** Completes the folder after a run, also for a member that did not have to restart. */
+export async function recordEnvironment(
   source: EnvironmentSource,
-  member: string,
-  variables: Variables,
-): { readonly replaces: string | null } | null {
-  const [text, expected] = [
-    readTextIfExists(findRecord(source, member)),
-    formatRecord(source, variables),
-  ];
-  if (text === null || !text.startsWith(expected)) return null;
-  const [isWellFormed, replaces = null] =
-    /^(?:# replaces (\w+)\n)?$/.exec(text.slice(expected.length)) ?? [];
-  return isWellFormed === undefined ? null : { replaces };
-}
-
-export function recordBoot(
-  source: EnvironmentSource,
-  member: string,
-  variables: Variables,
-  replaces: string | null = null,
+  { name, variables, url }: Readonly<{ name: string; variables: Variables; url: string | null }>,
 ): Promise<void> {
-  const text = `${formatRecord(source, variables)}${replaces === null ? "" : `# replaces ${replaces}\n`}`;
-  return writeDurably(findRecord(source, member), text, { mode: 0o600 });
-}
-
-export function forgetBoot(source: EnvironmentSource, member: string): Promise<void> {
-  return rm(findRecord(source, member), { force: true });
-}
-
-function findRecord({ dir }: EnvironmentSource, member: string): string {
-  return join(dir, `.${member}.booted.env`);
-}
-
-function formatRecord({ composeHash }: EnvironmentSource, variables: Variables): string {
-  const lines = Object.entries(variables).map(([name, value]) => `${name}=${value}\n`);
-  return [`# ${composeHash}\n`, ...lines.toSorted()].join("");
+  await writeEnvironment(source.dir, name, variables);
+  await recordProcess(source, name, variables, url);
 }

@@ -10,15 +10,13 @@ import {
   buildEnvironment,
   buildMemberUrl,
   type EnvironmentSource,
-  forgetBoot,
-  readBootRecord,
-  recordBoot,
   writeEnvironment,
 } from "./memberEnvironment.ts";
 import { fetchMemberState, findRestartObstacle, type MemberState } from "./memberState.ts";
 import { claimCvms } from "./placement.ts";
 import type { App, Cvm, Image, Machine, Placement, Provider } from "./provider.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
+import { forgetBoot, hasBootedWith, recordBoot } from "./bootRecords.ts";
 
 export type Rollout = App &
   EnvironmentSource & {
@@ -74,10 +72,8 @@ export async function listMembers(
         cvm.instanceId === null ? null : buildMemberUrl(variables, contract, cvm.instanceId);
       const isRetired = rollout.retiredHashes?.includes(cvm.composeHash) ?? false;
       const hasOtherFile = !isRetired && cvm.composeHash !== composeHash;
-      const record = readBootRecord(rollout, name, variables);
-      const isUnchanged =
-        record?.replaces != null && record.replaces === (await fetchMemberState(url)).bootKey;
-      const isOutdated = !isRetired && (hasOtherFile || record === null || isUnchanged);
+      const isOutdated =
+        !isRetired && (hasOtherFile || !(await hasBootedWith(rollout, name, variables, url)));
       return { name, cvm, variables, url, isRetired, hasOtherFile, isOutdated };
     }),
   );

@@ -161,7 +161,7 @@ function listConfigs({ configs }: Readonly<Record<string, unknown>>): readonly s
 }
 
 /** Whether an entry of `ports`, in short or long syntax, has that TCP port as its published or its target port. */
-function hasPort(entry: unknown, port: number): boolean {
+export function hasPort(entry: unknown, port: number): boolean {
   const { published, target, protocol = "tcp" } = Object(entry) as Record<string, unknown>;
   const shortSyntax = typeof entry === "object" ? `${published}:${target}/${protocol}` : `${entry}`;
   const [sides = "", kind = "tcp"] = shortSyntax.split("/");

@@ -101,6 +101,8 @@ test("an environment file is normalized for hosts, or refused with the line numb
   const saved = utf16("A=1\r\n# B=2\r\n\r\nexport C=x=y\r\n D = ü \r\n");
   expect(readEnvironmentText(writeTempFile(saved))).toBe("A=1\n# B=2\n\nC=x=y\nD=ü\n");
   expect(readEnvironmentText(writeTempFile(`A="1"\nB=''\nC='a #b'`))).toBe("A=1\nB=\nC='a #b'");
+  expect(() => readEnvironmentText(writeTempFile("A=1\nA=2"))).toThrow("A has another value");
+  expect(() => readEnvironmentText(writeTempFile("\n".repeat(2 ** 20 + 1)))).toThrow("too large");
   expect(() => readEnvironmentText(writeTempFile("A=1 # one"))).toThrow(
     "line 1: expected a comment on",
   );

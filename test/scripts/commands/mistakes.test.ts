@@ -80,6 +80,7 @@ test.each([
   ["", "at least 12 characters"],
   [`${password}\nmore\n`, "several lines"],
   [`${password} \n`, "ends with a blank"],
+  [`sesame\u00a0123456`, "invisible character"],
   [`sesame\u200b123456`, "invisible character"],
   [Buffer.from(password, "utf16le"), "zero bytes"],
   ["a".repeat(1_021), "at most 1020 characters"],

@@ -14,6 +14,7 @@ import { readReleases, readTemplate } from "../../release/records.ts";
 import type { FileFacts, ReleaseMatch, Unknown } from "./facts.ts";
 import { type AppComposeFields, type RecoveredInputs, recoverInputs } from "./recoverInputs.ts";
 import { readSettings } from "./settings.ts";
+import { splitUrls } from "../../../../node/src/lib/list.ts";
 
 const templateSchema = z.object({
   services: z.object({ node: z.object({ environment: z.record(z.string(), z.string()) }) }),
@@ -76,7 +77,7 @@ async function compareWithRelease(
   const clusterValues = selectClusterValues(values, template);
   // Rendering puts some values into the text without quoting them, so an invalid one could reproduce any text.
   const rendered =
-    findValueProblems(clusterValues).length === 0
+    findValueProblems(withoutMisreadLists(clusterValues)).length === 0
       ? await renderReleaseAppCompose(source, clusterValues, furtherServices).catch(() => null)
       : null;
   // If the release refuses these inputs, the compose file is not one of its own, but the other fields still matter.
@@ -85,6 +86,15 @@ async function compareWithRelease(
       ? { ...template, gateway_enabled: source.gateway, public_logs: source.publicLogs }
       : parseAppCompose(Buffer.from(rendered));
   return findChangedFields(fields, expected);
+}
+
+/** Nodes up to 0.4.0 took these lists with other separators as one entry. Rendering quotes them. */
+function withoutMisreadLists({ CLIENT_CA: _, ...values }: ClusterValues): ClusterValues {
+  const lists = Object.entries(values).filter(([name]) => name.endsWith("RPC_URLS"));
+  return {
+    ...values,
+    ...Object.fromEntries(lists.map(([name, urls]) => [name, splitUrls(urls).join()])),
+  };
 }
 
 /** Selects the values that a cluster may choose with this template. */

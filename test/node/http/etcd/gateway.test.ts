@@ -246,6 +246,8 @@ test("transactions may be nested as deeply as in etcd, and deeper ones are refus
       /^400 .*too many operations in txn request/,
     );
   }
+  // The end of this text is not JSON, and is never reached.
+  expect(await post("kv/txn", `{"compare":[${"{},".repeat(1_000)}?`)).toMatch(/^400 .*too many op/);
   expect(await post("kv/txn", nested(30_000))).toMatch(
     /^400 .*nested too deep, expected at most 1000 levels/,
   );

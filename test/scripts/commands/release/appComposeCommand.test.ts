@@ -92,3 +92,23 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
   expect(result).toMatchObject({ code, output: "" });
   await expect(stat(written)).rejects.toThrow(/ENOENT/);
 });
+
+test.each([
+  ["SERVICES_OFF=events", "workers needs events"],
+  ["SERVICES_ON=countr", "SERVICES_ON: expected some of"],
+  ["SERVICES=/app/a.ts;/app/b.ts", "only a comma between them"],
+  ["FRONT_PORTS=8180-8190", "includes 8181"],
+  ["FRONT_PORTS=8085-8095", "8090 belongs to dstack's guest agent"],
+  ["SHARED_PORTS=db:8181", "8181 is the node's own"],
+  ["DOCKER_SOCKET=on", "where the compose file mounts it"],
+  ["TCB_POLICY=OutOfDate", "expected UpToDate among them"],
+  ["NODE_MEMORY_LIMIT=8g STORE_MEMORY_QUOTA=1500MiB", "STORE_MEMORY_QUOTA: expected at most 857"],
+])("%s is refused, because it cannot work in a CVM", async (values, problem) => {
+  const { code, complaint } = await run(
+    ...release,
+    RPC_URLS,
+    CONTRACT_ADDRESS,
+    ...values.split(" "),
+  );
+  expect([code, complaint]).toEqual([2, expect.stringContaining(problem)]);
+});

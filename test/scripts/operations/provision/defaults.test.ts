@@ -103,3 +103,19 @@ test("a new member gets the secrets of the others", async () => {
     RPC_KEYS: "key1",
   });
 });
+
+test("a stored password with a blank after it is refused", async () => {
+  const dir = temporaryFolder();
+  writeFileSync(join(dir, "root-password"), "0123456789abcdef \n");
+  await expect(chooseDefaults(dir, {}, gwei)).rejects.toThrow("ends with a blank");
+});
+
+test("every key in the backup key's file is used, whatever blanks it has", async () => {
+  const [dir, given] = [temporaryFolder(), { ROOT_PASSWORD: "none" }];
+  const made = [await chooseDefaults(dir, given, gwei), await chooseDefaults(dir, given, gwei)];
+  const lines = made.map(({ secrets }) => `# created\n ${secrets["backup-key.txt"]} \n`);
+  writeFileSync(join(dir, "backup-key.txt"), lines.join(""));
+  expect((await chooseDefaults(dir, given, gwei)).values).toMatchObject({
+    BACKUP_RECIPIENTS: made.map(({ values: { BACKUP_RECIPIENTS } }) => BACKUP_RECIPIENTS).join(),
+  });
+});

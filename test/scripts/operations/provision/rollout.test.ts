@@ -5,7 +5,7 @@ import { expect, test, vi } from "vitest";
 import {
   readBootRecord,
   recordBoot,
-} from "../../../../scripts/operations/provision/memberEnvironment.ts";
+} from "../../../../scripts/operations/provision/bootRecords.ts";
 import type { Cvm, Provider } from "../../../../scripts/operations/provision/provider.ts";
 import {
   createCvm,

@@ -1,0 +1,96 @@
+/** Checks before anything is paid that members can start with the deployment's settings, and that changes take effect. */
+import { join } from "node:path";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { fileNames } from "../../operations/deploy/deployment.ts";
+import { readEnvironment } from "../../operations/deploy/files.ts";
+import { smallestNodeBytes } from "../../operations/deploy/machineSize.ts";
+import { findEndpointProblems } from "../../operations/deploy/nodeEndpoints.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { type Findings, findOverriddenValues } from "../../operations/deploy/overriddenValues.ts";
+import { readSecret, toRecipients } from "../../operations/provision/defaults.ts";
+import type { ClusterValues } from "../../operations/release/appCompose.ts";
+import { readReleases, requireRelease } from "../../operations/release/records.ts";
+import {
+  findHostProblems,
+  findStartProblems,
+  readMeasuredNode,
+} from "../../operations/release/startProblems.ts";
+import type { ResolvedOptions } from "./resolveOptions.ts";
+
+export async function checkSettings(
+  rpc: Endpoint,
+  options: DeployOptions,
+  resolved: ResolvedOptions,
+): Promise<Findings> {
+  const { deployment, appCompose, isDeployed } = resolved;
+  const release = requireRelease(await readReleases(options.record), deployment.release);
+  const [before, after] = [
+    readFormerVariables(options.dir),
+    readMeasuredNode(appCompose.text).variables,
+  ];
+  const isNew = resolved.previousDeployment?.composeHashes.includes(appCompose.hash) !== true;
+  const problems = findStartProblems(appCompose.text, release, smallestNodeBytes);
+  const overridden = await findOverriddenValues(before, after, async () => {
+    if (!isDeployed) return [];
+    const { members } = await membershipReader(rpc, deployment.contract).membership();
+    return members.map(({ endpoint }) => endpoint);
+  });
+  // A file that is deployed already must not keep the operator from replacing a member.
+  return {
+    refusals: [
+      ...(isNew ? problems : []),
+      ...(await checkMemberFiles(options, resolved, isNew)),
+      ...overridden.refusals,
+    ],
+    warnings: [
+      ...(isNew ? [] : problems),
+      ...overridden.warnings,
+      ...(await findUnusedBackupKey(options.dir, after)),
+    ],
+  };
+}
+
+async function checkMemberFiles(
+  options: DeployOptions,
+  { deployment, appCompose }: ResolvedOptions,
+  isNew: boolean,
+): Promise<readonly string[]> {
+  // With a provider, the files are only one source of the members' variables, and its plan checks the result.
+  if (options.hosting !== undefined) return [];
+  const [problems, keyLists]: [string[], string[]] = [[], []];
+  for (const name of Object.keys(deployment.members)) {
+    const variables = await readEnvironment(options.dir, name);
+    const { RPC_KEYS = "" } = variables;
+    keyLists.push(RPC_KEYS);
+    for (const problem of findHostProblems(appCompose.text, variables))
+      problems.push(`${join(options.dir, `${name}.env`)}: ${problem}`);
+  }
+  // CVMs that are started by hand are often in another network than this command.
+  const lenient = { ...options, despiteSilence: true };
+  return [...problems, ...(isNew ? await findEndpointProblems(deployment, lenient, keyLists) : [])];
+}
+
+/** From the measured file, because the operator may have changed a value by editing deployment.json. */
+function readFormerVariables(dir: string): ClusterValues {
+  try {
+    return readMeasuredNode(readTextIfExists(join(dir, fileNames.appCompose)) ?? "").variables;
+  } catch {
+    // Every run writes this file, so it may be missing or damaged.
+    return {};
+  }
+}
+
+async function findUnusedBackupKey(
+  dir: string,
+  { BACKUP_RECIPIENTS = "" }: ClusterValues,
+): Promise<readonly string[]> {
+  const recipients = await toRecipients(readSecret(dir, fileNames.backupKey) ?? "");
+  return recipients
+    .filter((recipient) => !BACKUP_RECIPIENTS.includes(recipient))
+    .map(
+      (recipient) =>
+        `a key in ${join(dir, fileNames.backupKey)} cannot open new backups: to use it, add ${recipient} to BACKUP_RECIPIENTS`,
+    );
+}
