@@ -28,6 +28,44 @@ export function describe(error: unknown): string {
   return toBoundedText(() => (error instanceof Error ? (error.stack ?? error.message) : error));
 }
 
+/**
+ * Prepares an unexpected error for the log, which root reads. JavaScript and libraries quote their input in messages, as
+ * `JSON.parse` does, and that may be private state. The node's own faults and the system's errors are returned as they are.
+ */
+export function concealDefect(error: unknown): unknown {
+  if (error instanceof ClusterError) return error;
+  const { syscall, generatedMessage } = Object(error);
+  const isOwnAssertion = generatedMessage === false;
+  if (typeof syscall === "string" || isOwnAssertion) return error;
+  return replaceMessage(error, "the message is withheld, because it could quote private state");
+}
+
+/** Returns an error that has only the original's class, its fault's code, and the positions in its stack. */
+export function replaceMessage(error: unknown, message: string): Error {
+  const replaced = new Error(message);
+  let positions: readonly string[] = [];
+  try {
+    if (error instanceof ClusterError) replaced.message = `${error.fault.code}: ${message}`;
+    if (error instanceof Error) {
+      replaced.name = Object.getPrototypeOf(error).constructor.name;
+      positions = listStackPositions(error);
+    }
+  } catch {
+    // A service may throw an object that throws when it is examined.
+  }
+  const frames = positions.map((position) => `    at ${position}`);
+  replaced.stack = [`${replaced.name}: ${replaced.message}`, ...frames].join("\n");
+  return replaced;
+}
+
+/** Leaves out the functions' names, because a function can be named after the key under which it is stored. */
+export function listStackPositions({ message, stack = "" }: Error): readonly string[] {
+  const head = `${message}\n`;
+  const frames = stack.includes(head) ? stack.slice(stack.indexOf(head) + head.length) : "";
+  const matches = frames.matchAll(/^ {4}at (?:.* \(|async )?((?:file:|node:|\/)\S*:\d+:\d+)\)?$/gm);
+  return Array.from(matches, ([, position = ""]) => position);
+}
+
 /** Maximum length of an error text. Megabytes of text in a log line or a response would block the node. */
 const textLengthMax = 4_096;
 

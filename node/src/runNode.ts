@@ -3,18 +3,18 @@
  * bundle of everything that it imports.
  */
 import { readFileSync } from "node:fs";
-import { readConfig } from "./config/config.ts";
+import { type ReadConfigResult, readConfig } from "./config/config.ts";
 import type { AnyService } from "./framework/anyService.ts";
 import { describeUncaught, getCurrentService } from "./runtime/hosting/serviceHost.ts";
 import { printableLines } from "./runtime/lib/printable.ts";
 import { startNode } from "./startNode.ts";
 import { realAdapters } from "./startup/adapters.ts";
-import { readFiles } from "./startup/configuredFiles.ts";
+import { type Files, readFiles } from "./startup/configuredFiles.ts";
 import { loadConfiguredServices } from "./startup/services.ts";
 import { describeStartFailure, exitBadConfiguration } from "./startup/startFailure.ts";
 import { collectWhenFirstIdle, measureProcessLoad } from "./telemetry/firstCollection.ts";
-import { createLogFileWriter } from "./telemetry/logFile.ts";
-import { createLogger } from "./telemetry/logger.ts";
+import { openReporting, type Reporting } from "./startup/reporting.ts";
+import { showFailure } from "./startup/showFailure.ts";
 import { createMetrics } from "./telemetry/metrics.ts";
 import { withSourceLines } from "./telemetry/sourceLines.ts";
 import { collectYoungBuffers } from "./telemetry/youngCollections.ts";
@@ -25,42 +25,55 @@ export type SignalHandlers = {
 };
 
 const stopMsMax = 4_500;
+/** After this many failed starts in a row, the next process shows the reason before it tries again. */
+const failedStartsMax = 3;
 
 /** Resolves once the node has started. Ends the process if it cannot start. */
-export function runNode(): Promise<SignalHandlers> {
-  return start().catch((error: unknown) => {
-    const { exitCode, why } = describeStartFailure(error);
-    printError(translateStack(why));
-    process.exit(exitCode);
-  });
-}
-
-async function start(): Promise<SignalHandlers> {
+export async function runNode(): Promise<SignalHandlers> {
   const configResult = readConfig(process.env, process.argv.slice(2));
-  const logDir = configResult.ok ? configResult.config.logDir : null;
-  const copy = logDir ? createLogFileWriter(logDir) : undefined;
-  const log = createLogger({
-    level: configResult.ok ? configResult.config.logLevel : "info",
-    copy,
-  });
+  const reporting = await openReporting(configResult.ok ? configResult.config : null);
   const filesResult = await readFiles(
     configResult.ok ? configResult.config : configResult.files,
-    log,
+    reporting.log,
   );
-  if (!configResult.ok || !filesResult.ok) {
+  const files = filesResult.ok ? filesResult.files : null;
+
+  async function fail({ exitCode, why }: ReturnType<typeof describeStartFailure>): Promise<never> {
+    const text = reporting.hideSecrets(translateStack(why));
+    printError(text);
+    reporting.unprintedLog.error({ exitCode, why: text }, "ending");
+    await showFailure({ ...reporting, files }, reporting.recordFailure(exitCode, why));
+    process.exit(exitCode);
+  }
+
+  if (!configResult.ok || files === null) {
     const problems = [configResult, filesResult].flatMap((result) =>
       result.ok ? [] : result.problems,
     );
     const list = problems.map((problem) => `  - ${problem}`).join("\n");
-    printError(`The configuration cannot be used:\n${list}`);
-    process.exit(exitBadConfiguration);
+    const why = `The configuration cannot be used:\n${list}`;
+    return await fail({ exitCode: exitBadConfiguration, why });
   }
-  const { config } = configResult;
+  // A node that halts or is killed while it runs must end at once, so only its successor can show the reason.
+  const { lastExit } = reporting.processRecord;
+  if (lastExit !== null && lastExit.count >= failedStartsMax)
+    await showFailure({ ...reporting, files }, lastExit);
+  return await start(configResult, files, reporting).catch((error: unknown) =>
+    fail(describeStartFailure(error)),
+  );
+}
+
+async function start(
+  { config, warnings }: Extract<ReadConfigResult, { ok: true }>,
+  files: Files,
+  { log, recentLog, processRecord, recordFailure }: Reporting,
+): Promise<SignalHandlers> {
   const version = readVersion();
   log.info({ version, endpoint: config.endpoint }, "starting");
-  for (const warning of configResult.warnings) log.warn({}, warning);
+  for (const warning of warnings) log.warn({}, warning);
   const exit = (exitCode: number, why: string): void => {
     log.error({ exitCode, why: translateStack(why) }, "ending");
+    recordFailure(exitCode, why);
     process.exit(exitCode);
   };
   let services: readonly AnyService[] = [];
@@ -72,7 +85,6 @@ async function start(): Promise<SignalHandlers> {
     else log.error({ service, reason: why }, "uncaught exception in a service's background task");
   });
   const metrics = createMetrics();
-  const { files } = filesResult;
   services = await loadConfiguredServices(config);
   const node = await startNode({
     config,
@@ -82,6 +94,8 @@ async function start(): Promise<SignalHandlers> {
     adapters: realAdapters,
     version,
     log,
+    recentLog,
+    processRecord,
     metrics,
     onHalt: exit,
   });
@@ -95,7 +109,7 @@ async function start(): Promise<SignalHandlers> {
     setTimeout(() => exit(1, `did not stop within ${stopMsMax} ms`), stopMsMax).unref();
     node.stop().then(
       () => process.exit(0),
-      (error) => exit(1, String(error)),
+      (error) => exit(1, describeStartFailure(error).why),
     );
   }
   return { stop, reload: node.reloadCertificate };

@@ -136,9 +136,12 @@ function compareSchemas(own: Format, other: Format): FindRejected {
   return (value) => {
     schemas ??= { own: compileSchema(own), other: compileSchema(other) };
     const rejected = listRejectedParts(schemas.other, value);
-    if (rejected.length === 0) return rejected;
-    const alsoRejected = new Set(listRejectedParts(schemas.own, value));
-    return rejected.filter((part) => !alsoRejected.has(part));
+    if (rejected.length === 0) return [];
+    const alsoRejected = new Set(listRejectedParts(schemas.own, value).map(toPartId));
+    const declared = JSON.stringify([own.schema, other.schema]);
+    return rejected
+      .filter((part) => !alsoRejected.has(toPartId(part)))
+      .map((part) => describePart(part, declared));
   };
 }
 
@@ -152,13 +155,29 @@ function compileSchema({ schema }: Format): z.ZodType {
   }
 }
 
-function listRejectedParts(schema: z.ZodType, value: unknown): readonly string[] {
-  return (schema.safeParse(value).error?.issues ?? []).flatMap((issue) => {
+type RejectedPart = { readonly path: readonly PropertyKey[]; readonly isUnknownField: boolean };
+
+const toPartId = (part: RejectedPart): string => JSON.stringify(part);
+
+function listRejectedParts(schema: z.ZodType, value: unknown): readonly RejectedPart[] {
+  return (schema.safeParse(value).error?.issues ?? []).flatMap((issue): RejectedPart[] => {
     const { path } = issue;
-    if (issue.code === "unrecognized_keys")
-      return issue.keys.map((key) => `the field ${quoted([...path, key].join("."))}`);
-    return path.length === 0 ? "this content" : `this value of ${quoted(path.join("."))}`;
+    if (issue.code !== "unrecognized_keys") return [{ path, isUnknownField: false }];
+    return issue.keys.map((key) => ({ path: [...path, key], isUnknownField: true }));
   });
+}
+
+/**
+ * The keys of a record are data, which may be private. So only names that a schema declares are shown.
+ *
+ * @param declared the schemas as JSON
+ */
+function describePart({ path, isUnknownField }: RejectedPart, declared: string): string {
+  if (path.length === 0) return "this content";
+  const names = path.map((name) =>
+    typeof name === "number" || declared.includes(`${JSON.stringify(name)}:{`) ? name : "*",
+  );
+  return `${isUnknownField ? "the field" : "this value of"} ${quoted(names.join("."))}`;
 }
 
 function checkRequest({ inputs }: Differences, request: CheckedRequest): string | null {

@@ -1,6 +1,6 @@
 /** The rules for a service that has private tables (docs/reference/private-state.md). */
 
-import { ClusterError } from "../errors.ts";
+import { ClusterError, replaceMessage } from "../errors.ts";
 import { EtcdError, errors } from "../stateMachine/etcd/errors.ts";
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
 import type { Protection } from "../stateMachine/owners/protection.ts";
@@ -54,6 +54,7 @@ export function requirePrivateCode(
   throw new TemporaryRefusal(503, "private.unavailable", { detail });
 }
 
+export const withheldMessage = "the message is withheld, because the service has private tables";
 const originals = new WeakMap<object, unknown>();
 
 /**
@@ -62,22 +63,18 @@ const originals = new WeakMap<object, unknown>();
  */
 export function concealError(service: Pick<Declared, "fields">, error: unknown): unknown {
   if (!hasPrivateFields(service)) return error;
-  const concealed = new Error("the message is withheld, because the service has private tables");
-  let frames: readonly string[] = [];
   try {
     if (error instanceof EtcdError || error instanceof ClusterError) return error;
-    if (error instanceof Error) {
-      if (originals.has(error)) return error;
-      const { name, message, stack = "" } = error;
-      const head = `${message}\n`;
-      concealed.name = name;
-      const rest = stack.includes(head) ? stack.slice(stack.indexOf(head) + head.length) : "";
-      frames = rest.split("\n").filter((line) => line.startsWith("    at "));
-    }
   } catch {
     // A service may throw an object that throws when it is examined.
   }
-  concealed.stack = [`${concealed.name}: ${concealed.message}`, ...frames].join("\n");
+  return concealForLog(service, error);
+}
+
+/** Also conceals the node's own errors, because one may repeat a refusal that was meant only for the service's caller. */
+export function concealForLog(service: Pick<Declared, "fields">, error: unknown): unknown {
+  if (!hasPrivateFields(service) || originals.has(error as object)) return error;
+  const concealed = replaceMessage(error, withheldMessage);
   originals.set(concealed, error);
   return concealed;
 }

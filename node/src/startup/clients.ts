@@ -15,6 +15,7 @@ import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
 import { createBackupParts } from "./backups.ts";
 import type { CertificateMonitor } from "./certificates.ts";
+import { createMemberLog } from "./logAccess.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import { readAppSecret } from "./secrets.ts";
 
@@ -55,6 +56,8 @@ export async function serveClients(
     backups,
     restores,
     privateSeal,
+    memberLog: createMemberLog(context, nodeApi),
+    lastExit: context.processRecord.lastExit,
     service,
     services,
     aliases: await loadAliases(services),

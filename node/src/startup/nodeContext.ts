@@ -9,6 +9,8 @@ import type { Journal, Log } from "../runtime/ports.ts";
 import type { ElectionLog } from "../runtime/report/electionLog.ts";
 import type { VerifierProcess } from "../tee/quote/verifierProcess.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
+import type { RecentLog } from "../telemetry/recentLog.ts";
+import type { ProcessRecord } from "./processRecord.ts";
 import type { BootIdentity } from "../transport/identity.ts";
 import type { Adapters } from "./adapters.ts";
 import type { Files } from "./configuredFiles.ts";
@@ -22,6 +24,8 @@ export type NodeOptions = {
   readonly adapters: Adapters;
   readonly version: string;
   readonly log: Log;
+  readonly recentLog: RecentLog;
+  readonly processRecord: ProcessRecord;
   readonly metrics: Metrics;
   readonly onHalt: (exitCode: number, why: string) => void;
 };

@@ -8,6 +8,7 @@ import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "nod
 import { dirname, join, resolve } from "node:path";
 import { getErrorMessage } from "../errors.ts";
 
+export const logFileNames = { current: "node.log", previous: "node.previous.log" } as const;
 const fileBytesMax = 10 * 1_024 * 1_024;
 
 /**
@@ -17,7 +18,7 @@ const fileBytesMax = 10 * 1_024 * 1_024;
  * first of them.
  */
 export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
-  const file = join(folder, "node.log");
+  const file = join(folder, logFileNames.current);
   let isFailing = false;
 
   return (line: string): string | null => {
@@ -25,7 +26,7 @@ export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
       const bytes = statSync(file, { throwIfNoEntry: false })?.size;
       if (bytes === undefined) makeFolderSync(resolve(folder));
       else if (bytes + Buffer.byteLength(line) > bytesMax) {
-        renameSync(file, join(folder, "node.previous.log"));
+        renameSync(file, join(folder, logFileNames.previous));
       }
       appendFileSync(file, line, { mode: 0o600 });
       isFailing = false;

@@ -12,6 +12,7 @@ export type LoggerOptions = {
    * @returns a warning to write to the destination, or null
    */
   readonly copy?: ((line: string) => string | null) | undefined;
+  readonly hideSecrets?: (line: string) => string;
 };
 
 const retryMs = 500;
@@ -20,7 +21,7 @@ const retryMs = 500;
 const secretFields = ["privateKey", "secret", "seed", "authorization", "quote", "signature"];
 
 /** Lines are written before the call returns, so that none is lost when the process ends. */
-export function createLogger({ level, destination, copy }: LoggerOptions): Log {
+export function createLogger({ level, destination, copy, hideSecrets = (line) => line }: LoggerOptions): Log {
   const options = {
     level,
     timestamp: stdTimeFunctions.isoTime,
@@ -29,7 +30,7 @@ export function createLogger({ level, destination, copy }: LoggerOptions): Log {
       paths: secretFields.flatMap((field) => [field, `*.${field}`]),
       censor: "[redacted]",
     },
-    hooks: { streamWrite: (line: string) => printableLines(withoutCredentials(line)) },
+    hooks: { streamWrite: (line: string) => printableLines(withoutCredentials(hideSecrets(line))) },
   };
   const output = destination ?? standardOutput();
   function write(line: string): void {

@@ -57,7 +57,7 @@ export function hashCredentials(call: Call, credentials: Credentials): Promise<s
  * @throws EtcdError requestTooLarge; CallError overloaded
  */
 export async function verifyPassword(
-  call: Call,
+  call: Pick<Call, "address" | "signal">,
   credentials: Credentials,
   storedHash: string | null,
 ): Promise<boolean> {

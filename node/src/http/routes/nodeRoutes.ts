@@ -63,7 +63,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: "/status",
     about: "this node and its view of the cluster",
     details:
-      "It has the node's `name` and `tokenId` (both under `node`), its role, the leader, what the node is waiting for, and any reason why its transactions are failing or will soon fail. `attestationRoot` is `intel`, or `other` if quotes are simulated. While the contract does not name the leader yet, `leader.recorded` is false, and `unrecorded` gives the reason and the votes.",
+      "It has the node's `name` and `tokenId` (both under `node`), its role, the leader, what the node is waiting for, and any reason why its transactions are failing or will soon fail. `attestationRoot` is `intel`, or `other` if quotes are simulated. While the contract does not name the leader yet, `leader.recorded` is false, and `unrecorded` gives the reason and the votes. In a CVM, `lastExit` says why the previous process has failed.",
     handle: (dependencies, context) => statusResponse(dependencies, getCredentials(context)),
   },
   {
@@ -242,13 +242,13 @@ export const nodeRoutes: readonly Endpoint[] = [
 ];
 
 export async function statusResponse(
-  { service, services }: AppOptions,
+  { service, services, lastExit }: AppOptions,
   credentials: RequestCredentials,
 ): Promise<HttpResponse> {
   const status = service.status();
   const request = { service, route: "GET /status", credentials, status };
   const added = await computeAddedFields(services, request, status);
-  const response = appendFields(jsonResponse(status), added);
+  const response = appendFields(jsonResponse(lastExit ? { ...status, lastExit } : status), added);
   return { ...response, body: `${response.body}\n` };
 }
 

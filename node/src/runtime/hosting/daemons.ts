@@ -4,7 +4,7 @@
  */
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { concealError } from "../../framework/privateTables.ts";
+import { concealForLog } from "../../framework/privateTables.ts";
 import { CallError } from "../calls/calls.ts";
 import { retry } from "../lib/retry.ts";
 import type { Count, Log } from "../ports.ts";
@@ -47,7 +47,7 @@ export function startDaemons(options: DaemonsOptions): void {
           failures.reset();
         } catch (error) {
           if (isReady() && !isClusterUnavailable(error)) failures.add();
-          throw concealError(service, error);
+          throw concealForLog(service, error);
         } finally {
           clearTimeout(recovery);
         }

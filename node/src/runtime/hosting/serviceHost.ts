@@ -1,9 +1,9 @@
 /** Gives services' commands their context on the leader, and records how they ran. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { describe } from "../../errors.ts";
+import { concealDefect, describe, listStackPositions } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import type { Host } from "../../framework/commandTypes.ts";
-import { concealError } from "../../framework/privateTables.ts";
+import { concealForLog, hasPrivateFields, withheldMessage } from "../../framework/privateTables.ts";
 import { EtcdError, errors, isDenial } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
@@ -16,10 +16,28 @@ export const getCurrentService = (): string | undefined => currentServiceStorage
 export const runOutsideService = <Result>(run: () => Result): Result =>
   currentServiceStorage.exit(run);
 
-/** Describes an exception for the log. Its message is withheld if it comes from a service with private tables. */
+/**
+ * Describes an exception for the log. A listener can run outside its service's context, so an exception of unknown origin
+ * may come from any service with private tables.
+ */
 export function describeUncaught(error: unknown, services: readonly AnyService[]): string {
-  const service = services.find(({ name }) => name === getCurrentService());
-  return describe(service === undefined ? error : concealError(service, error));
+  const service =
+    services.find(({ name }) => name === getCurrentService()) ?? services.find(hasPrivateFields);
+  return describe(service === undefined ? concealDefect(error) : concealForLog(service, error));
+}
+
+/** A service's `warn`. For a service with private tables, it logs only the place of the call. */
+export function createServiceWarn(
+  log: Pick<Log, "warn">,
+  definition: Pick<AnyService, "name" | "fields">,
+): Log["warn"] {
+  const service = definition.name;
+  if (!hasPrivateFields(definition))
+    return (fields, message) => log.warn({ service, ...fields }, message);
+  return () => {
+    const [, at] = listStackPositions(new Error("a warning"));
+    log.warn({ service, at }, `a service has logged a warning: ${withheldMessage}`);
+  };
 }
 
 /** Runs a service's code without a time limit. */

@@ -91,7 +91,8 @@ export async function openEnclave(options: {
   return enclave;
 }
 
-async function readEnclave(
+/** One attempt of `openEnclave`. @throws EnclaveError */
+export async function readEnclave(
   agent: Agent,
   secret: string | null,
   saved: SavedWallet | undefined,

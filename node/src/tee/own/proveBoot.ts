@@ -97,8 +97,14 @@ export function createBootProver(prover: BootProver): ProveBoot {
 }
 
 async function makeProof(prover: BootProver): Promise<BootProof> {
-  const { enclave, bootKey, tlsKey, cluster } = prover;
-  const block = await findBlock(prover);
+  return await proveStatement(prover, await findBlock(prover));
+}
+
+/** @throws EnclaveError */
+export async function proveStatement(
+  { enclave, bootKey, tlsKey, cluster }: Pick<BootProver, "enclave" | "bootKey" | "tlsKey" | "cluster">,
+  block: Pick<Block, "number" | "hash">,
+): Promise<BootProof> {
   const { wallet } = enclave;
   const statement = {
     ...cluster,
