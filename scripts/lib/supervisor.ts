@@ -11,6 +11,8 @@ export type Service = {
   readonly command: Command;
   /** The exit code with which the process requests a restart, or `null` if it never requests one. */
   readonly restartCode: number | null;
+  /** Whether it is restarted after every failure, as Docker does with `restart: on-failure`. */
+  readonly restartsOnFailure?: boolean;
   /** The command with which a user can restart this service while the other services run, if there is one. */
   readonly restartCommand?: string;
 };
@@ -49,11 +51,16 @@ type Entry = {
   readonly logOffset: number;
   readonly service: Service;
   readonly child: Child;
+  readonly startedMs: number;
+  /** How long this process's start was delayed, after the failure of the previous one. */
+  readonly backoffMs: number;
   isExitExpected: boolean;
 };
 
 const restartsMax = 5;
 const restartWindowMs = 60_000;
+/** As in Docker, the delay doubles with each failure, unless the process has run for `resetAfterMs`. */
+const backoff = { firstMs: 100, maxMs: 60_000, resetAfterMs: 10_000 };
 
 export function createSupervisor(events: SupervisorEvents): Supervisor {
   const entries = new Map<string, Entry>();
@@ -61,13 +68,20 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
   let reportsExits = false;
   let closed = false;
 
-  async function start(service: Service): Promise<void> {
+  async function start(service: Service, backoffMs = 0): Promise<void> {
     if (closed) throw new StartError(`${service.name} was not started: the cluster is stopping`);
     if (findRunning(service.name) !== null)
       throw new StartError(`${service.name} is already running`);
     const logOffset = statSync(service.command.logFile, { throwIfNoEntry: false })?.size ?? 0;
     const child = await run(service.command);
-    const entry: Entry = { service, child, logOffset, isExitExpected: closed };
+    const entry: Entry = {
+      service,
+      child,
+      logOffset,
+      startedMs: performance.now(),
+      backoffMs,
+      isExitExpected: closed,
+    };
     if (closed) entry.child.signal("SIGKILL");
     entries.set(service.name, entry);
     events.onProcessesChanged();
@@ -77,6 +91,7 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
   async function onExit(entry: Entry, exitStatus: ExitStatus): Promise<void> {
     events.onProcessesChanged();
     if (entry.isExitExpected) return;
+    if (entry.service.restartsOnFailure && exitStatus.code !== 0) return await restartLater(entry);
     const { name, restartCode } = entry.service;
     if (exitStatus.code !== null && exitStatus.code === restartCode && mayRestart(name)) {
       events.report(`${name} was replaced by a newer boot of its member; starting it again`);
@@ -87,15 +102,26 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     events.report(describeUnexpectedExit(entry, exitStatus, true));
   }
 
+  async function restartLater(entry: Entry): Promise<void> {
+    const { service, startedMs } = entry;
+    const lastMs = performance.now() - startedMs < backoff.resetAfterMs ? entry.backoffMs : 0;
+    const backoffMs = Math.min(Math.max(2 * lastMs, backoff.firstMs), backoff.maxMs);
+    await delay(backoffMs, undefined, { ref: false });
+    if (closed || entry.isExitExpected || entries.get(service.name) !== entry) return;
+    await start(service, backoffMs).catch((error: Error) => events.report(error.message));
+    // It was stopped while its process was being created.
+    if (entry.isExitExpected) await stop([service.name], 0);
+  }
+
   function findRunning(name: string): Entry | null {
     const entry = entries.get(name);
     return entry === undefined || entry.child.exitStatus() !== null ? null : entry;
   }
 
   async function stop(names: readonly string[], graceMs: number): Promise<void> {
+    for (const [name, entry] of entries) if (names.includes(name)) entry.isExitExpected = true;
     const runningEntries = names.map(findRunning).filter((entry) => entry !== null);
     for (const entry of runningEntries) {
-      entry.isExitExpected = true;
       entry.child.signal("SIGTERM");
       entry.child.signal("SIGCONT");
     }
@@ -103,7 +129,7 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
   }
 
   return {
-    start,
+    start: (service) => start(service),
     stop,
     reportExits() {
       reportsExits = true;

@@ -30,6 +30,11 @@ export function reserveStdout(isForJson: boolean): void {
   isStdoutReserved = isForJson;
 }
 
+/** False once the reader has closed standard output, or a write to it has failed. */
+export function isOutputOpen(): boolean {
+  return outputError === null;
+}
+
 /** The stream on which people read a command's output. */
 export function humanStream(): NodeJS.WriteStream {
   return isStdoutReserved ? process.stderr : process.stdout;

@@ -10,10 +10,10 @@ import type { ElectionLog } from "../runtime/report/electionLog.ts";
 import type { VerifierProcess } from "../tee/quote/verifierProcess.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { RecentLog } from "../telemetry/recentLog.ts";
-import type { ProcessRecord } from "./processRecord.ts";
 import type { BootIdentity } from "../transport/identity.ts";
 import type { Adapters } from "./adapters.ts";
 import type { Files } from "./configuredFiles.ts";
+import type { ProcessRecord } from "./processRecord.ts";
 
 export type NodeOptions = {
   readonly config: Config;

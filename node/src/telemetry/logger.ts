@@ -21,7 +21,12 @@ const retryMs = 500;
 const secretFields = ["privateKey", "secret", "seed", "authorization", "quote", "signature"];
 
 /** Lines are written before the call returns, so that none is lost when the process ends. */
-export function createLogger({ level, destination, copy, hideSecrets = (line) => line }: LoggerOptions): Log {
+export function createLogger({
+  level,
+  destination,
+  copy,
+  hideSecrets = (line) => line,
+}: LoggerOptions): Log {
   const options = {
     level,
     timestamp: stdTimeFunctions.isoTime,

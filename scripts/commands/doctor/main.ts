@@ -32,6 +32,7 @@ import {
   type OnDstack,
   type Target,
 } from "../../operations/doctor/target.ts";
+import { listMemberAddresses } from "../../operations/provision/memberAddresses.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { parseDoctorOptions } from "./cli.ts";
 
@@ -120,6 +121,7 @@ async function checkDstackCluster(
       checkMembers(rpc, {
         contract,
         names: deployment?.members ?? {},
+        addresses: deployment && listMemberAddresses(dir, deployment),
         composeHash,
         composeHashes: deployment?.composeHashes ?? [],
         record,

@@ -1,7 +1,7 @@
 /** The options of commands that verify a cluster: which cluster to verify, and which quotes to accept. */
 
 import { existsSync } from "node:fs";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError, type Option } from "commander";
 import { countKeysNeeded, readRpcKeys, rpcUrls } from "../../../node/src/config/rpcUrls.ts";
 import { splitUrls } from "../../../node/src/lib/list.ts";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
@@ -39,7 +39,7 @@ export function readVerifyOptions(verify: Command): VerifyOptions {
 }
 
 /** Without a placeholder, `RPC_KEYS` is ignored: a shell may have it for `deploy`. */
-function readKeys(command: Command, urls: readonly string[]): readonly string[] {
+export function readKeys(command: Command, urls: readonly string[]): readonly string[] {
   const keysNeeded = countKeysNeeded(urls);
   if (keysNeeded === 0) return [];
   // The keys are not measured, so a key must not be able to change the host.
@@ -70,16 +70,18 @@ export function toMilliseconds<Options extends TimesInSeconds>({
 
 /** The options that select a cluster and its attestation policy. */
 export function withVerifyOptions(command: Command, rpcQuorum = "all"): Command {
-  const rpc = rpcOption(
-    `an RPC endpoint of the chain; if repeated, ${rpcQuorum} must agree. {key} stands for the next key in RPC_KEYS`,
-  )
-    .argParser(collectHttpUrls)
-    .default([], "the local cluster's");
+  const rpc = repeatedRpcOption(rpcQuorum).default([], "the local cluster's");
   command.argument(
     "[target]",
     "the same as --url or --contract. A node's URL also needs a contract to verify against",
   );
   return withAttestationOptions(withClusterOptions(command, { rpc }));
+}
+
+export function repeatedRpcOption(rpcQuorum: string): Option {
+  return rpcOption(
+    `an RPC endpoint of the chain; if repeated, ${rpcQuorum} must agree. {key} stands for the next key in RPC_KEYS`,
+  ).argParser(collectHttpUrls);
 }
 
 /** The options that define which quotes are accepted. @see AttestationPolicy */

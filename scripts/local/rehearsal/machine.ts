@@ -2,6 +2,7 @@
  * One simulated CVM. At each boot it asks the KMS contract for permission, starts a guest agent that measures the
  * deployment's app-compose.json, and runs the node as a process with the variables of its container.
  */
+import { randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { simulatedVariables } from "../../../node/src/config/measuredVariables.ts";
@@ -9,9 +10,9 @@ import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { attestationRoot, guestSocket } from "../../clusterAccess/layout.ts";
 import { getNodePorts, host } from "../../clusterAccess/ports.ts";
-import { fetchWallet } from "../../operations/deploy/wallets.ts";
+import { fetchMemberState } from "../../operations/provision/memberState.ts";
 import { areAgentsListening } from "../agents.ts";
-import { checkHealth, replacedExitCode } from "../node.ts";
+import { checkHealth } from "../node.ts";
 import type { Container } from "./container.ts";
 import { type Boot, findKmsRefusal, readRootEpoch, requireKeyProvider } from "./kms.ts";
 import { localhostNamesModule } from "./localhostNames.ts";
@@ -90,14 +91,16 @@ export async function createMachine(
   async function startNode({ environment }: Container): Promise<void> {
     const { HEALTH_FILE } = environment;
     const health = HEALTH_FILE ? { HEALTH_FILE: join(disk, "health") } : {};
-    const env = { ...environment, ...ownVariables, ...health };
+    // A real node tells the boots of its CVM apart by the kernel's boot id, which never changes here.
+    const env = { ...environment, ...ownVariables, ...health, HOSTNAME: randomUUID() };
     await processes.start(name, ["--import", localhostNamesModule, nodeMain], {
       env,
-      restartCode: replacedExitCode,
+      restartsOnFailure: true,
     });
     await processes.waitFor(name, async () => {
-      const wallet = await fetchWallet(url);
-      return "reason" in wallet ? wallet.reason : null;
+      const { wallet, problem, cannotStart } = await fetchMemberState(url);
+      if (cannotStart) throw new Error(`${name}: ${problem}`);
+      return wallet === null ? problem : null;
     });
   }
 

@@ -23,7 +23,7 @@ export type Processes = {
     args: readonly string[],
     options?: {
       readonly env: Variables;
-      readonly restartCode?: number;
+      readonly restartsOnFailure?: boolean;
       /** By default, Node.js. */
       readonly program?: string;
     },
@@ -52,7 +52,12 @@ export function createProcesses(programs: Programs, logDir: string): Processes {
       const logFile = getLogFile(name);
       const program = options?.program ?? programs.node;
       const command = { program, args, env, inheritsEnv: false, logFile };
-      return supervisor.start({ name, command, restartCode: options?.restartCode ?? null });
+      return supervisor.start({
+        name,
+        command,
+        restartCode: null,
+        restartsOnFailure: options?.restartsOnFailure ?? false,
+      });
     },
     run(args, env) {
       const options = {

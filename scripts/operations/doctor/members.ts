@@ -6,6 +6,7 @@
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
+import { exitReportSchema } from "../../../node/src/runtime/report/memberLog.ts";
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
 import { anyKey, connectTls } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -18,6 +19,12 @@ import { earlyRemovalRemedy } from "../deploy/kmsRoots.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import { formatEther } from "../deploy/report.ts";
 import { fetchAttestation, readAllowedIssuers } from "../deploy/running.ts";
+import {
+  createFailureAwareClient,
+  describeLastExit,
+  describeStartFailure,
+} from "../logs/startFailure.ts";
+import type { MemberAddress } from "../provision/memberAddresses.ts";
 import type { AuditSources } from "../verify/audit/audit.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
@@ -32,12 +39,16 @@ import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 
 const fundedDaysMin = 30;
+/** An older exit is no longer worth a warning. */
+const recentExitMs = 24 * 3_600_000;
 const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
 
 export type MembersOptions = AuditSources & {
   readonly contract: Address;
   /** Wallets by the members' names, if a deployment lists them. */
   readonly names: Deployment["members"];
+  /** By name. They lead to the members that have not registered. */
+  readonly addresses?: ReadonlyMap<string, MemberAddress> | null;
   /** The hash of the deployment's app-compose.json; null if there is none. */
   readonly composeHash: Bytes32 | null;
   /** All hashes that the deployment has allowed. */
@@ -50,7 +61,7 @@ type NamedMember = { readonly name: string; readonly member: MemberRecord };
 
 export async function checkMembers(
   rpc: Endpoint,
-  { contract, names, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
+  { contract, names, addresses, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
   const { timeoutMs } = auditOptions;
   const cluster = await openContract([rpc], contract).read();
@@ -87,7 +98,10 @@ export async function checkMembers(
     const measured = reported.map((each) => ({ ...each, endpoint, kmsRoot: kmsRoot ?? "" }));
     return { diagnoses, measured };
   });
-  const [results, chainAccess, speed, files, effects, standby, grants] = await Promise.all([
+  const newcomerChecks = [...(addresses ?? [])]
+    .filter(([name]) => namedMembers.every((registered) => registered.name !== name))
+    .map(([name, { url }]) => checkClientEndpoint({ name, member: { endpoint: url } }, timeoutMs));
+  const [results, chainAccess, speed, files, shares, effects, standby, grants] = await Promise.all([
     Promise.all(checks),
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkSpeed(namedMembers, timeoutMs),
@@ -107,9 +121,11 @@ export async function checkMembers(
   );
   return [
     ...results.flatMap(({ diagnoses }) => diagnoses),
+    ...(await Promise.all(newcomerChecks)),
     ...chainAccess,
     ...speed,
     ...files,
+    ...shares,
     ...effects,
     ...standby,
     ...grants,
@@ -133,6 +149,7 @@ export function checkGas(
 const statusSchema = z.object({
   waitingFor: z.string().optional(),
   attestation: z.string().optional(),
+  lastExit: exitReportSchema.optional(),
   unrecorded: z.object({ since: z.string(), reason: z.string() }).optional(),
   away: z
     .array(
@@ -149,9 +166,16 @@ export async function checkClientEndpoint(
 ): Promise<Diagnosis> {
   const { endpoint } = member;
   const check = `${name}: clients`;
-  const nodeClient = createNodeClient(endpoint, timeoutMs);
+  const nodeClient = createFailureAwareClient(endpoint, timeoutMs);
   const health = await nodeClient.fetchJson(z.unknown(), "/health");
   const status = await nodeClient.fetchJson(statusSchema, "/status");
+  const startFailure = nodeClient.getStartFailure();
+  const logsRemedy = `read its log with \`dstack-cluster logs ${name}\``;
+  if (startFailure !== null)
+    return failure(check, `${endpoint}: ${describeStartFailure(startFailure)}`, logsRemedy);
+  const lastExit = status.kind === "none" ? undefined : status.value.lastExit;
+  const isRecent = lastExit !== undefined && Date.now() - Date.parse(lastExit.time) < recentExitMs;
+  const exit = isRecent ? describeLastExit(lastExit) : null;
   if (health.kind === "answer") {
     const unavailableParts = (status.kind === "none" ? [] : status.value.away).map(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
@@ -164,6 +188,8 @@ export async function checkClientEndpoint(
         "if this lasts, check the members' RPC endpoints and wallets",
       );
     }
+    if (unavailableParts.length === 0 && exit !== null)
+      return doubtful(check, `${endpoint} is healthy, but ${exit}`, logsRemedy);
     if (unavailableParts.length === 0) return healthy(check, `${endpoint} is healthy`);
     return failure(
       check,
@@ -176,6 +202,7 @@ export async function checkClientEndpoint(
   const furtherReasons = [
     ...(health.reason.includes(waitingFor) ? [] : [`it is waiting for ${waitingFor}`]),
     ...(health.reason.includes(attestation) ? [] : [attestation]),
+    ...(exit === null ? [] : [exit]),
   ];
   const summary = [`${endpoint}${health.reason}`, ...furtherReasons].join("; ");
   return failure(check, summary, "fix that, and run `doctor` again");

@@ -1,22 +1,35 @@
 /** What a member reports about itself. It only paces a rollout: `verify` decides afterwards whether it was true. */
 import { z } from "zod";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { exitReportSchema } from "../../../node/src/runtime/report/memberLog.ts";
 import { address } from "../deploy/deployment.ts";
-import { createNodeClient } from "../verify/node.ts";
+import {
+  createFailureAwareClient,
+  describeLastExit,
+  describeStartFailure,
+} from "../logs/startFailure.ts";
 
 export type MemberState = {
   readonly wallet: z.infer<typeof address> | null;
-  /** Differs for each process; null if the member does not respond. */
+  /**
+   * Changes when the member is restarted; null if it does not respond. All processes that follow a failed one report the
+   * same `startId` here, so that a node which keeps exiting is not taken for an updated one.
+   */
   readonly bootKey: string | null;
   readonly isLeader: boolean;
   /** Why the member does not serve, or why the others cannot rely on its disk yet; null if all is well. */
   readonly problem: string | null;
+  /** Whether the node cannot start or keeps exiting, so that waiting does not help. `problem` has the reason. */
+  readonly cannotStart: boolean;
 };
 
 const responseTimeoutMs = 10_000;
 const statusSchema = z.object({
   node: z.object({ wallet: address.nullable(), bootKey: z.string().regex(/^\w+$/) }),
   role: z.string(),
+  waitingFor: z.string().optional(),
+  attestation: z.string().optional(),
+  lastExit: exitReportSchema.optional(),
 });
 const healthSchema = z.object({
   files: z.object({ ok: z.boolean(), reason: z.string().default("") }).nullish(),
@@ -24,35 +37,58 @@ const healthSchema = z.object({
 
 /** @param url null if the member's CVM has not booted yet */
 export async function fetchMemberState(url: string | null): Promise<MemberState> {
-  const silent = { wallet: null, bootKey: null, isLeader: false };
+  const silent = { wallet: null, bootKey: null, isLeader: false, cannotStart: false };
   if (url === null) return { ...silent, problem: "its CVM boots" };
-  const client = createNodeClient(url, responseTimeoutMs);
+  const client = createFailureAwareClient(url, responseTimeoutMs);
   const status = await client.fetchJson(statusSchema, "/status");
+  const failure = client.getStartFailure();
+  if (failure !== null) {
+    const problem = describeStartFailure(failure);
+    return { ...silent, bootKey: failure.startId, problem, cannotStart: true };
+  }
   if (status.kind === "none")
     return { ...silent, problem: `${url} does not respond: ${status.reason}` };
-  const { node, role } = status.value;
+  const { node, role, lastExit } = status.value;
   const health = await client.fetchJson(healthSchema, "/health?verbose");
   const files = health.kind === "answer" ? health.value.files : null;
   const problem =
-    health.kind === "none" ? health.reason : files?.ok === false ? files.reason : null;
-  return { ...node, isLeader: role === "leader", problem };
+    health.kind === "none"
+      ? addReasons(health.reason, status.value)
+      : files?.ok === false
+        ? files.reason
+        : null;
+  const bootKey = lastExit?.startId ?? node.bootKey;
+  return { ...node, bootKey, isLeader: role === "leader", problem, cannotStart: false };
+}
+
+function addReasons(
+  reason: string,
+  { waitingFor = "", attestation = "", lastExit }: z.infer<typeof statusSchema>,
+): string {
+  return [
+    reason,
+    ...(reason.includes(waitingFor) ? [] : [`it is waiting for ${waitingFor}`]),
+    ...(reason.includes(attestation) ? [] : [attestation]),
+    ...(lastExit === undefined ? [] : [describeLastExit(lastExit)]),
+  ].join("; ");
 }
 
 /**
  * A healthy member may restart only while all others are healthy. One that is not healthy adds no fault by restarting
  * if a quorum serves without it. The same holds if nobody serves and all respond, because a cold start then has them all.
+ * A node that cannot start has nothing to lose.
  *
  * @param states by the members' names
  * @returns null if `member` may restart now
  */
 export function findRestartObstacle(
   member: string,
-  states: ReadonlyMap<string, Pick<MemberState, "problem" | "bootKey">>,
+  states: ReadonlyMap<string, Pick<MemberState, "problem" | "bootKey" | "cannotStart">>,
 ): string | null {
   const others = [...states].filter(([name]) => name !== member);
   const unhealthy = others.filter(([, { problem }]) => problem !== null);
   const [first] = unhealthy;
-  if (first === undefined) return null;
+  if (first === undefined || states.get(member)?.cannotStart) return null;
   const hasQuorum = others.length - unhealthy.length >= quorumSize(states.size);
   const isStandstill = others.every(
     ([, { problem, bootKey }]) => problem !== null && bootKey !== null,

@@ -2,10 +2,13 @@
  * Brings the CVMs to the deployment's state. Each step asks the provider and the members first, so a run that was
  * stopped goes on where it was.
  */
+
+import { shellWord } from "../../lib/shellWord.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findChangedFields } from "../release/providerFile.ts";
+import { recordAddress } from "./memberAddresses.ts";
 import {
   buildEnvironment,
   buildMemberUrl,
@@ -168,6 +171,7 @@ export async function updateMembers(
         next.name,
         new Map(observed.map(({ member, state }) => [member.name, state])),
       );
+      if (obstacle !== null) for (const other of observed) requireStart(rollout, other);
       return obstacle === null ? null : `${next.name} is next, but ${obstacle}`;
     });
     if (next === undefined) return;
@@ -266,13 +270,22 @@ async function awaitMember(
   let startedMs: number | null = null;
   let last: { member: Member; state: MemberState } | undefined;
   await waitUntilSolved(name, async () => {
-    const member = (await listMembers(rollout, placed)).find((one) => one.name === name);
+    const members = await listMembers(rollout, placed);
+    for (const {
+      url,
+      cvm: { id, instanceId },
+    } of members)
+      if (url !== null && instanceId !== null)
+        await recordAddress(rollout.dir, id, { url, instanceId });
+    const member = members.find((one) => one.name === name);
     if (member === undefined) return "it has no CVM";
     const { cvm } = member;
     if (cvm.state === "changing") return "its CVM boots";
     if (cvm.state === "running" && cvm.bootError === null) {
       last = { member, state: await fetchMemberState(member.url) };
-      return findProblem(member, last.state);
+      const problem = findProblem(member, last.state);
+      if (problem !== null) requireStart(rollout, last);
+      return problem;
     }
     if (cvm.state === "stopped" && startedMs === null) {
       await rollout.provider.start(cvm);
@@ -287,6 +300,17 @@ async function awaitMember(
     return "its CVM starts";
   });
   return last as NonNullable<typeof last>;
+}
+
+/** An outdated member may still start after its update. @throws HopelessError */
+function requireStart(
+  { dir }: Rollout,
+  { member: { name, isOutdated }, state }: { readonly member: Member; readonly state: MemberState },
+): void {
+  if (!state.cannotStart || isOutdated) return;
+  throw new HopelessError(
+    `${name}: ${state.problem}; \`dstack-cluster logs ${name} --dir ${shellWord(dir)}\` prints its log; fix the cause first`,
+  );
 }
 
 /** The KMS would refuse another file anyway, but without saying what differs. */

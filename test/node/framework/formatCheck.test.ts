@@ -219,3 +219,24 @@ test.each([
   leader.setOthers({});
   expect([plan(settings).status, deploy().status]).toEqual([200, 200]);
 });
+
+test("a refusal names declared fields, but not the keys of a record, which may be private", () => {
+  const declare = (bid: z.ZodType) =>
+    describeFormats([
+      service("lots", {}).command(
+        "POST /lots",
+        { body: z.object({ bids: z.record(z.string(), bid) }) },
+        () => null,
+      ),
+    ]);
+  const check = createFormatCheck(declare(z.string()), declare(z.int()));
+  const request = {
+    service: "lots",
+    route: "POST /lots",
+    query: null,
+    body: { bids: { Ada: "x" } },
+  };
+  expect(check({ request, writes: [], readStored: () => null })).toBe(
+    'this value of "bids.*" in POST /lots',
+  );
+});

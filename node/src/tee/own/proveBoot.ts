@@ -102,7 +102,12 @@ async function makeProof(prover: BootProver): Promise<BootProof> {
 
 /** @throws EnclaveError */
 export async function proveStatement(
-  { enclave, bootKey, tlsKey, cluster }: Pick<BootProver, "enclave" | "bootKey" | "tlsKey" | "cluster">,
+  {
+    enclave,
+    bootKey,
+    tlsKey,
+    cluster,
+  }: Pick<BootProver, "enclave" | "bootKey" | "tlsKey" | "cluster">,
   block: Pick<Block, "number" | "hash">,
 ): Promise<BootProof> {
   const { wallet } = enclave;

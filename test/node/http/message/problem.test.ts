@@ -323,5 +323,7 @@ test("an unexpected exception returns a 500 with an indefinite outcome and witho
   const problem = await fetchProblem("/counter", {}, appOptions);
   expect(problem).toMatchObject({ status: 500, code: "node.failed", outcome: "indefinite" });
   expect(JSON.stringify(problem)).not.toContain("secret detail");
-  expect(appOptions.logged).toEqual(["a request failed unexpectedly: TypeError: secret detail"]);
+  expect(appOptions.logged).toEqual([
+    "a request failed unexpectedly: TypeError: the message is withheld, because it could quote private state",
+  ]);
 });

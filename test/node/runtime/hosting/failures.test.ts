@@ -1,8 +1,10 @@
 /** An error's message may quote a private row, so it reaches neither the operator nor the log. */
 import { expect, test } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
+import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { describeFailure } from "../../../../node/src/runtime/hosting/failures.ts";
 import {
+  createServiceWarn,
   describeUncaught,
   runAsService,
 } from "../../../../node/src/runtime/hosting/serviceHost.ts";
@@ -29,4 +31,32 @@ test("an uncaught exception is logged without its message if its service has pri
     runAsService(name, () => describeUncaught(error, [open, sealed]));
   expect(describeAs("open")).toContain("Ada bids 4711");
   expect(describeAs("sealed")).not.toContain("Ada");
+});
+
+test.each([
+  ["an error's name", Object.assign(new Error("no"), { name: "Ada" })],
+  ["a function's name", { Ada: () => new Error("no") }.Ada()],
+  ["a refusal", new CallError({ code: "command.refused", reason: "Ada" }, "Ada")],
+])("%s is not logged, even if a private service throws outside its context", (_, thrown) => {
+  const logged = describeUncaught(thrown, [open, sealed]);
+  expect(logged).toContain("failures.test.ts:");
+  expect(logged).not.toContain("Ada");
+});
+
+test("the node's own unexpected error is logged with its type, but without its message", () => {
+  const logged = describeUncaught(new SyntaxError('"Ada" is not valid JSON'), [open]);
+  expect(logged).toMatch(/^SyntaxError: the message is withheld.*\n {4}at .*failures.test.ts:/);
+});
+
+test("a private service's warning is logged only by its place", () => {
+  const logged: unknown[] = [];
+  const log = { warn: (...line: unknown[]) => void logged.push(line) };
+  for (const each of [open, sealed]) createServiceWarn(log, each)({ bid: 4711 }, "Ada bids");
+  expect(logged).toEqual([
+    [{ service: "open", bid: 4711 }, "Ada bids"],
+    [
+      { service: "sealed", at: expect.stringContaining("failures.test.ts:") },
+      expect.not.stringContaining("Ada"),
+    ],
+  ]);
 });

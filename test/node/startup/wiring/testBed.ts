@@ -13,8 +13,10 @@ import type { NodeStatus } from "../../../../node/src/runtime/nodeApi.ts";
 import { startNode } from "../../../../node/src/startNode.ts";
 import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { readFiles } from "../../../../node/src/startup/configuredFiles.ts";
+import { openProcessRecord } from "../../../../node/src/startup/processRecord.ts";
 import { loadConfiguredServices } from "../../../../node/src/startup/services.ts";
 import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
+import { openRecentLog } from "../../../../node/src/telemetry/recentLog.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patience } from "../../../support/patience.ts";
 import { freePort } from "../../../support/processes.ts";
@@ -165,6 +167,8 @@ async function startTestNode(environment: Variables, adapters: Adapters) {
     adapters,
     version: "0.0.0",
     log,
+    recentLog: openRecentLog(null),
+    processRecord: openProcessRecord(null, environment),
     metrics,
     onHalt: (exitCode, why) => void halts.push({ exitCode, why }),
   });

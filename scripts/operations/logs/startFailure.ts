@@ -1,0 +1,31 @@
+/** Reads why a node cannot start. Nothing verifies the reason, so it is only good for messages and for giving up. */
+import { z } from "zod";
+import { type ExitReport, exitReportSchema } from "../../../node/src/runtime/report/memberLog.ts";
+import { get } from "../../clusterAccess/request.ts";
+import { readJson } from "../../lib/readJson.ts";
+import { createNodeClient, type NodeClient } from "../verify/node.ts";
+
+const problemSchema = z.object({ startFailure: exitReportSchema });
+
+/** A client that also notes a start failure in any of its responses. */
+export function createFailureAwareClient(
+  url: string,
+  timeoutMs: number,
+): NodeClient & { readonly getStartFailure: () => ExitReport | null } {
+  let startFailure: ExitReport | null = null;
+  const client = createNodeClient(url, timeoutMs, async (...request) => {
+    const response = await get(...request);
+    const parsed = response.status === 503 ? readJson(response.text, problemSchema) : null;
+    if (parsed?.ok) ({ startFailure } = parsed.value);
+    return response;
+  });
+  return { ...client, getStartFailure: () => startFailure };
+}
+
+export function describeStartFailure({ count, reason }: ExitReport): string {
+  return `${count > 1 ? `its node has exited ${count} times in a row` : "its node cannot start"}: ${reason}`;
+}
+
+export function describeLastExit({ time, reason }: ExitReport): string {
+  return `its previous process ended at ${time}: ${reason}`;
+}
