@@ -31,7 +31,7 @@ const failedStartsMax = 3;
 /** Resolves once the node has started. Ends the process if it cannot start. */
 export async function runNode(): Promise<SignalHandlers> {
   const configResult = readConfig(process.env, process.argv.slice(2));
-  const reporting = await openReporting(configResult.ok ? configResult.config : null);
+  const reporting = await openReporting(process.env, configResult.ok ? configResult.config : null);
   const filesResult = await readFiles(
     configResult.ok ? configResult.config : configResult.files,
     reporting.log,

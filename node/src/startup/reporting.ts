@@ -1,10 +1,11 @@
 /** Opens the process's log and the record of its exits, which have to work with an unusable configuration too. */
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
+import { createSecretFilter } from "../config/secretFilter.ts";
+import type { Environment } from "../config/values.ts";
 import { makeFolder } from "../lib/folder.ts";
 import type { Log } from "../runtime/ports.ts";
 import type { ExitReport } from "../runtime/report/memberLog.ts";
-import { createSecretFilter } from "../telemetry/hostSecrets.ts";
 import { createLogFileWriter } from "../telemetry/logFile.ts";
 import { createLogger } from "../telemetry/logger.ts";
 import { openRecentLog } from "../telemetry/recentLog.ts";
@@ -20,8 +21,10 @@ export type Reporting = Pick<NodeOptions, "environment" | "log" | "recentLog" | 
   recordFailure(exitCode: number, why: string): ExitReport;
 };
 
-export async function openReporting(config: Config | null): Promise<Reporting> {
-  const environment = process.env;
+export async function openReporting(
+  environment: Environment,
+  config: Config | null,
+): Promise<Reporting> {
   // Outside a CVM, whatever runs the node keeps its output and its exit code.
   const dataDir = readCvmVariables(environment)?.DATA_DIR;
   const folder = dataDir === undefined ? null : join(dataDir, "logs");

@@ -94,7 +94,7 @@ async function resolveMemberUrl(
   return { reason: `${join(folder, `${name}.env`)} does not give its URL: ${problem}` };
 }
 
-export async function fetchWallet(url: string): Promise<WalletLookup> {
+async function fetchWallet(url: string): Promise<WalletLookup> {
   const status = await createNodeClient(url, responseTimeoutMs).fetchJson(statusSchema, "/status");
   if (status.kind === "none")
     return { reason: `${url} does not report its wallet: ${status.reason}` };

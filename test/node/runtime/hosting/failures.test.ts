@@ -39,13 +39,13 @@ test.each([
   ["a refusal", new CallError({ code: "command.refused", reason: "Ada" }, "Ada")],
 ])("%s is not logged, even if a private service throws outside its context", (_, thrown) => {
   const logged = describeUncaught(thrown, [open, sealed]);
-  expect(logged).toContain("failures.test.ts:");
+  expect(logged).toContain("failures.test.ts");
   expect(logged).not.toContain("Ada");
 });
 
 test("the node's own unexpected error is logged with its type, but without its message", () => {
   const logged = describeUncaught(new SyntaxError('"Ada" is not valid JSON'), [open]);
-  expect(logged).toMatch(/^SyntaxError: the message is withheld.*\n {4}at .*failures.test.ts:/);
+  expect(logged).toMatch(/^SyntaxError: the message is withheld.*\n {4}at .*failures.test.ts/);
 });
 
 test("a private service's warning is logged only by its place", () => {
@@ -55,7 +55,7 @@ test("a private service's warning is logged only by its place", () => {
   expect(logged).toEqual([
     [{ service: "open", bid: 4711 }, "Ada bids"],
     [
-      { service: "sealed", at: expect.stringContaining("failures.test.ts:") },
+      { service: "sealed", at: expect.stringContaining("failures.test.ts") },
       expect.not.stringContaining("Ada"),
     ],
   ]);

@@ -136,10 +136,11 @@ test("WALLET_SECRET: an instance has its wallet only with its secret", async () 
 
 test("MEASURED_SERVICE: a node halts if it was not started from the measured file", async () => {
   const { chain, start } = createTestBed(simulator);
-  const { halts } = await start({ MEASURED_SERVICE: "node-of-another-file" });
+  const { halts, request } = await start({ MEASURED_SERVICE: "node-of-another-file" });
   const why = expect.stringContaining("MEASURED_SERVICE");
   await until(() => expect(halts).toEqual([{ exitCode: exitBadConfiguration, why }]));
   expect(chain.opened).toEqual([]);
+  expect((await request("GET /@cluster/logs/attestation")).body).toMatchObject({ detail: why });
 });
 
 test("a node does not join if its host may set a variable that decides whom it trusts", async () => {

@@ -1,5 +1,5 @@
 /** Removes a node's secret variables from a text, because servers and libraries may repeat them in their errors. */
-import type { Environment } from "../config/values.ts";
+import type { Environment } from "./values.ts";
 
 /** A shorter secret would match ordinary words, and the gaps would reveal it. */
 const secretLengthMin = 10;
