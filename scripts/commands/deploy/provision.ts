@@ -25,6 +25,7 @@ import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
+import { fetchMemberState } from "../../operations/provision/memberState.ts";
 import { isCrowded } from "../../operations/provision/placement.ts";
 import {
   awaitHealth,
@@ -32,6 +33,7 @@ import {
   changeImage,
   createCvm,
   listMembers,
+  requireStart,
   updateMember,
   updateMembers,
 } from "../../operations/provision/rollout.ts";
@@ -234,7 +236,11 @@ async function fetchDevices(
   for (const { name, url } of members) {
     await waitUntilSolved(name, async () => {
       const { measurements } = await fetchAttestation({ endpoint: url }, issuers);
-      if ("unknown" in measurements) return measurements.unknown;
+      if ("unknown" in measurements) {
+        const state = await fetchMemberState(url);
+        requireStart(options, { member: { name, isOutdated: false }, state });
+        return state.problem ?? measurements.unknown;
+      }
       devices.push(measurements.deviceId);
       return null;
     });

@@ -303,9 +303,12 @@ async function awaitMember(
 }
 
 /** An outdated member may still start after its update. @throws HopelessError */
-function requireStart(
-  { dir }: Rollout,
-  { member: { name, isOutdated }, state }: { readonly member: Member; readonly state: MemberState },
+export function requireStart(
+  { dir }: Pick<Rollout, "dir">,
+  {
+    member: { name, isOutdated },
+    state,
+  }: { readonly member: Pick<Member, "name" | "isOutdated">; readonly state: MemberState },
 ): void {
   if (!state.cannotStart || isOutdated) return;
   throw new HopelessError(

@@ -20,9 +20,9 @@ function writeService(code: string): string {
 async function setUp() {
   const operator = await createOperator(0, { RPC_KEYS: secret });
   const { dir, root, rpc, environment } = operator;
+  Object.assign(operator.values, { RPC_URLS: `${rpc}/?key={key}` });
   return {
     ...operator,
-    deploy: (...more: string[]) => operator.deploy(`RPC_URLS=${rpc}/?key={key}`, ...more),
     doctor: () => tryCli(["doctor", "--dir", dir], environment),
     logs: (ETCDCTL_PASSWORD = "") =>
       tryCli(["logs", "node1", "--dir", dir, "--root", root, "--timeout", "60"], {
