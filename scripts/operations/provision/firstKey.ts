@@ -1,5 +1,6 @@
 /** Shows that the new cluster takes writes from root, over a connection that ends in a verified enclave. */
 import { z } from "zod";
+import { readCondition } from "../../clusterAccess/conditions.ts";
 import { createTransport } from "../../clusterAccess/transport.ts";
 import { waitUntilSolved } from "./wait.ts";
 
@@ -27,10 +28,10 @@ export async function writeFirstKey(
   await waitUntilSolved("the first key", async () => {
     const login = await post("/v3/auth/authenticate", { name: "root", password });
     if (!login.ok) {
-      const text = await login.text();
-      return text.includes("authentication failed")
+      const body = await login.json().catch(() => null);
+      return readCondition(body) === "authFailed"
         ? null
-        : `signing in: status ${login.status}, ${text}`;
+        : `signing in: status ${login.status}, ${JSON.stringify(body)}`;
     }
     const transaction = {
       compare: [{ key, target: "CREATE", result: "EQUAL", create_revision: "0" }],
