@@ -3,9 +3,10 @@
  * brackets or quotes as in JSON, and with a separator at its end.
  */
 
-const quotes = /^["'`“”‘’]+|["'`“”‘’]+$/g;
+// The lookbehinds keep the time linear in a long run of such characters.
+const quotes = /^["'`“”‘’]+|(?<!["'`“”‘’])["'`“”‘’]+$/g;
 /** A URL may contain commas and semicolons, so they separate only before a blank, the next URL or the end. */
-const urlSeparator = /[,;|]*(?:\s+|$)|[,;|]+(?=["'`“‘]?(?:http|ws)s?:\/\/)/i;
+const urlSeparator = /(?<![,;|])(?:[,;|]*(?:\s+|$)|[,;|]+(?=["'`“‘]?(?:http|ws)s?:\/\/))/i;
 
 /** For entries that contain no separator, such as names, numbers and keys. */
 export function splitList(text: string): string[] {
