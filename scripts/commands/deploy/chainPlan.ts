@@ -35,8 +35,8 @@ import {
 } from "../../operations/deploy/timelockSteps.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
-import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 import { checkSettings } from "./checkSettings.ts";
+import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 export type ChainPlan = Plan &
   ResolvedOptions & {

@@ -1,10 +1,9 @@
 /** The options with which `deploy` also runs the CVMs. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { isHttpUrl } from "../../lib/arguments.ts";
+import { isHttpUrl, listOf } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Deployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { listOf } from "../../lib/arguments.ts";
 
 export function withProviderOptions(deploy: Command): Command {
   return deploy

@@ -25,6 +25,7 @@ import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
+import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
 import { isCrowded } from "../../operations/provision/placement.ts";
 import {
@@ -47,14 +48,13 @@ import {
 } from "../../operations/verify/report.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { planChain } from "./chainPlan.ts";
+import { checkMembers } from "./checkMembers.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
 import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
 import { formatClosing, formatProvisionPlan, provisionPlanToJson } from "./provisionReport.ts";
 import { InterruptedRunError, sendPlan } from "./sendPlan.ts";
-import { checkMembers } from "./checkMembers.ts";
-import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
 
 const callTimeoutMs = 30_000;
 const verifyTimeoutMs = 60_000;

@@ -8,9 +8,9 @@ import { findSecrets, findValueProblems } from "../../operations/release/appComp
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { readFurtherServices } from "../../operations/release/furtherServices.ts";
 import { renderReleaseAppCompose } from "../../operations/release/machine.ts";
-import { parseAppComposeOptions } from "./appComposeCli.ts";
-import { findStartProblems } from "../../operations/release/startProblems.ts";
 import { readReleases, requireRelease } from "../../operations/release/records.ts";
+import { findStartProblems } from "../../operations/release/startProblems.ts";
+import { parseAppComposeOptions } from "./appComposeCli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppComposeOptions(args);

@@ -9,6 +9,7 @@ import {
   clusterParamsAbi,
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
+import { governedParameters } from "../../../node/src/services/governance/parameters.ts";
 import { proposerSuffix } from "../../../node/src/services/governance/proposals.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -29,7 +30,6 @@ import {
 } from "./readView.ts";
 import { findRuleViolation } from "./rules.ts";
 import type { ProposalOptions } from "./tasks.ts";
-import { governedParameters } from "../../../node/src/services/governance/parameters.ts";
 
 /** The base gas limit of the transaction, and the additional gas for each proposed call. */
 const gas = { propose: 200_000n, call: 150_000n };
@@ -115,8 +115,8 @@ async function planParameterCalls(
     // Members keep a value within their own bounds, whatever the contract allows.
     const [, own = parameter] =
       Object.entries(governedParameters).find(([known]) => known === name) ?? [];
-    const least = own.least > parameter.least ? own.least : parameter.least;
-    const most = own.most < parameter.most ? own.most : parameter.most;
+    const least = Math.max(Number(own.least), Number(parameter.least));
+    const most = Math.min(Number(own.most), Number(parameter.most));
     if (value < least || value > most) {
       throw new UsageError(`${name}=${value}: expected a value from ${least} to ${most}`);
     }

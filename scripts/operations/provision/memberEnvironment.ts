@@ -1,6 +1,8 @@
 /** Fills in the members' environment files. */
 import { join } from "node:path";
 import { readConfig } from "../../../node/src/config/config.ts";
+import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
+import { withCommas } from "../../../node/src/config/listVariables.ts";
 import {
   fillPlaceholders,
   readDomain,
@@ -12,8 +14,6 @@ import { UsageError } from "../../lib/command.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
 import { readLocalRecord, readSharedRecord, recordProcess, type Variables } from "./bootRecords.ts";
-import { withCommas } from "../../../node/src/config/listVariables.ts";
-import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
 
 /** What a member's environment is made from. */
 export type EnvironmentSource = {

@@ -8,6 +8,7 @@ import { printLine } from "../../lib/terminal.ts";
 import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findChangedFields } from "../release/providerFile.ts";
+import { forgetBoot, hasBootedWith, recordBoot } from "./bootRecords.ts";
 import { recordAddress } from "./memberAddresses.ts";
 import {
   buildEnvironment,
@@ -19,7 +20,6 @@ import { fetchMemberState, findRestartObstacle, type MemberState } from "./membe
 import { claimCvms } from "./placement.ts";
 import type { App, Cvm, Image, Machine, Placement, Provider } from "./provider.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
-import { forgetBoot, hasBootedWith, recordBoot } from "./bootRecords.ts";
 
 export type Rollout = App &
   EnvironmentSource & {

@@ -5,6 +5,7 @@ import {
   containerVariables,
   hostSettableVariables,
 } from "../../../../node/src/config/hostVariables.ts";
+import { splitUrls } from "../../../../node/src/lib/list.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { type ClusterValues, findValueProblems } from "../../release/appCompose.ts";
 import { parseAppCompose } from "../../release/composeHash.ts";
@@ -14,7 +15,6 @@ import { readReleases, readTemplate } from "../../release/records.ts";
 import type { FileFacts, ReleaseMatch, Unknown } from "./facts.ts";
 import { type AppComposeFields, type RecoveredInputs, recoverInputs } from "./recoverInputs.ts";
 import { readSettings } from "./settings.ts";
-import { splitUrls } from "../../../../node/src/lib/list.ts";
 
 const templateSchema = z.object({
   services: z.object({ node: z.object({ environment: z.record(z.string(), z.string()) }) }),
