@@ -188,11 +188,9 @@ const errorSchema = envelopeSchema.extend({
   detail: z
     .union([
       z.string().transform((message) => ({ message })),
-      z
-        .array(z.object({ loc: z.array(z.unknown()), msg: z.string() }))
-        .transform((issues) => ({
-          message: issues.map(({ loc, msg }) => `${loc.join(".")}: ${msg}`).join("; "),
-        })),
+      z.array(z.object({ loc: z.array(z.unknown()), msg: z.string() })).transform((issues) => ({
+        message: issues.map(({ loc, msg }) => `${loc.join(".")}: ${msg}`).join("; "),
+      })),
       envelopeSchema,
     ])
     .optional()

@@ -80,8 +80,8 @@ test.each([
   ]);
 });
 
-test("the account's limit is checked first, a lagging KMS is waited for, and one run upgrades and adds a member", async () => {
-  const { deploy, conditions, cvms, countTransactions, recordRelease, readGreeting } =
+test("the account's limit is checked first, a lagging KMS is waited for, and a member joins an upgrade that no CVM has yet", async () => {
+  const { deploy, conditions, dishonesty, cvms, countTransactions, recordRelease, readGreeting } =
     await createOperator();
   Object.assign(conditions, { cvmCountMax: 3, kmsLagMs: 2_000 });
   expect((await deploy("--members", "4")).stderr).toContain("limit on CVMs leaves 3");
@@ -90,7 +90,10 @@ test("the account's limit is checked first, a lagging KMS is waited for, and one
   expect(created.code, created.stderr).toBe(0);
 
   await recordRelease("1.1.0+core");
-  const grown = await deploy("--release", "1.1.0", "--members", "3", "--json");
+  dishonesty.add("own-environment-key");
+  expect((await deploy("--release", "1.1.0")).stderr).toContain("is not signed");
+  dishonesty.clear();
+  const grown = await deploy("--members", "3", "--json");
   expect(grown.code, grown.stderr).toBe(0);
   expect(JSON.parse(grown.stdout).release).toBe("1.1.0+core");
   expect(await Promise.all(cvms.all.map(readGreeting))).toEqual(["hello", "hello", "hello"]);
