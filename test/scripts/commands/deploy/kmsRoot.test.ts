@@ -13,10 +13,11 @@ import {
   developmentRootKey,
 } from "../../../../scripts/contracts/kms.ts";
 import { createRetryingEndpoint } from "../../../../scripts/lib/patientEndpoint.ts";
-import { 
+import {
   type Address,
-  type Deployment,readDeployment, 
-  readDeployment,} from "../../../../scripts/operations/deploy/deployment.ts";
+  type Deployment,
+  readDeployment,
+} from "../../../../scripts/operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../../../scripts/operations/deploy/endpointQuorum.ts";
 import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
 import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
