@@ -12,7 +12,7 @@ import type { KeyProof, ReadAdmission, Wallet } from "../runtime/attestation.ts"
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
-import type { Block, Chain, ChainView, Count, Log, RegistrationStatus } from "../runtime/ports.ts";
+import type { Chain, ChainView, Count, Log, RegistrationStatus } from "../runtime/ports.ts";
 import { createAdmissionReader } from "./contract/admission.ts";
 import { createContractCaller } from "./contract/anyContract.ts";
 import { createContractCalls } from "./contract/calls.ts";
@@ -25,16 +25,18 @@ import {
 } from "./contract/contractReader.ts";
 import { type IdentifyOptions, identifyChain } from "./contract/identify.ts";
 import { createMandateReader } from "./contract/mandates.ts";
-import { createPolicyChangeCheck } from "./contract/policyChanges.ts";
+import { createRecentReads, type RecentReads } from "./contract/recentReads.ts";
 import { createTokenNameFinder } from "./contract/tokenNames.ts";
 import { createViews } from "./contract/views.ts";
 import { withChainIdCheck } from "./endpoints/chainIdCheck.ts";
+import { withCombinedViews } from "./endpoints/combinedViews.ts";
 import { createDisagreementLog } from "./endpoints/disagreements.ts";
 import { type Endpoints, failover } from "./endpoints/failover.ts";
 import { readWithQuorum } from "./endpoints/quorumRead.ts";
 import { withLagRetries, withRateLimitRetries } from "./endpoints/retries.ts";
 import { classifyError, createRpcEndpoint, type Endpoint } from "./endpoints/rpc.ts";
 import { withSharedBlockReads } from "./endpoints/sharedBlockReads.ts";
+import { withFailurePauses } from "./wallet/failingCalls.ts";
 import { createFeeEstimator } from "./wallet/fees.ts";
 import { type Funds, watchFunds } from "./wallet/funds.ts";
 import { createSharedWallets } from "./wallet/sharedWallet.ts";
@@ -66,9 +68,11 @@ export type ChainOptions = {
   readonly signal?: AbortSignal;
   readonly callTimeoutMs?: number;
   readonly minedTimeoutMs?: number;
+  readonly createEndpoint?: typeof createRpcEndpoint;
 };
 
 export type ClusterChain = Chain &
+  RecentReads &
   PermitReader & {
     /** The contract's `VERSION` (contract/version.ts). */
     readonly contractVersion: number;
@@ -76,13 +80,6 @@ export type ClusterChain = Chain &
     readonly call: Endpoints["call"];
     /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
     readonly callContract: CallContract;
-    /** The newest block. */
-    head(): Promise<Block>;
-    /** The block with that number on the current chain; null if there is none. */
-    blockAt(number: bigint): Promise<Block | null>;
-    readonly readAdmission: ReadAdmission;
-    /** Whether anything that `readAdmission` reads changed in blocks `from` to `to`, according to any endpoint. */
-    readonly policyChanged: (from: bigint, to: bigint) => Promise<boolean>;
     readonly readMandates: ReadMandates;
     readonly findTokenNames: FindTokenNames;
     /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
@@ -101,6 +98,9 @@ export type ClusterChain = Chain &
     ) => Promise<SharedWallet>;
   };
 
+/** A node that reads its registration more often than this is waiting for its operator. */
+const urgentStatusReads = 10;
+
 /**
  * Resolves once the endpoints agree on the chain's id, and the contract exists there, or once
  * `identifyWithoutChain` has a result.
@@ -109,12 +109,16 @@ export type ClusterChain = Chain &
  */
 export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const { rpcUrls, rpcQuorum, confirmations, wallet, keyProof, digest, log, count } = options;
-  const { callTimeoutMs = 2_000, minedTimeoutMs = 30_000 } = options;
+  const {
+    callTimeoutMs = 2_000,
+    minedTimeoutMs = 30_000,
+    createEndpoint = createRpcEndpoint,
+  } = options;
   const contract = options.contract.toLowerCase();
   const openEndpoint = (url: string, position: number) =>
     withLagRetries(
       withSharedBlockReads(
-        withMetrics(createRpcEndpoint(url, position, callTimeoutMs), count, options.log),
+        withMetrics(createEndpoint(url, position, callTimeoutMs), count, options.log),
       ),
     );
   let assumedId: number | null = null;
@@ -122,7 +126,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     withChainIdCheck(openEndpoint(url, position), () => assumedId),
   );
   // For quorum reads. Where one response is enough, the next endpoint is called instead of waiting for a busy one.
-  const endpoints = plainEndpoints.map(withRateLimitRetries);
+  const endpoints = plainEndpoints.map(withRateLimitRetries).map(withCombinedViews);
   const readers = new Map(
     endpoints.map(
       (endpoint) => [endpoint, createContractReader(endpoint, contract, digest)] as const,
@@ -132,34 +136,33 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const { record: recordResults, disagreeing } = createDisagreementLog(log, count);
   const views = createViews({ ...identification, confirmations, onSettled: recordResults });
   const { newestBlockNumber } = views;
-  const readAdmission = createAdmissionReader({ ...identification, newestBlockNumber });
-  options.onFirstAttempt?.(readAdmission);
+  const recentReads = createRecentReads({
+    readView: views.read,
+    readAdmission: createAdmissionReader({ ...identification, newestBlockNumber }),
+    blockAt: (number) =>
+      readWithQuorum(endpoints, rpcQuorum, {
+        query: (endpoint) => readBlock(endpoint, number),
+        toKey: (block) => block?.hash ?? "none",
+      }),
+  });
+  options.onFirstAttempt?.(recentReads.readAdmission);
   const identified = await identifyChain({ ...options, ...identification });
   const { chainId, contractVersion } = identified;
   if (identified.isAssumed) assumedId = chainId;
   const currentFees = createFeeEstimator(endpoints, rpcQuorum);
   const { address } = wallet;
   const funds = watchFunds({
-    endpoints: failover(plainEndpoints),
+    // Members start at different endpoints, so that the providers share these calls.
+    endpoints: failover(plainEndpoints, Number(BigInt(address) % BigInt(rpcUrls.length))),
     wallet: address,
     currentFees,
     costMax: options.transactionCostMax,
     log,
   });
 
-  async function read(): Promise<ChainView> {
+  async function read(isRoutine?: boolean): Promise<ChainView> {
     void funds.checkBalance();
-    return await views.read();
-  }
-
-  async function readOwnStatus(): Promise<RegistrationStatus> {
-    return await readWithQuorum(endpoints, rpcQuorum, {
-      query: async (endpoint) => {
-        const reader = getReader(endpoint);
-        return readRegistrationStatus(wallet.address, reader, (await reader.snapshot()).state);
-      },
-      toKey: (status) => Object.values(status).map(String).join(" "),
-    });
+    return await recentReads.read(isRoutine);
   }
 
   function getReader(endpoint: Endpoint): ContractReader {
@@ -180,13 +183,16 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     costMax: options.transactionCostMax,
     funds,
   });
+  const describeCircumstances = () => `${views.changeCount()} ${funds.depositCount()}`;
+  const pausingSend = withFailurePauses(send, describeCircumstances, funds.prolongFailure);
   return {
+    ...recentReads,
     chainId,
     contract,
     contractVersion,
     read,
-    readRegistrationStatus: readOwnStatus,
-    ...createContractCalls(send, keyProof),
+    readRegistrationStatus: createStatusReader(identification, wallet.address),
+    ...createContractCalls(pausingSend, keyProof),
     ...createPermitReader(failover(plainEndpoints), callContract, contract),
     canPayForColdStart: funds.canPayForColdStart,
     refreshBalance: () => void funds.refreshBalance(),
@@ -206,16 +212,8 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
       },
       openEndpoint,
     ),
-    readAdmission,
-    policyChanged: createPolicyChangeCheck(endpoints, contract),
     readMandates: createMandateReader(failover(plainEndpoints), contract),
     findTokenNames: createTokenNameFinder(failover(plainEndpoints), contract),
-    head: async () => (await read()).block,
-    blockAt: (number) =>
-      readWithQuorum(endpoints, rpcQuorum, {
-        query: (endpoint) => readBlock(endpoint, number),
-        toKey: (block) => block?.hash ?? "none",
-      }),
   };
 }
 
@@ -236,6 +234,24 @@ function withMetrics({ name, call }: Endpoint, count: Count, log: Log): Endpoint
         log.debug({ endpoint: name, method, outcome, ms }, "RPC call finished");
       }
     },
+  };
+}
+
+function createStatusReader(
+  { endpoints, quorum, getReader }: IdentifyOptions,
+  wallet: MemberId,
+): () => Promise<RegistrationStatus> {
+  let reads = 0;
+  return () => {
+    reads += 1;
+    return readWithQuorum(endpoints, quorum, {
+      query: async (endpoint) => {
+        const reader = getReader(endpoint);
+        return readRegistrationStatus(wallet, reader, (await reader.snapshot()).state);
+      },
+      toKey: (status) => Object.values(status).map(String).join(" "),
+      turn: reads > urgentStatusReads ? reads : undefined,
+    });
   };
 }
 

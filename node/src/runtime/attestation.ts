@@ -153,7 +153,11 @@ export type Machine = {
 };
 
 /** Throws ChainError when the contract cannot be read. */
-export type ReadAdmission = (machine: Machine) => Promise<Admission>;
+export type ReadAdmission = (
+  machine: Machine,
+  /** The result of a read that is at most this old is enough. */
+  ageMsMax?: number,
+) => Promise<Admission>;
 
 /** The result of verifying one boot. */
 export type Verdict =

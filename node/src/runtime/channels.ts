@@ -109,6 +109,9 @@ export function createPeerEvents(
     attesting: trackAttesting(runner.input),
     unlisted: pollViewFaster,
     message(from, message) {
+      // The core asks for this read too, but does not give the cause.
+      if (message.kind === "report" && message.mandate > (runner.replica().view?.mandate ?? 0))
+        refreshView("change");
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);
       else
         checkVote(from, message).catch((error) =>

@@ -91,7 +91,7 @@ export type MemberOptions = {
 export type MemberLinks = {
   readonly peers: Peers;
   /** Reads the contract at once. */
-  readonly refreshView: () => void;
+  readonly refreshView: (cause?: RefreshCause) => void;
   /** Reads the contract frequently for a while. */
   readonly pollViewFaster: () => void;
   /** Handles a service's request from another member. */
@@ -161,3 +161,6 @@ export type StateAge = {
   /** Call this several times a second. */
   sweep(): void;
 };
+
+/** `change`: this node's transaction was mined, or a peer has read a newer mandate. `doubt`: any other reason. */
+export type RefreshCause = "change" | "doubt";

@@ -176,7 +176,7 @@ export type RegistrationStatus =
 export type Chain = {
   readonly chainId: number;
   readonly contract: string;
-  read(): Promise<ChainView>;
+  read(isRoutine?: boolean): Promise<ChainView>;
   readRegistrationStatus(): Promise<RegistrationStatus>;
   register(tokenId: bigint, registration: Registration): Promise<void>;
   /** Replaces the registered boot with this boot, while the node still waits to become a member. */

@@ -125,7 +125,7 @@ export function watchContract(
     verdicts,
     everyMs: config.reattestEveryMs,
     inUse: member.bootsInUse,
-    policyChanged: chain.policyChanged,
+    policyVersion: chain.policyVersion,
     onPolicyChange: knowledge.admissions.clear,
     startsWithoutChain: knowledge.confirmed !== null,
     onRefused: member.onRefused,
@@ -161,7 +161,7 @@ export function watchContract(
       if (behind !== null && !wasBehind) log.warn({ event: "endpoint-behind" }, behind);
       wasBehind = behind !== null;
       reportProblem(behind);
-      reattest.onView(view);
+      reattest.onView();
       knowledge.save();
       onRead();
     },

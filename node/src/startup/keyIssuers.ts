@@ -62,6 +62,7 @@ export function identifyOwnIssuer(
   }
   return retry(identify, {
     signal,
+    isMetered: true,
     onFailure(error) {
       read = readAgain;
       if (error instanceof IssuerNotAllowed) onWaiting(error.message);

@@ -20,8 +20,8 @@ import type { Block, Log } from "../runtime/ports.ts";
 import { QuoteError } from "./quote/quote.ts";
 
 export type Blocks = {
-  /** The newest block. */
-  readonly head: () => Promise<Block>;
+  /** The newest block. @param ageMsMax the result of a read that is at most this old is enough */
+  readonly head: (ageMsMax?: number) => Promise<Block>;
   /** The block with that number on the current chain; null if there is none. */
   readonly blockAt: (number: bigint) => Promise<Block | null>;
 };
@@ -37,7 +37,7 @@ export type Freshness = {
    */
   timeMs(): number;
   /** Reads the newest block, if the chain can be reached. */
-  refresh(): Promise<void>;
+  refresh(readAgeMsMax?: number): Promise<void>;
 };
 
 export type FreshnessOptions = Blocks & {
@@ -110,8 +110,8 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     heights.record(headBlock.number);
   }
 
-  async function admission(machine: Machine): Promise<Admission> {
-    const read = () => admissions.readThrough(machine, readAdmission);
+  async function admission(machine: Machine, readAgeMsMax?: number): Promise<Admission> {
+    const read = () => admissions.readThrough(machine, () => readAdmission(machine, readAgeMsMax));
     // Without a cached result, read again, in order to throw an error that has the reason.
     return (await tryRead(read)) ?? admissions.get(machine) ?? (await read());
   }
@@ -120,8 +120,8 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     expectFresh,
     admission,
     timeMs: () => Math.max(dateMs(), newest?.timestampMs ?? 0),
-    refresh: async () => {
-      const headBlock = await tryRead(head).catch(() => null);
+    refresh: async (readAgeMsMax) => {
+      const headBlock = await tryRead(() => head(readAgeMsMax)).catch(() => null);
       if (headBlock !== null) recordHead(headBlock);
     },
   };

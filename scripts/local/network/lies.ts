@@ -2,6 +2,11 @@
 import type { Abi } from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import {
+  decodeCalls,
+  decodeResults,
+  encodeResults,
+} from "../../../node/src/chain/endpoints/multicall.ts";
 import type { Lie } from "./rpcProxy.ts";
 
 type Functions = Extract<(typeof membershipAbi)[number], { readonly type: "function" }>;
@@ -59,15 +64,30 @@ export function falsifyResult<Name extends Functions["name"]>(
 ): Lie {
   const definition = AbiFunction.fromAbi(membershipAbi as Abi, name as string);
   const selector = AbiFunction.getSelector(definition);
+
+  function falsify(data: string): string {
+    const truth = AbiFunction.decodeResult(definition, data as `0x${string}`) as CallResult<Name>;
+    return AbiFunction.encodeResult(definition, change(truth) as never);
+  }
+
+  function falsifyCombined(data: string, truth: string): string {
+    const calls = decodeCalls(data) ?? [];
+    const results = decodeResults(truth, calls.length)?.map((result, position) =>
+      result.isSuccess && calls[position]?.data.startsWith(selector)
+        ? { ...result, data: falsify(result.data) }
+        : result,
+    );
+    return results === undefined ? truth : encodeResults(results);
+  }
+
   return (call, truth) => {
     const [request] = call.params as readonly { readonly data?: string }[];
-    if (call.method !== "eth_call" || !request?.data?.startsWith(selector)) return truth;
-    const response = JSON.parse(truth) as { readonly result?: `0x${string}` };
+    if (call.method !== "eth_call" || request?.data === undefined) return truth;
+    const response = JSON.parse(truth) as { readonly result?: string };
     if (response.result === undefined) return truth;
-    const falseResult = change(
-      AbiFunction.decodeResult(definition, response.result) as CallResult<Name>,
-    );
-    const result = AbiFunction.encodeResult(definition, falseResult as never);
+    const result = request.data.startsWith(selector)
+      ? falsify(response.result)
+      : falsifyCombined(request.data, response.result);
     return JSON.stringify({ ...response, result });
   };
 }

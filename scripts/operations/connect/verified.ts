@@ -1,5 +1,6 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
+import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { MemberVerdict, Verdict } from "../verify/examine.ts";
@@ -97,7 +98,28 @@ export function createMemberVerifier(
       return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
     }
 
-    return { summary: formatSummary(report), contract: report.target.contract, trusted, reverify };
+    return {
+      summary: formatSummary(report),
+      contract: report.target.contract,
+      trusted,
+      reverify: withSlowerRetries(reverify),
+    };
+  };
+}
+
+/**
+ * Each verification costs RPC calls, so a problem that lasts is checked less often. The tunnel does not wait for this
+ * timer when a member recovers.
+ */
+function withSlowerRetries(reverify: VerifiedCluster["reverify"]): VerifiedCluster["reverify"] {
+  let problemSinceMs: number | null = null;
+  return async (previousMembers) => {
+    const trusted = await reverify(previousMembers);
+    const nowMs = performance.now();
+    problemSinceMs = trusted.reverifyAfterMs === retryMs ? (problemSinceMs ?? nowMs) : null;
+    if (problemSinceMs === null) return trusted;
+    const pauseMs = chooseWaitPauseMs(nowMs - problemSinceMs, retryMs, reverifyAfterMs / 2);
+    return { ...trusted, reverifyAfterMs: pauseMs };
   };
 }
 

@@ -1,4 +1,5 @@
 /** Verifies a cluster again and again, with a majority of the RPC endpoints, or else against the last view. */
+import { withCombinedViews } from "../../../node/src/chain/endpoints/combinedViews.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import { openContract } from "../verify/contract.ts";
@@ -22,7 +23,9 @@ export function createVerifier(
     examineCluster(options, {
       ...method,
       openContract({ endpoints, contract }) {
-        const patient = endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
+        const patient = endpoints.map((rpc) =>
+          withCombinedViews(withRateLimitRetries(rpc, options.timeoutMs)),
+        );
         return lastView.wrap(
           openContract(patient, contract, chooseRpcQuorum(options, endpoints.length)),
         );

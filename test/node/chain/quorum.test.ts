@@ -1,17 +1,12 @@
-import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { falsifyResult } from "../../../scripts/local/network/lies.ts";
 import { catchFault } from "../../support/faults.ts";
+import { forgeClusterResult } from "../../support/forgedCluster.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
 import { lastTransaction, startWorld, testBootKey, type World } from "./nodes.ts";
-
-const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
-const clusterSelector = AbiFunction.getSelector(clusterFunction);
-const anchorFunction = AbiFunction.fromAbi(membershipAbi, "latestAnchor");
-const anchorSelector = AbiFunction.getSelector(anchorFunction);
 
 let world: World;
 let proxies: readonly RpcProxy[];
@@ -29,23 +24,11 @@ beforeEach(() => {
 });
 
 /** Forges the result of `cluster()`. All other calls are forwarded. */
-const forgesMandate =
-  (mandate: bigint): Tamper =>
-  async (call, forward) => {
-    const text = await forward();
-    const [request] = call.params as readonly { readonly data?: string }[];
-    if (call.method !== "eth_call" || request?.data !== clusterSelector) return text;
-    const parsed = JSON.parse(text) as { result: `0x${string}` };
-    const cluster = AbiFunction.decodeResult(clusterFunction, parsed.result);
-    const result = AbiFunction.encodeResult(clusterFunction, { ...cluster, mandate });
-    return JSON.stringify({ ...parsed, result });
-  };
+const forgesMandate = (mandate: bigint) => forgeClusterResult((truth) => ({ ...truth, mandate }));
 const forgesAnchor: Tamper = async (call, forward) => {
-  const [request] = call.params as readonly { readonly data?: string }[];
-  if (call.method !== "eth_call" || request?.data !== anchorSelector) return await forward();
   const word = `0x${"ab".repeat(32)}` as const;
   const anchor = { beginning: word, index: 9n, blockNumber: 1n, logRoot: word, stateHash: word };
-  return JSON.stringify({ result: AbiFunction.encodeResult(anchorFunction, anchor) });
+  return falsifyResult("latestAnchor", () => anchor)(call, await forward());
 };
 const isUnreachable: Tamper = () => Promise.reject(new Error("away"));
 const neverResponds: Tamper = async () => null;
@@ -102,6 +85,17 @@ test("one lying RPC endpoint out of three cannot forge a mandate when the RPC qu
   });
   expect(JSON.stringify(warning?.fields)).toContain('"endpoint":"rpc 1 (127.0.0.1:');
   expect(counts.of("chain_disagreements_total")).toBe(1);
+});
+
+test.each([
+  ["lies", forgesMandate(99n)],
+  ["is down", isUnreachable],
+  ["hangs", neverResponds],
+])("a routine read gets a quorum in every turn although one endpoint %s", async (_, fault) => {
+  const { chain } = await open(2);
+  await world.anvil.rpc("evm_mine");
+  tamper(0, fault);
+  for (const _turn of proxies) expect((await chain.read(true)).view.mandate).toBe(1);
 });
 
 test("an anchor that only one endpoint shows is ignored", async () => {

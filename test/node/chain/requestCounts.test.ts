@@ -45,24 +45,24 @@ test("a node identifies the contract, and reads its state and allowlists, in two
       admission = readAdmission(toMachine("01"));
     },
   });
-  for (const requestsSoFar of [4, 19]) {
+  for (const requestsSoFar of [4, 5]) {
     await expect.poll(() => proxy.calls.length).toBe(requestsSoFar);
     gate.resolve();
     gate = Promise.withResolvers();
   }
   await opening;
   expect(await admission).toMatchObject({ deviceAllowed: false });
-  expect(proxy.calls).toHaveLength(19);
+  expect(proxy.calls).toHaveLength(5);
 });
 
-test("the allowlists are read once for each block, and only the device for each further machine", async () => {
+test("the allowlists are read once for each block, in one call for all machines", async () => {
   const { chain, countRequests } = await open();
   const readAll = () =>
     Promise.all(["01", "02", "03"].map((device) => chain.readAdmission(toMachine(device))));
-  expect(await countRequests(readAll)).toBe(1 + 10 + 2);
+  expect(await countRequests(readAll)).toBe(2);
   expect(await countRequests(readAll)).toBe(1);
   await world.anvil.rpc("evm_mine");
-  expect(await countRequests(readAll)).toBe(1 + 10 + 2);
+  expect(await countRequests(readAll)).toBe(2);
 });
 
 test("a failed read of the allowlists is repeated at the same block", async () => {
@@ -78,5 +78,5 @@ test("simultaneous reads of the contract's state share their requests", async ()
   const { chain, countRequests } = await open();
   await world.register(0);
   const readAll = () => Promise.all([1, 2, 3].map(chain.readRegistrationStatus));
-  expect(await countRequests(readAll)).toBe(1 + 5);
+  expect(await countRequests(readAll)).toBe(2);
 });

@@ -7,7 +7,7 @@
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { memberId } from "../../consensus/state/ids.ts";
-import type { Admission, Machine, ReadAdmission } from "../../runtime/attestation.ts";
+import type { Admission, Machine } from "../../runtime/attestation.ts";
 import type { Block } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
@@ -41,10 +41,12 @@ export type AdmissionOptions = {
 };
 
 /** The returned function throws ChainError chain.unreachable, chain.disputed. */
-export function createAdmissionReader(options: AdmissionOptions): ReadAdmission {
+export function createAdmissionReader(
+  options: AdmissionOptions,
+): (machine: Machine, turn?: number) => Promise<Admission> {
   const { endpoints, quorum, contract, newestBlockNumber } = options;
   const caches = new Map<Endpoint, BlockCache<unknown>>();
-  return async (request) => {
+  return async (request, turn) => {
     const { admission } = await readWithQuorum(endpoints, quorum, {
       query: async (endpoint) => {
         const block = await readNewestBlock(endpoint);
@@ -55,6 +57,7 @@ export function createAdmissionReader(options: AdmissionOptions): ReadAdmission 
       },
       toKey: ({ admission }) => JSON.stringify(admission),
       isPreferred: ({ block }) => block.number >= newestBlockNumber(),
+      turn,
     });
     return admission;
   };

@@ -33,7 +33,7 @@ export type PermitReader = {
  * Nothing checks the former members again, so they are read with `callWithQuorum`.
  */
 export function createPermitReader(
-  { call }: Pick<Endpoints, "call">,
+  { call, rotate }: Endpoints,
   callWithQuorum: CallContract,
   contract: string,
 ): PermitReader {
@@ -46,6 +46,8 @@ export function createPermitReader(
       const data = parseResult(hexText, await call("eth_call", [request, "latest"]), "eth_call");
       const bitmap = AbiFunction.decodeResult(permitFunction, data as `0x${string}`);
       wasRead = true;
+      // While there is no permit, the endpoints share the calls, and a stuck one cannot hide it.
+      if (bitmap === 0n) rotate();
       const slots = Array.from({ length: slotCount }, (_, slot) => slot);
       return slots.filter((slot) => ((bitmap >> BigInt(slot)) & 1n) === 1n);
     },

@@ -50,6 +50,7 @@ export async function identifyChain(
 
   const identity = await retry(attempt, {
     signal,
+    isMetered: true,
     onFailure(error) {
       if (!(error instanceof ChainError)) throw error;
       onWaiting?.(error.message);

@@ -1,26 +1,44 @@
-/** How long to wait between reads of the contract, as RPC endpoints limit the number of calls. */
+/**
+ * Decides when the contract is read, as RPC providers meter calls.
+ *
+ * The node reads once in each `pollMs`. An event makes it read sooner, and then less and less often. Events can repeat
+ * forever, and outsiders can cause some, so these early reads have budgets. Each cause has its own, so that no flood of
+ * hints can delay an election. A new mandate fills all budgets, and regular reads refill them slowly.
+ */
+import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
+import type { RefreshCause } from "../../runtime/memberTypes.ts";
 
 export type PollInterval = {
   /** The time from the last read to the next. */
   pauseMs(): number;
+  /** Call this when a read starts, to charge it to its cause. @returns whether nobody is waiting for it */
+  startRead(): boolean;
   recordRead(isUnreachable: boolean): void;
-  /** Polls frequently for a while. Call this after an event that may be followed by further changes. */
-  speedUp(): void;
-  /** Like `speedUp`, but rate-limited, because anyone who can reach this node can trigger it. */
-  requestSpeedUp(): void;
+  recordNewMandate(): void;
+  /** Asks for a read at once, and for frequent reads after it. */
+  request(cause: RefreshCause): void;
+  isRequested(): boolean;
+  /** Polls frequently for a while. Anyone who can reach this node can trigger it. */
+  hint(): void;
 };
 
 /** The pause while a change is expected. */
 export const fastPollMs = 500;
-/** The longest pause while endpoints are unreachable. */
-const backoffMsMax = 5_000;
-const speedUpEveryMs = 10_000;
+/** While endpoints are unreachable, the pauses double up to `early`, and then grow slowly up to `late`. */
+const backoffMsMax = { early: 5_000, late: 30_000 } as const;
+const hintEveryMs = 10_000;
+/** A timed read after such a pause is not urgent. */
+const routinePauseMs = 5_000;
+
+/** The early reads that each cause can save up. `wait` covers one wait of any length. */
+const fullBudgets = { change: 30, doubt: 60, hint: 90, wait: 180 };
+type Cause = keyof typeof fullBudgets;
+const causes = Object.keys(fullBudgets) as readonly Cause[];
+/** `cause` is null if no budget pays for the read. */
+type NextRead = { readonly pauseMs: number; readonly cause: Cause | null };
 
 /**
- * Reads twice a second while a change is expected, and less and less often the longer nothing happens. While endpoints
- * do not respond, the pauses double up to 5 s.
- *
- * @param options.pollMs the longest pause
+ * @param options.pollMs the longest pause while endpoints respond
  * @param options.isCalm whether no change is expected
  */
 export function createPollInterval(options: {
@@ -29,26 +47,86 @@ export function createPollInterval(options: {
 }): PollInterval {
   const { pollMs, isCalm } = options;
   const shortestPauseMs = Math.min(fastPollMs, pollMs);
-  /** 0 while endpoints respond. */
-  let backoffMs = 0;
-  let lastSpeedUpMs = performance.now();
+  let budgets = { ...fullBudgets };
+  let requested: NextRead | null = null;
+  let outage: { readonly sinceMs: number; readonly backoffMs: number } | null = null;
+  let waitingSinceMs: number | null = null;
+  let lastEventMs = performance.now();
+  let lastReadMs = performance.now();
+  let overBudgetPauseMs: number | null = null;
 
-  function speedUp(): void {
-    lastSpeedUpMs = performance.now();
+  function planNextRead(): NextRead {
+    const nowMs = performance.now();
+    if (!isCalm()) waitingSinceMs ??= nowMs;
+    else if (waitingSinceMs !== null) [waitingSinceMs, lastEventMs] = [null, nowMs];
+    if (requested !== null) return requested;
+    if (outage !== null) {
+      const { late } = backoffMsMax;
+      const pauseMs = chooseWaitPauseMs(nowMs - outage.sinceMs, outage.backoffMs, late);
+      const regularMs = Math.max(pauseMs, Math.min(pollMs, late));
+      return chooseEarliest(regularMs, { wait: pauseMs });
+    }
+    return chooseEarliest(pollMs, {
+      hint: Math.max(shortestPauseMs, (nowMs - lastEventMs) / 2),
+      wait:
+        waitingSinceMs === null
+          ? pollMs
+          : chooseWaitPauseMs(nowMs - waitingSinceMs, shortestPauseMs, pollMs),
+    });
+  }
+
+  function chooseEarliest(regularMs: number, early: Partial<Record<Cause, number>>): NextRead {
+    let next: NextRead = { pauseMs: regularMs, cause: null };
+    for (const cause of causes) {
+      const pauseMs = early[cause] ?? regularMs;
+      if (budgets[cause] >= 1 && pauseMs < next.pauseMs) next = { pauseMs, cause };
+    }
+    return next;
+  }
+
+  /**
+   * Without a budget, an event only brings the regular read forward. A change of members needs a quorum that has read
+   * at about the same time (protocol.md, 11.6), and each member's read is an event for the others. They fall into step,
+   * because this pause is below half of the regular one. It is random, so that they also meet if the events never stop.
+   */
+  function advanceRegularRead(): void {
+    if (outage !== null) return;
+    overBudgetPauseMs ??= Math.min(pollMs, 60_000) * (0.4 + 0.1 * Math.random());
+    if (performance.now() - lastReadMs >= overBudgetPauseMs)
+      requested ??= { pauseMs: overBudgetPauseMs, cause: null };
   }
 
   return {
-    speedUp,
-    pauseMs() {
-      if (!isCalm()) speedUp();
-      const idleMs = performance.now() - lastSpeedUpMs;
-      return backoffMs || Math.max(shortestPauseMs, Math.min(idleMs / 2, pollMs));
+    pauseMs: () => planNextRead().pauseMs,
+    isRequested: () => requested !== null,
+    startRead() {
+      const { pauseMs, cause } = planNextRead();
+      if (cause !== null) budgets[cause] -= 1;
+      else if (pauseMs >= pollMs) {
+        for (const each of causes)
+          budgets[each] = Math.min(fullBudgets[each], budgets[each] + 1 / causes.length);
+      }
+      [requested, overBudgetPauseMs, lastReadMs] = [null, null, performance.now()];
+      return pauseMs >= routinePauseMs;
     },
     recordRead(isUnreachable) {
-      backoffMs = isUnreachable ? Math.min((backoffMs || shortestPauseMs) * 2, backoffMsMax) : 0;
+      const nowMs = performance.now();
+      if (outage !== null && !isUnreachable) lastEventMs = nowMs;
+      const backoffMs = Math.min((outage?.backoffMs ?? shortestPauseMs) * 2, backoffMsMax.early);
+      outage = isUnreachable ? { sinceMs: outage?.sinceMs ?? nowMs, backoffMs } : null;
     },
-    requestSpeedUp() {
-      if (performance.now() - lastSpeedUpMs >= speedUpEveryMs) speedUp();
+    recordNewMandate() {
+      budgets = { ...fullBudgets };
+      waitingSinceMs = null;
+    },
+    request(cause) {
+      if (budgets[cause] < 1) return advanceRegularRead();
+      requested = { pauseMs: 0, cause };
+      lastEventMs = performance.now();
+    },
+    hint() {
+      if (budgets.hint < 1) advanceRegularRead();
+      else if (performance.now() - lastEventMs >= hintEveryMs) lastEventMs = performance.now();
     },
   };
 }

@@ -9,7 +9,9 @@ export type Views = {
    * @returns the same object while nothing changes
    * @throws ChainError chain.unreachable, chain.disputed
    */
-  read(): Promise<ChainView>;
+  read(turn?: number): Promise<ChainView>;
+  /** Grows when the contract's state changes, and when it can be read again after a failure. */
+  changeCount(): number;
   /** Number of the last block read; 0 if none. */
   newestBlockNumber(): bigint;
 };
@@ -21,14 +23,23 @@ export function createViews(
   const isConfirmed = createConfirmationCheck(options);
   let newest: { readonly text: string; readonly chainView: ChainView } | null = null;
 
-  async function read(): Promise<ChainView> {
+  let changeCount = 0;
+  let hasFailed = false;
+
+  async function read(turn?: number): Promise<ChainView> {
     const { state, text } = await readWithQuorum(endpoints, quorum, {
       query: (endpoint) => getReader(endpoint).snapshot(),
       toKey: ({ text }) => text,
       // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
       isPreferred: ({ state }) => state.block.number >= newestBlockNumber(),
       onSettled,
+      turn,
+    }).catch((error: unknown) => {
+      hasFailed = true;
+      throw error;
     });
+    if (hasFailed || text !== newest?.text) changeCount += 1;
+    hasFailed = false;
     const confirmed = await isConfirmed(mandateKey(state.view));
     const previousView = newest?.chainView;
     const isUnchanged = newest?.text === text && previousView?.block.hash === state.block.hash;
@@ -39,5 +50,5 @@ export function createViews(
   }
 
   const newestBlockNumber = () => newest?.chainView.block.number ?? 0n;
-  return { read, newestBlockNumber };
+  return { read, newestBlockNumber, changeCount: () => changeCount };
 }

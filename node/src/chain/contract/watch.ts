@@ -1,6 +1,7 @@
 /** Reads the contract regularly, so that the node learns of new mandates and members. */
 
 import { createWakeablePause } from "../../runtime/lib/wakeablePause.ts";
+import type { RefreshCause } from "../../runtime/memberTypes.ts";
 import type { Chain, ChainView } from "../../runtime/ports.ts";
 import { ChainError } from "../errors.ts";
 import { createPollInterval, fastPollMs } from "./pollInterval.ts";
@@ -8,9 +9,9 @@ import { createPollInterval, fastPollMs } from "./pollInterval.ts";
 export type Watch = {
   /**
    * Reads at once, or soon after the last read. A read in progress does not count, as it may have started too early.
-   * Pauses between requested reads grow while they show no new mandate.
+   * Pauses between requested reads grow while they show no new mandate, and their number has a budget.
    */
-  refresh(): void;
+  refresh(cause?: RefreshCause): void;
   /** Reads frequently for a while: something has happened that may change the contract. */
   speedUp(): void;
   /** Resolves when the signal has ended the watch. */
@@ -40,27 +41,29 @@ export function watchChain(options: {
   const { chain, pollMs, onView, onError, signal } = options;
   const shortestPauseMs = Math.min(fastPollMs, pollMs);
   const interval = createPollInterval(options);
-  let refreshWanted = false;
   let spacingMs = pauseMsMin;
   /** Whether enough time has passed since the last read for a refresh to start another one. */
   let mayRefreshNow = false;
   let mandate: number | null = null;
+  let highestMandate = 0;
   const { pause, wake } = createWakeablePause();
 
   async function run(): Promise<void> {
     while (!signal.aborted) {
-      const wasRequested = refreshWanted;
-      refreshWanted = false;
-      const outcome = await readOnce();
+      const wasRequested = interval.isRequested();
+      const startedMs = performance.now();
+      const isRoutine = interval.startRead();
+      const outcome = await readOnce(isRoutine);
       if (signal.aborted) return;
       spacingMs = nextSpacing(outcome, wasRequested);
       interval.recordRead(isUnreachable(outcome));
       if (outcome instanceof ChainError) onError(outcome);
       else onView(outcome);
-      const lastReadMs = performance.now();
+      // A routine read may wait for a slow endpoint, which must not delay the next read.
+      const lastReadMs = isRoutine ? startedMs : performance.now();
       await pause(spacingMs);
       mayRefreshNow = true;
-      while (!refreshWanted && !signal.aborted) {
+      while (!interval.isRequested() && !signal.aborted) {
         const remainingMs = lastReadMs + interval.pauseMs() - performance.now();
         if (remainingMs <= 0) break;
         // Check again soon, as a change may be expected by then.
@@ -78,27 +81,31 @@ export function watchChain(options: {
     const currentMandate = outcome instanceof ChainError ? mandate : outcome.view.mandate;
     const hasChanged = currentMandate !== mandate;
     mandate = currentMandate;
+    // Endpoints that go back and forth must not refill the budgets.
+    if (mandate !== null && mandate > highestMandate) {
+      highestMandate = mandate;
+      interval.recordNewMandate();
+    }
     if (hasChanged || !wasRequested) return pauseMsMin;
     return Math.max(pauseMsMin, Math.min(spacingMs * 2, shortestPauseMs));
   }
 
-  async function readOnce(): Promise<ChainView | ChainError> {
+  async function readOnce(isRoutine: boolean): Promise<ChainView | ChainError> {
     try {
-      return await chain.read();
+      return await chain.read(isRoutine);
     } catch (error) {
       if (error instanceof ChainError) return error;
       throw error;
     }
   }
 
-  function refresh(): void {
-    refreshWanted = true;
-    interval.speedUp();
-    if (mayRefreshNow) wake();
+  function refresh(cause: RefreshCause = "doubt"): void {
+    interval.request(cause);
+    if (mayRefreshNow && interval.isRequested()) wake();
   }
 
   signal.addEventListener("abort", wake, { once: true });
-  return { refresh, speedUp: interval.requestSpeedUp, ended: run() };
+  return { refresh, speedUp: interval.hint, ended: run() };
 }
 
 function isUnreachable(outcome: ChainView | ChainError): boolean {

@@ -6,7 +6,7 @@ import type { Settled } from "./quorumRead.ts";
 export type Disagreements = {
   /** Call this with the result of every read. */
   readonly record: (settled: Settled<Snapshot>) => void;
-  /** Names of the endpoints that were outvoted, or contradicted each other, in the last read. */
+  /** Names of the endpoints that were outvoted, or contradicted each other, when they were last asked. */
   readonly disagreeing: () => readonly string[];
 };
 
@@ -17,7 +17,11 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
 
   function record({ results, failed, agreed }: Settled<Snapshot>): void {
     const outvoted = results.filter(({ key }) => key !== agreed?.key);
-    disagreeing = outvoted.map(({ endpoint }) => endpoint.name);
+    const asked = [...results, ...failed].map(({ endpoint }) => endpoint.name);
+    disagreeing = [
+      ...disagreeing.filter((name) => !asked.includes(name)),
+      ...outvoted.map(({ endpoint }) => endpoint.name),
+    ];
     for (const { endpoint, value: snapshot, key } of results) {
       const { name } = endpoint;
       if (key === agreed?.key) {

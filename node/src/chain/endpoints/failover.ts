@@ -2,7 +2,7 @@
 import { ChainError, unreachable } from "../errors.ts";
 import { describeEndpointError } from "./quorumRead.ts";
 import type { RefusalKind } from "./refusals.ts";
-import { retryWhileBusy } from "./retries.ts";
+import { createBusyRetrier } from "./retries.ts";
 import { classifyError, type Endpoint, RpcRefusal } from "./rpc.ts";
 
 export type Endpoints = {
@@ -18,8 +18,9 @@ export type Endpoints = {
   rotate(): void;
 };
 
-export function failover(endpoints: readonly Endpoint[]): Endpoints {
-  let current = 0;
+export function failover(endpoints: readonly Endpoint[], startPosition = 0): Endpoints {
+  const retryWhileBusy = createBusyRetrier();
+  let current = startPosition;
 
   function rotate(): void {
     current = (current + 1) % endpoints.length;

@@ -8,7 +8,12 @@ export type QuorumRead<T> = {
   readonly toKey: (value: T) => string;
   /** If a result is not preferred, the remaining endpoints are awaited first. */
   readonly isPreferred?: (value: T) => boolean;
-  /** Called once all endpoints have responded or failed. The call may have returned before. */
+  /**
+   * Saves calls where nobody waits. At first only a majority is asked, starting at this position. The others are asked
+   * if those are slow, fail or disagree. The result needs the same quorum either way.
+   */
+  readonly turn?: number | undefined;
+  /** Called once all endpoints that were asked have responded or failed. The call may have returned before. */
   readonly onSettled?: (settled: Settled<T>) => void;
 };
 
@@ -25,6 +30,13 @@ export type Settled<T> = {
   readonly agreed: EndpointResult<T> | null;
 };
 
+const askOthersAfterMs = 1_000;
+
+/** How many endpoints a read with a `turn` asks at first. Even with a quorum of 1, a stuck one is never asked alone. */
+export function countAskedFirst(endpointCount: number, quorum: number): number {
+  return Math.max(quorum, Math.floor(endpointCount / 2) + 1);
+}
+
 /**
  * Resolves as soon as `quorum` endpoints have returned the same result, so a slow one delays nobody.
  *
@@ -35,22 +47,34 @@ export function readWithQuorum<T>(
   quorum: number,
   read: QuorumRead<T>,
 ): Promise<T> {
-  const { query, toKey, isPreferred = () => true, onSettled } = read;
+  const { query, toKey, isPreferred = () => true, onSettled, turn } = read;
+  const first = (turn ?? 0) % endpoints.length;
+  const unasked = [...endpoints.slice(first), ...endpoints.slice(0, first)];
   const results: EndpointResult<T>[] = [];
   const failed: EndpointFailure[] = [];
 
   return new Promise((resolve, reject) => {
+    const askOthers = () => unasked.splice(0).forEach(ask);
+    const timer = turn === undefined ? undefined : setTimeout(askOthers, askOthersAfterMs);
+    if (turn === undefined) askOthers();
+    else unasked.splice(0, countAskedFirst(endpoints.length, quorum)).forEach(ask);
+
     function onResponse(): void {
       const agreed = findQuorum(results, quorum);
-      const settled = results.length + failed.length === endpoints.length;
+      const isGood = agreed !== null && isPreferred(agreed.value);
+      const haveAllResponded = () =>
+        results.length + failed.length + unasked.length === endpoints.length;
+      if (failed.length > 0 || (haveAllResponded() && !isGood)) askOthers();
+      const settled = haveAllResponded();
       // A promise settles only once, so later calls of resolve and reject have no effect.
-      if (agreed !== null && (settled || isPreferred(agreed.value))) resolve(agreed.value);
+      if (agreed !== null && (settled || isGood)) resolve(agreed.value);
       if (!settled) return;
+      clearTimeout(timer);
       if (agreed === null) reject(noQuorumError(results, failed, quorum));
       onSettled?.({ results, failed, agreed });
     }
 
-    for (const endpoint of endpoints) {
+    function ask(endpoint: Endpoint): void {
       query(endpoint)
         .then(
           (value) => results.push({ endpoint, value, key: toKey(value) }),

@@ -18,12 +18,26 @@ export function withLagRetries({ name, call }: Endpoint): Endpoint {
 
 /** For calls that need this particular endpoint. Where any endpoint will do, `failover` calls the next one. */
 export function withRateLimitRetries({ name, call }: Endpoint): Endpoint {
+  const retryWhileBusy = createBusyRetrier();
   return { name, call: (...args) => retryWhileBusy(() => call(...args)) };
 }
 
-/** Retries after a delay for as long as the endpoint is rate-limited. */
-export function retryWhileBusy<Result>(attempt: () => Promise<Result>): Promise<Result> {
-  return retryOn("busy", rateLimitDelaysMs, attempt);
+/**
+ * Returns a function that retries after a delay while the endpoint is rate-limited. If the limit outlasts all retries,
+ * the quota is probably used up, so nothing is retried until a call has passed again.
+ */
+export function createBusyRetrier(): <Result>(attempt: () => Promise<Result>) => Promise<Result> {
+  let isExhausted = false;
+  return async (attempt) => {
+    try {
+      const result = await retryOn("busy", isExhausted ? [] : rateLimitDelaysMs, attempt);
+      isExhausted = false;
+      return result;
+    } catch (error) {
+      isExhausted = classifyError(error) === "busy";
+      throw error;
+    }
+  };
 }
 
 async function retryOn<Result>(

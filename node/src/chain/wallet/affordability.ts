@@ -9,9 +9,11 @@ import {
   type SignedTransaction,
   WalletError,
 } from "../../runtime/hosting/sharedWallet.ts";
+import type { DataFee } from "./dataFee.ts";
 
 export type WalletState = Account & {
   readonly address: string;
+  readonly dataFee: DataFee;
   /** All signed versions of the wallet's transactions whose effects are pending. Some may be mined already. */
   readonly recorded: readonly SignedTransaction[];
 };
@@ -34,13 +36,16 @@ export function requireAffordable(state: WalletState, nonce: number, cost: bigin
 }
 
 /** The value and the maximum fee, in wei. */
-export function readMaxCost({ raw }: SignedTransaction): bigint {
+export function readMaxCost({ raw }: SignedTransaction, dataFee: DataFee): bigint {
   const envelope = TxEnvelope.deserialize(raw as TxEnvelope.Serialized);
-  const { value = 0n, gas = 0n, maxFeePerGas = 0n } = envelope;
-  return value + gas * maxFeePerGas;
+  const { value = 0n, gas = 0n, maxFeePerGas = 0n, data = "0x" } = envelope;
+  return value + gas * maxFeePerGas + dataFee(data.length / 2 - 1);
 }
 
-function sumEarlierCosts({ address, minedCount, recorded }: WalletState, nonce: number): bigint {
+function sumEarlierCosts(
+  { address, minedCount, recorded, dataFee }: WalletState,
+  nonce: number,
+): bigint {
   const byNonce = Map.groupBy(recorded, (version) => version.nonce);
   let sum = 0n;
   for (let earlier = minedCount; earlier < nonce; earlier += 1) {
@@ -52,7 +57,9 @@ function sumEarlierCosts({ address, minedCount, recorded }: WalletState, nonce: 
       );
     }
     // Any one of the versions may be mined.
-    const [highest = 0n] = versions.map(readMaxCost).sort((a, b) => Number(b - a));
+    const [highest = 0n] = versions
+      .map((version) => readMaxCost(version, dataFee))
+      .sort((a, b) => Number(b - a));
     sum += highest;
   }
   return sum;

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { allFailedError, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
-import { retryWhileBusy } from "../endpoints/retries.ts";
+import { createBusyRetrier } from "../endpoints/retries.ts";
 import { classifyError, type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import type { SentTransaction } from "./unmined.ts";
 
@@ -24,6 +24,7 @@ export type Delivery = {
 const firstPauseMs = 10;
 const pauseMsMax = 500;
 const rebroadcastEveryMs = 2_000;
+const slowdownMax = 15;
 
 const receiptSchema = z.object({ status: hexCount, blockNumber: hexCount }).nullable();
 export type Receipt = z.infer<typeof receiptSchema>;
@@ -36,7 +37,10 @@ export function createDelivery(
   unmined: () => readonly SentTransaction[],
 ): Delivery {
   const endpoints = failover(allEndpoints);
+  const retryWhileBusy = createBusyRetrier();
   let lastRebroadcastMs = 0;
+  /** Grows with each transaction in a row that is not mined in time, as when the chain has stopped. */
+  let slowdown = 1;
 
   async function sendToAll(raw: string): Promise<void> {
     const method = "eth_sendRawTransaction";
@@ -55,15 +59,19 @@ export function createDelivery(
     timeoutMs: number,
   ): Promise<NonNullable<Receipt> | null> {
     const startMs = performance.now();
-    let pauseMs = firstPauseMs;
+    let pauseMs = firstPauseMs * slowdown;
     while (performance.now() - startMs < timeoutMs) {
       const receipt = await fetchReceipt(endpoints, hash);
-      if (receipt !== null) return receipt;
-      if (performance.now() - Math.max(startMs, lastRebroadcastMs) >= rebroadcastEveryMs)
+      if (receipt !== null) {
+        slowdown = 1;
+        return receipt;
+      }
+      if (performance.now() - Math.max(startMs, lastRebroadcastMs) >= rebroadcastEveryMs * slowdown)
         await rebroadcast();
       await pause(pauseMs);
-      pauseMs = Math.min(pauseMs * 1.5, pauseMsMax);
+      pauseMs = Math.min(pauseMs * 1.5, pauseMsMax * slowdown);
     }
+    slowdown = Math.min(slowdown + 1, slowdownMax);
     return null;
   }
 

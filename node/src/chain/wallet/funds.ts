@@ -5,16 +5,20 @@
  * Nothing here matters for safety, so the response of a single endpoint is enough for a warning.
  */
 import type { MemberId } from "../../consensus/state/ids.ts";
+import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
 import type { Log, Transaction } from "../../runtime/ports.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
 import { hexWei, parseResult, RpcRefusal } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
 import type { Fees } from "../signed/envelope.ts";
+import { fetchDataFee, noDataFee } from "./dataFee.ts";
 import { assumedStateCosts, measureStateCosts } from "./stateCosts.ts";
 
 export type Funds = {
   /** In the chain's native currency; null if not known yet. */
   balance(): number | null;
+  /** How often the balance has grown. */
+  depositCount(): number;
   /** How many changes of leader the wallet can pay for at current prices; null if not known yet. */
   affordableLeaderChanges(): number | null;
   /** At current prices; true if they or the balance are not known yet. */
@@ -28,6 +32,8 @@ export type Funds = {
   recordTransaction(transaction: Transaction): void;
   /** Call this with the reason when a transaction failed, or with null when it was mined. */
   recordFailure(reason: string | null): void;
+  /** Keeps the last failure from expiring. Call this when its transaction is still needed, but is not tried. */
+  prolongFailure(): void;
   /** Call this with the reason when a transaction offers less than the current price, or else with null. */
   recordFeeCap(reason: string | null): void;
   /** Call this whenever the chain is read. It fetches the balance only if the check interval has passed. */
@@ -47,6 +53,9 @@ const leaderChangeGas = 250_000n;
  */
 const coldStartBaseGas = 200_000n;
 const coldStartGasPerMember = 9_000n;
+/** Their calldata, for a rollup's data fee. */
+const leaderChangeBytes = 600;
+const coldStartBytes = { base: 200, perMember: 32 } as const;
 const leaderChangesMin = 10n;
 const recentMax = 100;
 const checkEveryMs = 300_000;
@@ -56,6 +65,8 @@ const refreshEveryMs = 2_000;
  * The shorter check interval while there is a problem, so that an operator who funds the wallet soon sees the effect.
  */
 const recheckMs = 30_000;
+/** Prices take more calls than the balance. While the balance stays the same, they are read after this many checks, or this time. */
+const pricesEvery = { checks: 15, ms: 1_800_000 } as const;
 /** The costs of state change only with a hard fork. */
 const measureEveryMs = 6 * 3_600_000;
 
@@ -68,9 +79,13 @@ export function watchFunds(options: {
   readonly log: Log;
 }): Funds {
   const { endpoints, wallet, currentFees, costMax, log } = options;
-  const storage = trackStorageFactor(endpoints);
+  const prices = trackPrices(endpoints, currentFees);
+  const { estimateCost } = prices;
   let balance: bigint | null = null;
-  let feePerGas = 0n;
+  let depositCount = 0;
+  let lastHealthyMs = performance.now();
+  /** The period in which `refreshBalance` has been called again and again. */
+  let wait = { sinceMs: 0, untilMs: Number.NEGATIVE_INFINITY };
   let lastCheckMs = Number.NEGATIVE_INFINITY;
   let nextCheckMs = 0;
   let affordableChanges: bigint | null = null;
@@ -87,20 +102,21 @@ export function watchFunds(options: {
     // Clear old warnings. Transactions that are still needed are retried, and would report their failure again.
     if (nowMs - lastRecordedMs >= recheckMs) [lastFailure, feeCapWarning] = [null, null];
     const isHealthy = lowBalanceWarning === null && lastFailure === null && feeCapWarning === null;
-    nextCheckMs = nowMs + (isHealthy ? checkEveryMs : recheckMs);
+    if (isHealthy) lastHealthyMs = nowMs;
+    nextCheckMs =
+      nowMs + (isHealthy ? checkEveryMs : chooseWaitPauseMs(nowMs - lastHealthyMs, recheckMs));
     try {
       const method = "eth_getBalance";
-      const [response, fees] = await Promise.all([
-        endpoints.call(method, [wallet, "latest"]),
-        currentFees(),
-        storage.update(isHealthy),
-      ]);
-      const previousBalance = balance;
-      balance = BigInt(parseResult(hexWei, response, method));
-      // The last transaction may have failed for lack of these funds. If not, its retry reports the failure again.
-      if (previousBalance !== null && balance > previousBalance) lastFailure = null;
-      feePerGas = fees.maxFeePerGas;
-      updateWarning(balance / (leaderChangeGas * storage.factor() * fees.maxFeePerGas + 1n));
+      const response = await endpoints.call(method, [wallet, "latest"]);
+      const current = BigInt(parseResult(hexWei, response, method));
+      if (current !== balance || prices.countCheck() === "due") await prices.update(isHealthy);
+      if (balance !== null && current > balance) {
+        depositCount += 1;
+        // The last transaction may have failed for lack of these funds. If not, its retry reports the failure again.
+        lastFailure = null;
+      }
+      balance = current;
+      updateWarning(current / (estimateCost(leaderChangeGas, leaderChangeBytes) + 1n));
     } catch (error) {
       // The next check may succeed. An unreachable chain is reported elsewhere.
       if (!(error instanceof ChainError || error instanceof RpcRefusal)) throw error;
@@ -108,14 +124,19 @@ export function watchFunds(options: {
   }
 
   function refreshBalance(): Promise<void> {
-    nextCheckMs = Math.min(nextCheckMs, lastCheckMs + refreshEveryMs);
+    const nowMs = performance.now();
+    wait = { sinceMs: nowMs - wait.untilMs > checkEveryMs ? nowMs : wait.sinceMs, untilMs: nowMs };
+    const pauseMs = chooseWaitPauseMs(nowMs - wait.sinceMs, refreshEveryMs);
+    nextCheckMs = Math.min(nextCheckMs, lastCheckMs + pauseMs);
     return checkBalance();
   }
 
   function canPayForColdStart(memberCount: number): boolean {
     const gas = coldStartBaseGas + coldStartGasPerMember * BigInt(memberCount);
-    const cost = gas * storage.factor() * feePerGas;
-    return balance === null || balance >= cost || balance >= costMax;
+    const bytes = coldStartBytes.base + coldStartBytes.perMember * memberCount;
+    // `costMax` caps the price of gas, but a transaction cannot cap its data fee.
+    const cappedCost = costMax + estimateCost(0n, bytes);
+    return balance === null || balance >= estimateCost(gas, bytes) || balance >= cappedCost;
   }
 
   function updateWarning(leaderChanges: bigint): void {
@@ -138,7 +159,8 @@ export function watchFunds(options: {
     checkBalance,
     refreshBalance,
     canPayForColdStart,
-    storageFactor: storage.factor,
+    storageFactor: prices.storageFactor,
+    depositCount: () => depositCount,
     balance: () => inCoins(balance),
     affordableLeaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
     problem: () =>
@@ -156,10 +178,36 @@ export function watchFunds(options: {
       // because the calls that follow a transaction are more urgent.
       nextCheckMs = Math.min(nextCheckMs, lastRecordedMs + checkSoonMs);
     },
+    prolongFailure() {
+      lastRecordedMs = performance.now();
+    },
     recordFeeCap(reason) {
       if (reason !== null && feeCapWarning === null) log.warn({}, reason);
       feeCapWarning = reason;
       lastRecordedMs = performance.now();
+    },
+  };
+}
+
+function trackPrices(endpoints: Endpoints, currentFees: () => Promise<Fees>) {
+  const storage = trackStorageFactor(endpoints);
+  let last = { feePerGas: 0n, dataFee: noDataFee, atMs: 0, checks: 0 };
+  return {
+    storageFactor: storage.factor,
+    estimateCost: (gas: bigint, dataBytes: number) =>
+      gas * storage.factor() * last.feePerGas + last.dataFee(dataBytes),
+    countCheck(): "due" | "recent" {
+      last.checks += 1;
+      const isOld = performance.now() - last.atMs >= pricesEvery.ms;
+      return isOld || last.checks >= pricesEvery.checks ? "due" : "recent";
+    },
+    async update(isHealthy: boolean): Promise<void> {
+      const [{ maxFeePerGas }, dataFee] = await Promise.all([
+        currentFees(),
+        fetchDataFee(endpoints).catch(() => last.dataFee),
+        storage.update(isHealthy),
+      ]);
+      last = { feePerGas: maxFeePerGas, dataFee, atMs: performance.now(), checks: 0 };
     },
   };
 }

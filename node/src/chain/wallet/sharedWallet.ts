@@ -17,6 +17,7 @@ import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { type Endpoint, hexCount, hexWei, parseResult } from "../endpoints/rpc.ts";
 import { type Fees, isSignedBy, signTransaction } from "../signed/envelope.ts";
 import { readMaxCost, requireAffordable, type WalletState } from "./affordability.ts";
+import { fetchDataFee } from "./dataFee.ts";
 import { createDelivery, type Delivery, isConfirmedAt } from "./delivery.ts";
 import { capFees, createFeeEstimator, raiseFees, replacementFees } from "./fees.ts";
 
@@ -122,7 +123,8 @@ function createWalletFactory(
     wallet: Wallet,
     recorded: WalletState["recorded"],
   ): Promise<WalletState> {
-    return { ...(await readAccount(wallet)), address: wallet.address, recorded };
+    const [account, dataFee] = await Promise.all([readAccount(wallet), fetchDataFee(endpoints)]);
+    return { ...account, dataFee, address: wallet.address, recorded };
   }
 
   return (wallet) => ({
@@ -171,8 +173,9 @@ function createWalletFactory(
       if (balance === 0n || nonce < nonceMin) return;
       const { gas, marketFees, feeMax } = await estimateCost(wallet, { to });
       const fees = capFees(feeMax, marketFees);
-      // Twice the fee, because rollups add a fee for data.
-      const value = balance - 2n * gas * fees.maxFeePerGas;
+      const dataFee = await fetchDataFee(endpoints);
+      // Twice the fee for gas, because a chain may add other fees too.
+      const value = balance - 2n * gas * fees.maxFeePerGas - dataFee(0);
       if (value <= 0n) return;
       const signed = signOutgoing(wallet, { to, value: String(value) }, gas, nonce, fees);
       await sendAny(delivery, [signed], options.minedTimeoutMs);
@@ -181,7 +184,7 @@ function createWalletFactory(
 }
 
 function requirePayable(state: WalletState, signed: SignedTransaction): SignedTransaction {
-  requireAffordable(state, signed.nonce, readMaxCost(signed));
+  requireAffordable(state, signed.nonce, readMaxCost(signed, state.dataFee));
   return signed;
 }
 

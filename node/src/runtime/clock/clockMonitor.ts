@@ -8,6 +8,7 @@
  */
 import { z } from "zod";
 import { validBoot } from "../../consensus/state/membership.ts";
+import { chooseWaitPauseMs } from "../lib/waitPause.ts";
 import type { Member } from "../memberTypes.ts";
 import type { Log } from "../ports.ts";
 import type { ClusterClock } from "./clusterClock.ts";
@@ -25,8 +26,8 @@ export const clockService = "dstack-cluster-clock";
 export const checkEveryMs = 1_000;
 /** Rounds between two queries of the members, while the time is not in doubt. */
 const membersEveryRounds = 15;
-/** Rounds between two queries of the chain. */
-const chainEveryRounds = 15;
+/** The time between two queries of the chain, which grows while the doubt lasts. */
+const chainPauseMs = { min: 15_000, max: 300_000 } as const;
 /**
  * The round in which the chain may first be queried. After a start, the members or a new block usually confirm the time
  * before this round.
@@ -43,6 +44,7 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
   let round = 0;
   let nextMembersRound = 0;
   let nextChainRound = firstChainRound;
+  let doubtMs = 0;
   let wasOk = true;
 
   async function checkMembers(): Promise<void> {
@@ -51,7 +53,8 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
   }
 
   async function checkChain(): Promise<void> {
-    nextChainRound = round + chainEveryRounds;
+    const pauseMs = chooseWaitPauseMs(doubtMs, chainPauseMs.min, chainPauseMs.max);
+    nextChainRound = round + pauseMs / checkEveryMs;
     // Ignore errors: the regular reads of the contract already report an unreachable chain.
     const response = await options
       .rpc("eth_getBlockByNumber", ["pending", false])
@@ -72,6 +75,7 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
   return async () => {
     round += 1;
     const isInDoubt = clock.needsEvidence();
+    doubtMs = isInDoubt ? doubtMs + checkEveryMs : 0;
     const isUnconfirmed = clock.confirmedMs() === null;
     logChange();
     await Promise.all([

@@ -13,6 +13,7 @@ import { isQuorumOfEach } from "../../consensus/state/quorum.ts";
 import { findMember } from "../../consensus/state/roster.ts";
 import { ClusterError } from "../../errors.ts";
 import { type RepeatedFailures, trackRepeatedFailures } from "../lib/repeatedFailures.ts";
+import type { MemberLinks } from "../memberTypes.ts";
 import type {
   Chain,
   CheckpointCertificate,
@@ -46,7 +47,7 @@ export type ContractRequesterOptions = {
   readonly signVote: SignVote;
   readonly recoverCheckpointSigner: RecoverCheckpointSigner;
   readonly input: (input: Input) => void;
-  readonly refreshView: () => void;
+  readonly refreshView: MemberLinks["refreshView"];
   readonly log: Log;
   readonly count: Count;
 };
@@ -98,7 +99,7 @@ async function sendAndLog(
     count("contract_requests_total", { kind: request.kind, outcome: "mined" });
     failures.reset();
     log.info(logFields, `the chain accepted ${describeRequest(request)}`);
-    refreshView();
+    refreshView("change");
   } catch (error) {
     const fault = error instanceof ClusterError ? error.fault : { reason: String(error) };
     const outcome = isRequestObsolete(fault) ? "overtaken" : "failed";
@@ -113,7 +114,8 @@ async function sendAndLog(
         { ...logFields, fault },
         `sending ${description} failed, and will be retried while it is needed`,
       );
-    refreshView();
+    // An empty wallet says nothing about the contract.
+    if (!("code" in fault && fault.code === "chain.refused")) refreshView();
   }
 }
 

@@ -15,8 +15,6 @@ export type LogRanges = {
     span: BlockRange,
     read: (from: bigint, to: bigint) => Promise<Result>,
   ): AsyncGenerator<BlockRange & { readonly result: Result }>;
-  /** How many requests the span is expected to take. */
-  countRequests(span: BlockRange): number;
 };
 
 const rangeBlocksMax = 100_000;
@@ -40,10 +38,9 @@ export function createLogRanges(): LogRanges {
         }
       }
     },
-    countRequests: ({ from, to }) => Math.ceil((Number(to - from) + 1) / size.blocks()),
   };
 }
 
-export function isTooLarge(error: unknown): boolean {
+function isTooLarge(error: unknown): boolean {
   return error instanceof ClusterError && error.fault.code === "chain.tooLarge";
 }

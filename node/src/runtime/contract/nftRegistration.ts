@@ -6,6 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import { retry } from "../lib/retry.ts";
+import { chooseWaitPauseMs } from "../lib/waitPause.ts";
 import type { Chain, Log, Registration, RegistrationStatus } from "../ports.ts";
 
 export type NftRegistrationOptions = {
@@ -32,11 +33,8 @@ export type NftRegistrationOptions = {
 
 type RegisteredStatus = Extract<RegistrationStatus, { kind: "registered" }>;
 
-/**
- * Time between two checks of whether someone else has acted. It grows, because RPC endpoints limit the number of calls.
- */
+/** The shortest time between two checks of whether someone else has acted. */
 const pollIntervalMs = 1_000;
-const pollIntervalMsMax = 10_000;
 
 /**
  * Resolves once the contract lists this wallet with the addresses of this process.
@@ -55,10 +53,11 @@ export async function registerWithNft(
     lastReason = reason;
   };
   const attempt = createRegistrationAttempt(options, reportWaiting);
-  let pauseMs = pollIntervalMs;
+  const startMs = performance.now();
   for (;;) {
     const outcome = await retry(attempt, {
       signal,
+      isMetered: true,
       onFailure: (error) =>
         reportWaiting(`the chain: ${error instanceof Error ? error.message : error}`),
     });
@@ -66,8 +65,8 @@ export async function registerWithNft(
       onWaiting(null);
       return outcome;
     }
+    const pauseMs = chooseWaitPauseMs(performance.now() - startMs, pollIntervalMs);
     await pause(pauseMs, undefined, { signal });
-    pauseMs = Math.min(pauseMs * 1.5, pollIntervalMsMax);
   }
 }
 

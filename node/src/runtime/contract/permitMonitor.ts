@@ -3,6 +3,7 @@ import { listObstacles } from "../../consensus/leadership/obstacles.ts";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { hasConfirmedLeader } from "../calls/currentLeader.ts";
+import { chooseWaitPauseMs } from "../lib/waitPause.ts";
 import type { Sweeper } from "../memberTypes.ts";
 import type { Chain } from "../ports.ts";
 import type { Runner } from "../runner.ts";
@@ -15,6 +16,8 @@ export function createPermitMonitor(
   { replica, input }: Pick<Runner, "replica" | "input">,
 ): Sweeper {
   let nextReadMs = 0;
+  /** Since when a permit has been needed. Only a leader ends the wait, because the need may come and go before. */
+  let sinceMs: number | null = null;
 
   function report(absent: readonly MemberId[]): void {
     if (absent.join() !== replica().permittedAbsent.join()) input({ kind: "permit-read", absent });
@@ -28,7 +31,8 @@ export function createPermitMonitor(
       chain.readExcusedFormerMembers().catch(() => []),
     ]);
     const { view, nowMs } = replica();
-    nextReadMs = nowMs + readEveryMs;
+    sinceMs ??= nowMs;
+    nextReadMs = nowMs + chooseWaitPauseMs(nowMs - sinceMs, readEveryMs);
     const members = view?.roster.members ?? [];
     const listed = members.filter(({ slot }) => slots.some((one) => one === slot));
     report([...listed.map(({ id }) => id), ...former]);
@@ -36,6 +40,7 @@ export function createPermitMonitor(
 
   return {
     sweep() {
+      if (sinceMs !== null && hasConfirmedLeader(replica())) sinceMs = null;
       if (!needsPermit(replica())) report([]);
       else if (replica().nowMs >= nextReadMs) void read();
     },

@@ -1,5 +1,6 @@
 /** Retries with exponential backoff, for adapters whose external system is unavailable. */
 import { setTimeout as pause } from "node:timers/promises";
+import { chooseWaitPauseMs } from "./waitPause.ts";
 
 export type RetryOptions = {
   /** Ends the waiting, also during an attempt. The call then rejects with the signal's reason. */
@@ -8,11 +9,14 @@ export type RetryOptions = {
   readonly onFailure: (error: unknown) => void;
   readonly firstPauseMs?: number;
   readonly pauseMsMax?: number;
+  /** For attempts that call the chain: in a long wait, the pauses grow beyond `pauseMsMax` (waitPause.ts). */
+  readonly isMetered?: boolean;
 };
 
 /** Calls `attempt` until it succeeds. Pauses double from `firstPauseMs` to `pauseMsMax`. */
 export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions): Promise<T> {
   const { signal, onFailure, firstPauseMs = 100, pauseMsMax = 5_000 } = options;
+  const startMs = performance.now();
   let pauseMs = firstPauseMs;
   for (;;) {
     try {
@@ -25,6 +29,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
     const pausing = pause(pauseMs, undefined, signal === undefined ? {} : { signal });
     await pausing.catch(() => signal?.throwIfAborted());
     pauseMs = Math.min(pauseMs * 2, pauseMsMax);
+    if (options.isMetered) pauseMs = chooseWaitPauseMs(performance.now() - startMs, pauseMs);
   }
 }
 

@@ -3,6 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
+import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
 import type { Block, Log } from "../../runtime/ports.ts";
 import { type Blocks, selectProofBlock } from "../freshness.ts";
 import { bootHash, bootReportData } from "../reportData.ts";
@@ -26,14 +27,14 @@ export type BootProver = Blocks & {
 };
 
 /**
- * How often to check that the proof's block is still on the chain. Each check costs an RPC call. If a peer finds first
- * that the block is gone, it closes the connection, and a new proof is made at once.
+ * When to check, once, that the proof's block is still on the chain. If a peer finds that the block is gone, it closes
+ * the connection, and a new proof is made at once.
  */
 const recheckAfterMs = 60_000;
-/** A peer that always refuses this boot must not keep the host busy making quotes. */
+/** A peer that always refuses this boot must not cause many quotes and RPC calls. The pause grows while it does. */
 const renewOnRefusalEveryMs = 10_000;
 
-type CachedProof = { readonly proof: BootProof; readonly createdMs: number; checkedMs: number };
+type CachedProof = { readonly proof: BootProof; readonly createdMs: number; isChecked: boolean };
 
 /**
  * One proof serves all peers until it is `renewAfterMs` old (default 5 minutes). Whether its block is still on the
@@ -48,29 +49,37 @@ export function createBootProver(prover: BootProver): ProveBoot {
   let cached: CachedProof | null = null;
   let renewal: Promise<BootProof> | null = null;
   let lastRefusalMs = Number.NEGATIVE_INFINITY;
+  let refusedSinceMs = 0;
 
   async function proveBoot(wasRefused = false): Promise<BootProof> {
     if (cached === null) return await renew();
     if (nowMs() - cached.createdMs >= renewAfterMs) {
       const { proof } = cached;
-      return await renew().catch((error: unknown) => {
+      // A block from the last regular read leaves enough of the margin.
+      return await renew(renewAfterMs / 4).catch((error: unknown) => {
         logFailure(error);
         return proof;
       });
     }
-    if (wasRefused && nowMs() - lastRefusalMs >= renewOnRefusalEveryMs) {
+    if (nowMs() - lastRefusalMs > 2 * renewAfterMs) refusedSinceMs = nowMs();
+    const pauseMs = chooseWaitPauseMs(
+      nowMs() - refusedSinceMs,
+      renewOnRefusalEveryMs,
+      renewAfterMs,
+    );
+    if (wasRefused && nowMs() - lastRefusalMs >= pauseMs) {
       lastRefusalMs = nowMs();
       renew().catch(logFailure);
-    } else if (nowMs() - cached.checkedMs >= recheckAfterMs) recheck(cached);
+    } else if (!cached.isChecked && nowMs() - cached.createdMs >= recheckAfterMs) recheck(cached);
     return cached.proof;
   }
 
-  function renew(): Promise<BootProof> {
-    renewal ??= makeProof(prover)
+  function renew(headAgeMsMax = 0): Promise<BootProof> {
+    renewal ??= makeProof({ ...prover, head: () => prover.head(headAgeMsMax) })
       .then((proof) => {
         if (cached === null)
           log.info({ event: "quoted" }, "got an attestation quote for this boot");
-        cached = { proof, createdMs: nowMs(), checkedMs: nowMs() };
+        cached = { proof, createdMs: nowMs(), isChecked: false };
         return proof;
       })
       .finally(() => {
@@ -80,7 +89,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
   }
 
   function recheck(current: CachedProof): void {
-    current.checkedMs = nowMs();
+    current.isChecked = true;
     const { blockNumber, blockHash } = current.proof;
     prover
       .blockAt(BigInt(blockNumber))

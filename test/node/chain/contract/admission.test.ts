@@ -4,6 +4,8 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { readAppEpochs } from "../../../../node/src/chain/contract/appEpochs.ts";
 import { createViewCalls } from "../../../../node/src/chain/contract/viewCalls.ts";
+import { falsifyResult } from "../../../../scripts/local/network/lies.ts";
+import { freezeHead } from "../../../support/forgedCluster.ts";
 import { transact } from "../../../support/membership.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
 import { startWorld, type World } from "../nodes.ts";
@@ -96,7 +98,6 @@ test("once OS images are allowlisted, a machine without an OS image measurement 
 });
 
 test("readAdmission agrees with the contract's isAppAllowed", async () => {
-  const { readAdmission } = await open();
   const { anvil, membership } = world;
   const isAppAllowed = AbiFunction.fromAbi(membershipAbi, "isAppAllowed");
   const one = fc.constantFrom(listed, other);
@@ -123,6 +124,7 @@ test("readAdmission agrees with the contract's isAppAllowed", async () => {
       if (set.image) await sendAsOwner("addOsImageHash", `0x${listed}`);
       await sendAsOwner("setAllowAnyDevice", set.anyDevice);
       await sendAsOwner("setRequireTcbUpToDate", set.upToDate);
+      const { readAdmission } = await open();
       for (const { tcbStatus, ...of } of all) {
         const word = `0x${"00".repeat(32)}` as const;
         const address = `0x${"00".repeat(20)}` as const;
@@ -164,16 +166,9 @@ test("readAdmission agrees with the contract's isAppAllowed", async () => {
 
 const hex = (digits: string) => `0x${digits}` as const;
 
-const composeSelector = AbiFunction.getSelector(
-  AbiFunction.fromAbi(membershipAbi, "allowedComposeHashes"),
-);
 /** Claims that every compose hash is allowed. */
-const allowsAll: Tamper = async (call, answer) => {
-  const [request] = call.params as readonly { readonly data?: string }[];
-  const isComposeHashCall =
-    call.method === "eth_call" && request?.data?.startsWith(composeSelector);
-  return isComposeHashCall ? JSON.stringify({ result: `0x${"0".repeat(63)}1` }) : await answer();
-};
+const allowsAll: Tamper = async (call, answer) =>
+  falsifyResult("allowedComposeHashes", () => true)(call, await answer());
 
 test("an RPC endpoint that lies about the allowlist is outvoted, and two endpoints that disagree give no result", async () => {
   const [first, second] = proxies;
@@ -223,57 +218,26 @@ test("reading the admission fails if the endpoint is unreachable", async () => {
   });
 });
 
-test("a policy change is reported only for block ranges that contain it", async () => {
-  const { policyChanged } = await open(2, [world.anvil.url, ...proxies.map(({ url }) => url)]);
-  const newest = async () => BigInt(await world.anvil.rpc<string>("eth_blockNumber"));
-  const before = await newest();
-  await sendAsOwner("addComposeHash", `0x${listed}`);
-  const changed = await newest();
-  await world.anvil.rpc("evm_mine");
-  expect(await policyChanged(before + 1n, changed)).toBe(true);
-  expect(await policyChanged(changed + 1n, await newest())).toBe(false);
+test.each([0, 1, 2])(
+  "the next routine read shows a revocation, although endpoint %i is stuck before it",
+  async (stuck) => {
+    await sendAsOwner("addComposeHash", `0x${listed}`);
+    const chain = await open(
+      2,
+      proxies.map(({ url }) => url),
+    );
+    await chain.readAdmission(query);
+    await sendAsOwner("addComposeHash", `0x${other}`);
+    await chain.read(true);
+    expect(chain.policyVersion()).toBe(0);
 
-  // Endpoints that hide the change do not matter while one reports it.
-  for (const proxy of proxies) proxy.tamper(hidesLogs);
-  expect(await policyChanged(before + 1n, changed)).toBe(true);
-});
-
-const hidesLogs: Tamper = async ({ method }, answer) =>
-  method === "eth_getLogs" ? JSON.stringify({ result: [] }) : await answer();
-
-test("checking for policy changes fails if no endpoint returns logs", async () => {
-  const [proxy] = proxies;
-  if (proxy === undefined) throw new Error("expected an endpoint");
-  const { policyChanged } = await open(1, [proxy.url]);
-  proxy.tamper(async ({ method }, answer) =>
-    method === "eth_getLogs"
-      ? JSON.stringify({ error: { code: -32_005, message: "range too large" } })
-      : await answer(),
-  );
-  await expect(policyChanged(1n, 2n)).rejects.toMatchObject({
-    fault: { code: "chain.unreachable", reason: expect.stringContaining("range too large") },
-  });
-});
-
-test("a policy change is found by an endpoint that allows 5 blocks a query, unless that takes too many queries", async () => {
-  const [proxy] = proxies;
-  if (proxy === undefined) throw new Error("expected an endpoint");
-  const { policyChanged } = await open(1, [proxy.url]);
-  proxy.tamper(async ({ method, params: [filter] }, answer) => {
-    const { fromBlock, toBlock } = Object(filter);
-    return method === "eth_getLogs" && Number(toBlock) - Number(fromBlock) >= 5
-      ? JSON.stringify({ error: { code: -32_600, message: "up to a 5 block range" } })
-      : await answer();
-  });
-  await sendAsOwner("addComposeHash", `0x${"e5".repeat(32)}`);
-  const changed = BigInt(await world.anvil.rpc<string>("eth_blockNumber"));
-  await world.anvil.rpc("anvil_mine", ["0x64"]);
-  expect(await policyChanged(changed, changed + 20n)).toBe(true);
-  expect(await policyChanged(changed + 1n, changed + 20n)).toBe(false);
-  await expect(policyChanged(changed, changed + 100n)).rejects.toMatchObject({
-    fault: { code: "chain.tooLarge" },
-  });
-});
+    proxies[stuck]?.tamper(await freezeHead(world.anvil.url));
+    await sendAsOwner("removeComposeHash", `0x${listed}`);
+    await chain.read(true);
+    expect(chain.policyVersion()).toBe(1);
+    expect(await chain.readAdmission(query, 60_000)).toMatchObject({ composeHashAllowed: false });
+  },
+);
 
 test("a node reads the app epochs once there are several, and sees that as a change of the policy", async () => {
   const { anvil, membership } = world;
@@ -282,10 +246,9 @@ test("a node reads the app epochs once there are several, and sees that as a cha
 
   const [from] = await anvil.rpc<readonly string[]>("eth_accounts");
   const data = AbiFunction.encodeData(membershipAbi, "setAppEpochs", [1, 2]);
-  const { blockNumber } = await transact(anvil, { from, to: membership.contract, data });
+  await transact(anvil, { from, to: membership.contract, data });
   expect((await chain.readAdmission(query)).appEpochs).toEqual({ oldest: 1, current: 2 });
-  const block = BigInt(blockNumber);
-  expect(await chain.policyChanged(block, block)).toBe(true);
+  expect(chain.policyVersion()).toBe(1);
 });
 
 test("a node refuses an endpoint that names more app epochs than the contract can allow", async () => {

@@ -60,7 +60,7 @@ test("the contract is read twice a second while a change is expected", async () 
   await countReadsDuring(10 * minuteMs);
   isCalm = false;
   expect(await countReadsDuring(1_000)).toBeGreaterThanOrEqual(1);
-  expect(await countReadsDuring(minuteMs)).toBe(120);
+  expect(await countReadsDuring(10_000)).toBe(20);
   isCalm = true;
   expect(await countReadsDuring(5 * minuteMs)).toBeLessThan(25);
 });
@@ -78,8 +78,31 @@ test("a hint of a change triggers an early read of the contract, and repeated hi
   expect(reads - before).toBeLessThan(60);
 });
 
-test("an unreachable endpoint is polled every five seconds, even if no change is expected", async () => {
+test("an unreachable endpoint is polled every five seconds at first, and twice a minute in a long outage", async () => {
   isUnreachable = true;
-  await countReadsDuring(10 * minuteMs);
+  await countReadsDuring(minuteMs);
   expect(await countReadsDuring(minuteMs)).toBe(12);
+  await countReadsDuring(20 * minuteMs);
+  expect(await countReadsDuring(10 * minuteMs)).toBe(20);
+});
+
+test("a peer that connects after a long standstill makes the node read at once", async () => {
+  isCalm = false;
+  await countReadsDuring(40 * minuteMs);
+  expect(await countReadsDuring(10 * minuteMs)).toBe(10);
+  watch.speedUp();
+  expect(await countReadsDuring(2_000)).toBeGreaterThanOrEqual(3);
+});
+
+test("endless hints and doubts use up their budgets, but do not slow down an election", async () => {
+  setInterval(watch.speedUp, 1_000);
+  setInterval(watch.refresh, 1_000);
+  await countReadsDuring(10 * minuteMs);
+  expect(await countReadsDuring(10 * minuteMs)).toBeLessThanOrEqual(25);
+  isCalm = false;
+  expect(await countReadsDuring(10_000)).toBeGreaterThanOrEqual(19);
+  isCalm = true;
+  await countReadsDuring(1_000);
+  watch.refresh("change");
+  expect(await countReadsDuring(0)).toBe(1);
 });

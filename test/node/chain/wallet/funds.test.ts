@@ -8,7 +8,10 @@ test("a wallet failure is reported until no further failure has occurred for hal
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const funds = watchFunds({
-    endpoints: { call: async () => `0x${(10n ** 18n).toString(16)}`, rotate: () => undefined },
+    endpoints: {
+      call: async (method) => (method === "eth_call" ? "0x" : `0x${(10n ** 18n).toString(16)}`),
+      rotate: () => undefined,
+    },
     wallet: memberId(`0x${"3c".repeat(20)}`),
     currentFees: async () => ({ maxFeePerGas: 10n ** 9n, maxPriorityFeePerGas: 1n }),
     costMax: 10n ** 17n,
@@ -28,12 +31,16 @@ test("a wallet failure is reported until no further failure has occurred for hal
 });
 
 /** Gas costs one gwei. */
-function watchWallet(wallet: { gwei: bigint; hasEip8037?: boolean }, costMax = 10n ** 17n) {
+function watchWallet(
+  wallet: { gwei: bigint; hasEip8037?: boolean; dataFee?: string },
+  costMax = 10n ** 17n,
+) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   return watchFunds({
     endpoints: {
       call: async (method, params) =>
+        (method === "eth_call" ? (wallet.dataFee ?? "0x") : undefined) ??
         (wallet.hasEip8037 ? estimateWithEip8037(method, params) : undefined) ??
         `0x${(wallet.gwei * 10n ** 9n).toString(16)}`,
       rotate: () => undefined,
@@ -50,6 +57,13 @@ test("a cold start of more members needs more funds, and an unknown balance coun
   expect(funds.canPayForColdStart(21)).toBe(true);
   await funds.checkBalance();
   expect([3, 21].map(funds.canPayForColdStart)).toEqual([true, false]);
+});
+
+test("the budgets include a rollup's data fee", async () => {
+  // A thousand bytes cost 500,000 gwei.
+  const funds = watchWallet({ gwei: 3_500_000n, dataFee: `0x${(5n * 10n ** 14n).toString(16)}` });
+  await funds.checkBalance();
+  expect([funds.affordableLeaderChanges(), funds.canPayForColdStart(100)]).toEqual([3, false]);
 });
 
 test("the budgets follow a hard fork that makes storage more expensive", async () => {

@@ -1,6 +1,4 @@
-import { setImmediate } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { ChainError } from "../../../../node/src/chain/errors.ts";
 import { type BootKey, bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import {
@@ -29,6 +27,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
     listed: new Set<BootKey>([first, second]),
     refused: [] as readonly BootKey[],
     rounds: 0,
+    policyVersion: 0,
     kept: [] as readonly boolean[],
   };
   const told: (readonly BootKey[])[] = [];
@@ -47,7 +46,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
     },
     everyMs: never,
     inUse: () => new Set([first, second]),
-    policyChanged: async () => false,
+    policyVersion: () => state.policyVersion,
     onPolicyChange: () => undefined,
     startsWithoutChain: false,
     onRefused: (refused) => told.push(refused),
@@ -57,9 +56,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
     pollMs: 5,
     ...changes,
   });
-  const onBlock = (number: bigint) =>
-    reattest.onView({ block: { number, hash: "0x", timestampMs: Number(number) * 200 } });
-  return { state, told, lines, onBlock, reattest, controller };
+  return { state, told, lines, reattest, controller };
 }
 
 test("peers' attestations are verified again periodically, and rejections are reported once", async () => {
@@ -88,26 +85,11 @@ test("the attestation of a boot that is no longer in use is discarded", async ()
 });
 
 test("a change of the contract's admission rules triggers re-attestation immediately", async () => {
-  const queriedRanges: (readonly [bigint, bigint])[] = [];
-  const { state, told, onBlock } = start({
-    policyChanged: async (from, to) => {
-      queriedRanges.push([from, to]);
-      return to === 12n;
-    },
-  });
+  const { state, told, reattest } = start();
   state.listed.delete(first);
-  // The boots were verified against the first view.
-  onBlock(9n);
-  onBlock(11n);
-  onBlock(11n);
-  await expect.poll(() => queriedRanges).toEqual([[10n, 11n]]);
-  expect(state.rounds).toBe(0);
-  onBlock(12n);
+  state.policyVersion += 1;
+  reattest.onView();
   await expect.poll(() => told).toEqual([[first]]);
-  expect(queriedRanges).toEqual([
-    [10n, 11n],
-    [12n, 12n],
-  ]);
 });
 
 test.each([
@@ -115,14 +97,13 @@ test.each([
   [true, [1, 1, 2]],
 ])(
   "admissions are forgotten when the rules change, and at the first view if startsWithoutChain is %s",
-  async (startsWithoutChain, expected) => {
+  (startsWithoutChain, expected) => {
     const onPolicyChange = vi.fn();
-    const policyChanged = async (_from: bigint, to: bigint) => to === 12n;
-    const { onBlock } = start({ startsWithoutChain, onPolicyChange, policyChanged });
+    const { state, reattest } = start({ startsWithoutChain, onPolicyChange });
     const counts = [];
-    for (const number of [9n, 11n, 12n]) {
-      onBlock(number);
-      await setImmediate();
+    for (const version of [0, 0, 1]) {
+      state.policyVersion = version;
+      reattest.onView();
       counts.push(onPolicyChange.mock.calls.length);
     }
     expect(counts).toEqual(expected);
@@ -155,54 +136,6 @@ test("a failed re-attestation round keeps the earlier results and is retried", a
     level: "warn",
     fields: { reason: "the chain cannot be reached" },
   });
-});
-
-test("a policy change that could not be looked up is found when the next blocks are searched", async () => {
-  const queriedRanges: (readonly [bigint, bigint])[] = [];
-  let isUnreachable = true;
-  const { state, onBlock, lines } = start({
-    policyChanged: async (from, to) => {
-      if (isUnreachable) throw new Error("no logs are kept");
-      queriedRanges.push([from, to]);
-      return from <= 2n;
-    },
-  });
-  onBlock(1n);
-  onBlock(2n);
-  await expect.poll(() => lines.map(({ level }) => level)).toEqual(["debug"]);
-  expect(state.rounds).toBe(0);
-  isUnreachable = false;
-  onBlock(3n);
-  await expect.poll(() => state.rounds).toBe(1);
-  expect(queriedRanges).toEqual([[2n, 3n]]);
-});
-
-test("a block range that is too large to search triggers re-attestation, and is not searched again", async () => {
-  const starts: bigint[] = [];
-  const { state, onBlock, lines } = start({
-    policyChanged: async (from) => {
-      starts.push(from);
-      throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
-    },
-  });
-  onBlock(1n);
-  onBlock(301n);
-  await expect.poll(() => state.rounds).toBe(1);
-  onBlock(302n);
-  expect(starts).toEqual([2n, 302n]);
-  expect(lines.filter(({ level }) => level !== "debug")).toEqual([]);
-});
-
-test("blocks that were not searched for half an hour trigger re-attestation", async () => {
-  const { state, onBlock, lines } = start({
-    policyChanged: () => Promise.reject(new Error("no logs")),
-  });
-  onBlock(1n);
-  onBlock(9_001n);
-  await expect.poll(() => lines.length).toBe(1);
-  expect(state.rounds).toBe(0);
-  onBlock(9_002n);
-  await expect.poll(() => state.rounds).toBe(1);
 });
 
 test("re-attestation stops when its signal aborts", async () => {

@@ -71,7 +71,7 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     kmsRoot: memberId(app.kmsRoot.toLowerCase()),
     ...allowingAll,
   };
-  let policyBlock = -1n;
+  let policyVersion = 0;
   const listings = new Map<MemberId, Listing>();
   const blocks: Block[] = [];
   const chain = {
@@ -84,11 +84,11 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     ledger: () => ledger,
     listings,
     mine,
-    /** Changes the contract's allow-lists. With `isLogged` false, no event shows the change. */
+    /** Changes the contract's allow-lists. With `isLogged` false, no regular read shows the change. */
     changeAdmission(change: Partial<Admission>, { isLogged = true } = {}): void {
       admission = { ...admission, ...change };
-      const { number } = mine();
-      if (isLogged) policyBlock = number;
+      mine();
+      if (isLogged) policyVersion += 1;
     },
     open,
   };
@@ -140,7 +140,7 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
       head: () => call(() => readView().block),
       blockAt: (number) => call(() => blocks[Number(number)] ?? null),
       readAdmission: () => call(() => admission),
-      policyChanged: (from, to) => call(() => from <= policyBlock && policyBlock <= to),
+      policyVersion: () => policyVersion,
       readRegistrationStatus: () =>
         call(() => {
           const own = readView().members.find(({ id }) => id === sender);
