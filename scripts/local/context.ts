@@ -1,4 +1,5 @@
 /** The context that all steps of a cluster's start share. It is created after all preconditions have been checked. */
+
 import { rm } from "node:fs/promises";
 import { makeFolder } from "../../node/src/lib/folder.ts";
 import { StorageError } from "../../node/src/storage/faults.ts";
@@ -29,6 +30,7 @@ import { identifyProcess } from "../lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
+import type { OnProviderCall } from "./network/providerSet.ts";
 import { type ClusterSettings, planCluster, requireStopped } from "./plan.ts";
 import { startNodesFromCopies } from "./programCopies/nodeCommands.ts";
 import { findPrograms, nodeMain, type Programs } from "./programs.ts";
@@ -42,6 +44,7 @@ export type ClusterOptions = ClusterSettings & {
   readonly nodeEnvironment?: Readonly<Record<string, string>>;
   /** Changes how a node's process is started, for example to add proxies or a preload. */
   readonly adaptNode?: AdaptNode;
+  readonly onProviderCall?: OnProviderCall;
   /** Enables fault injection. `adaptNode` must then route the nodes through its proxies. */
   readonly faultInjection?: FaultInjection | undefined;
   /** Runs the nodes from a copy of the program, so that the installation can be replaced while they run. */

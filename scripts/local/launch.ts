@@ -40,7 +40,7 @@ export async function startCluster(
   const context = await prepare(options);
   const stopCopying = startChainStateBackups(context.layout.chainState);
   const cleanups: Cleanup[] = [stopCopying];
-  const providers = startProviders(context);
+  const providers = startProviders(context, options);
   const stop = once(async () => {
     for (const close of cleanups.toReversed()) await close();
     await stopAll(context, providers);
@@ -62,10 +62,13 @@ export async function startCluster(
 type Cleanup = () => void | Promise<void>;
 
 /** @returns `null` unless the cluster has the production shape */
-async function startProviders({ record }: Context): Promise<ProviderSet | null> {
+async function startProviders(
+  { record }: Context,
+  { onProviderCall }: ClusterOptions,
+): Promise<ProviderSet | null> {
   if (!record().production) return null;
   const { startProviderSet } = await import("./network/providerSet.ts");
-  return startProviderSet(record().basePort);
+  return startProviderSet(record().basePort, onProviderCall);
 }
 
 async function startAll(

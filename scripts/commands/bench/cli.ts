@@ -30,6 +30,8 @@ export type BenchOptions = {
   readonly chains: readonly ChainCondition[];
   /** If set, only the test of distant members runs, with each of these round trips in milliseconds. */
   readonly roundTrip: readonly number[] | null;
+  /** If set, only the RPC calls are counted, for this many minutes in each state. */
+  readonly rpcCalls: number | null;
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
   /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
@@ -69,6 +71,7 @@ const optionGroups: OptionGroups = {
     "--recovery",
     "--chains",
     "--round-trip",
+    "--rpc-calls",
     "--overload",
     "--scale",
     "--size",
@@ -135,6 +138,7 @@ export function command(): Command {
       .default(null)
       .conflicts(["vsEtcd", "failovers", "loads", "connections", "recovery"]),
     roundTripOption(),
+    rpcCallsOption(),
     new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
@@ -170,6 +174,29 @@ export function command(): Command {
 }
 
 const parseChains = listOf(parseChainCondition);
+
+function rpcCallsOption(): Option {
+  return new Option(
+    "--rpc-calls [minutes]",
+    "only count the RPC calls of five members, idle and without a leader, for this long each; also times a revocation",
+  )
+    .argParser((text) => wholeNumber(text, 1, 1_440))
+    .preset("10")
+    .default(null)
+    .conflicts([
+      "failovers",
+      "loads",
+      "connections",
+      "tls",
+      "token",
+      "vsEtcd",
+      "overload",
+      "recovery",
+      "roundTrip",
+      "scale",
+      "seconds",
+    ]);
+}
 
 function roundTripOption(): Option {
   return new Option(

@@ -29,6 +29,8 @@ import {
 import { formatRecovery } from "../../lab/bench/recovery/report.ts";
 import { measureRoundTrips } from "../../lab/bench/roundTrip/measure.ts";
 import { formatRoundTrips } from "../../lab/bench/roundTrip/report.ts";
+import { measureRpcCalls } from "../../lab/bench/rpcCalls/measure.ts";
+import { formatRpcCalls } from "../../lab/bench/rpcCalls/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
 import { formatScale } from "../../lab/bench/scale/report.ts";
 import { runScale } from "../../lab/bench/scale/run.ts";
@@ -70,6 +72,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     if (options.scale !== null) return await runScaleTests(setup, options.scale, interrupted);
     if (options.roundTrip !== null)
       return await runRoundTrips(setup, options.roundTrip, interrupted);
+    if (options.rpcCalls !== null) return await runRpcCalls(setup, options.rpcCalls, interrupted);
     return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
     await Promise.all(systems.map((subject) => subject.stop()));
@@ -209,6 +212,15 @@ async function runRoundTrips(
     signal,
   });
   return saveResults({ roundTrips: measurements }, setup, formatRoundTrips(measurements));
+}
+
+async function runRpcCalls(
+  setup: BenchSetup,
+  minutes: number,
+  signal: AbortSignal,
+): Promise<Result> {
+  const figures = await measureRpcCalls({ minutes, dataDir: setup.dataDir, signal });
+  return saveResults({ rpcCalls: figures }, setup, formatRpcCalls(figures));
 }
 
 async function runScaleTests(

@@ -20,6 +20,9 @@ export type ProviderSet = {
   close(): Promise<void>;
 };
 
+/** Called with each call that a healthy provider gets, even if it refuses the call. Providers count from 1. */
+export type OnProviderCall = (provider: number, account: number, method: string) => void;
+
 const plans: readonly Plan[] = [
   { callsPerSecond: 30, logBlocksMax: 10_000 },
   { callsPerSecond: 20, logBlocksMax: 1_024 },
@@ -39,7 +42,10 @@ const failedModes: Readonly<Record<Exclude<ProviderBehaviour, "healthy">, RpcMod
   hangs: { kind: "hangs" },
 };
 
-export async function startProviderSet(basePort: number): Promise<ProviderSet> {
+export async function startProviderSet(
+  basePort: number,
+  onCall?: OnProviderCall,
+): Promise<ProviderSet> {
   const upstream = localRpcUrl(basePort);
   const chain = createRpcEndpoint(upstream, 0, chainTimeoutMs);
   const readHead = async () => Number(await chain.call("eth_blockNumber", []));
@@ -50,7 +56,14 @@ export async function startProviderSet(basePort: number): Promise<ProviderSet> {
     if (proxy === undefined || plan === undefined)
       throw new ChangeError(`${providerName(number)} is unknown; expected 1 to ${plans.length}`);
     for (const account of Object.values(providerAccounts)) {
-      const limited: RpcMode = { kind: "provider", tamper: withinPlan(plan, readHead) };
+      const gate = withinPlan(plan, readHead);
+      const limited: RpcMode = {
+        kind: "provider",
+        tamper(call, forward) {
+          onCall?.(number, account, call.method);
+          return gate(call, forward);
+        },
+      };
       proxy.set(account, behaviour === "healthy" ? limited : failedModes[behaviour]);
     }
     return `${providerName(number)} ${descriptions[behaviour]}`;
