@@ -1,17 +1,20 @@
 /** Plans the transactions of a deployment. It reads the folder and the chain, and changes and prints nothing. */
+import { type DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
 import { UsageError } from "../../lib/command.ts";
-import { createViemActions } from "../../lib/viem.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
 import {
+  addDataFees,
   adjustGas,
   readStateCosts,
   requireAffordable,
   transactionCostMax,
-  walletGas,
+  estimateWalletFunds,
+  type Prices,
+  readPrices,
 } from "../../operations/deploy/gas.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
@@ -45,6 +48,7 @@ export type ChainPlan = Plan &
     readonly signer: Signer | null;
     /** The highest gas price, in wei. */
     readonly price: bigint;
+    readonly dataFee: DataFee;
     readonly desiredState: DesiredState;
     /** The contract's owner before any step is sent. */
     readonly owner: Address;
@@ -59,7 +63,8 @@ const fundedDays = 90;
 /** @throws UsageError; Error if the chain cannot be read, or its gas is too expensive */
 export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<ChainPlan> {
   const { prune, despiteSilence } = options;
-  const gasPrice = await createViemActions(rpc).getGasPrice();
+  const prices = await readPrices(rpc);
+  const { gasPrice, dataFee } = prices;
   // Twice the current price, so that a rising price does not stall transactions.
   const { priceMax: price = 2n * gasPrice } = options;
   if (gasPrice > price) throw new Error("gas has become more expensive than the plan allows");
@@ -71,7 +76,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
 
   const costs = await readStateCosts(rpc);
   requireAffordable(price, deployment.values, costs);
-  const { funds, fundWarnings } = chooseFunds(options, deployment.values, gasPrice, costs);
+  const { funds, fundWarnings } = chooseFunds(options, deployment.values, prices, costs);
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
   const chainState = await readChain(rpc, desiredState, {
@@ -98,7 +103,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
   const prunings = await findScheduledPrunings(rpc, desiredState, chainState.membership);
   const checked = await checkSettings(rpc, options, resolved);
   const refusals = [...rootRefusals, ...prunings, ...planned.refusals, ...checked.refusals];
-  const steps = adjustGas(routed.steps, costs);
+  const steps = addDataFees(adjustGas(routed.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const problems = [...planned.problems, ...unreachable];
   const settings = { deployment, appCompose, allowed: chainState.membership };
@@ -106,7 +111,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     options,
     signer: signer?.address ?? null,
   });
-  const admissions = adjustGas(planned.admissions, costs);
+  const admissions = addDataFees(adjustGas(planned.admissions, costs), dataFee);
   const fundsWallets = [...steps, ...admissions].some(({ value }) => value > 0n);
   return {
     ...resolved,
@@ -114,6 +119,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     options,
     signer,
     price,
+    dataFee,
     desiredState,
     owner,
     steps,
@@ -189,12 +195,17 @@ async function findFounderSigner(
 function chooseFunds(
   { fund }: DeployOptions,
   values: ClusterValues,
-  gasPrice: bigint,
+  prices: Prices,
   costs: StateCosts,
 ): { readonly funds: bigint; readonly fundWarnings: readonly string[] } {
   if (fund !== undefined) return { funds: fund, fundWarnings: [] };
   const { ANCHOR_EVERY_MS = "" } = values;
-  const requiredFunds = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null, costs);
+  const requiredFunds = estimateWalletFunds(
+    fundedDays,
+    Number(ANCHOR_EVERY_MS) || null,
+    costs,
+    prices,
+  );
   const fundsMax = transactionCostMax(values);
   if (requiredFunds <= fundsMax) return { funds: requiredFunds, fundWarnings: [] };
   const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];

@@ -1,5 +1,6 @@
 /** Sends the transactions that a deployment on dstack still needs, and prints the operator's next steps. */
 
+import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
@@ -58,10 +59,11 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
   }
   const exitCode = problems.length === 0 ? exitCodes.success : exitCodes.failure;
   const { proposal } = splitStepsBySender(voter, steps);
+  const calls = `RPC calls: ${formatMonthlyCalls(estimateDeploymentCalls(deployment))}.`;
   const summary =
     steps.length === 0 && plan.operation !== null
       ? "Nothing can be sent yet."
-      : formatPlan(steps, price);
+      : [formatPlan(steps, price), ...(steps.length === 0 ? [] : [calls])].join("\n");
   if (options.dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];
     return { exitCode, document, text: [summary, ...later, ...extraLines].join("\n") };
@@ -96,6 +98,7 @@ function planToJson(plan: ChainPlan): object {
     contract: deployment.contract,
     ...(deployment.jobBook ? { receiptVerifier, jobBook } : {}),
     missing: stepsToJson(steps, price),
+    monthlyRpcCalls: estimateDeploymentCalls(deployment),
     refusals,
     problems,
     warnings,

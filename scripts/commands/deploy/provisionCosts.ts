@@ -1,7 +1,7 @@
 /** The transactions of a whole run with a provider, and whether the operator can pay for them and for the CVMs. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { gasLimits } from "../../operations/deploy/gas.ts";
+import { addDataFees, gasLimits } from "../../operations/deploy/gas.ts";
 import type { FutureStep } from "../../operations/deploy/planTypes.ts";
 import { formatEther, stepCost } from "../../operations/deploy/report.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
@@ -9,8 +9,9 @@ import type { ProvisionPlan } from "./provisionPlan.ts";
 export type PlannedTransaction = { readonly what: string; readonly costWeiMax: bigint };
 
 export function listTransactions(plan: ProvisionPlan): readonly PlannedTransaction[] {
-  const { steps, admissions, price } = plan.chain;
-  return [...steps, ...admissions, ...listLaterListings(plan)].map((step) => ({
+  const { steps, admissions, price, dataFee } = plan.chain;
+  const listings = addDataFees(listLaterListings(plan), dataFee);
+  return [...steps, ...admissions, ...listings].map((step) => ({
     what: step.what,
     costWeiMax: stepCost(step, price),
   }));

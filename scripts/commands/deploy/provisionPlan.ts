@@ -5,6 +5,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { readPrices } from "../../operations/deploy/gas.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
 import {
@@ -288,10 +289,10 @@ async function addDefaults(
   previous: Deployment | null,
   chainId: number,
 ) {
-  const gasPrice = await createViemActions(rpc).getGasPrice();
+  const prices = await readPrices(rpc);
   const { values, secrets } =
     previous === null
-      ? await chooseDefaults(given.dir, given.values, gasPrice)
+      ? await chooseDefaults(given.dir, given.values, prices)
       : { values: {}, secrets: {} };
   const kms =
     given.kms ?? previous?.kms ?? (given.phala === true ? phalaKmsContracts[chainId] : undefined);

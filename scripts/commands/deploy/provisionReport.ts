@@ -1,5 +1,6 @@
 /** The texts of `deploy --phala` and `deploy --vmm`. */
 
+import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { join } from "node:path";
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
@@ -27,6 +28,10 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
         : `${rollout.members.length}`,
     ],
     ["anchors", anchorMs === "" ? "off" : `every ${Number(anchorMs) / 60_000} minutes`],
+    [
+      "RPC calls",
+      formatMonthlyCalls(estimateMonthlyCalls(rollout.members.length, deployment.values)),
+    ],
   ];
   const actions = [
     ...listChanges(plan),
@@ -65,6 +70,7 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
     contract: deployment.contract,
     release: deployment.release,
     composeHash: rollout.composeHash,
+    monthlyRpcCalls: estimateMonthlyCalls(rollout.members.length, deployment.values),
     plan: {
       transactions: listTransactions(plan),
       create: placements.map(({ machine, ...placement }) => ({

@@ -1,9 +1,10 @@
 /** Sends transactions after the user has agreed to them. */
+import { fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
-import { adjustGas, readStateCosts } from "./gas.ts";
+import { addDataFees, adjustGas, readStateCosts } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
 import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
@@ -28,7 +29,8 @@ export async function confirmAndSend(
     plannedSteps,
     signer?.address ?? null,
   );
-  const steps = adjustGas(routed.steps, await readStateCosts(rpc));
+  const adjusted = adjustGas(routed.steps, await readStateCosts(rpc));
+  const steps = addDataFees(adjusted, await fetchDataFee(rpc));
   const document = {
     ...about,
     missing: stepsToJson(steps, price),

@@ -1,4 +1,5 @@
 /** The cost of a cluster on its chain: for its deployment, and each month. */
+import { type DataFee, fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import {
   assumedStateCosts,
@@ -8,6 +9,7 @@ import {
 import { transactionGweiMax } from "../../../node/src/config/variables.ts";
 import { factory } from "../../contracts/factory.ts";
 import { printError } from "../../lib/terminal.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
 import type { FutureStep, Step } from "./planTypes.ts";
 
@@ -45,7 +47,37 @@ const nodeGas = {
   anchor: 80_000n,
 } as const;
 
+/** Their calldata with up to seven members, rounded up. */
+const nodeBytes = {
+  register: 1_300,
+  announceBoot: 100,
+  submitNoConfidence: 600,
+  anchor: 800,
+} as const;
+/** Enough for a mint or a listing, also through a timelock. */
+const futureStepBytes = 600;
+
 const dayMs = 86_400_000;
+
+/** `gasPrice` is in wei per gas. */
+export type Prices = { readonly gasPrice: bigint; readonly dataFee: DataFee };
+
+export async function readPrices(rpc: Endpoint): Promise<Prices> {
+  const gasPrice = await createViemActions(rpc).getGasPrice();
+  return { gasPrice, dataFee: await fetchDataFee(rpc) };
+}
+
+export function addDataFees<Planned extends FutureStep & Partial<Step>>(
+  steps: readonly Planned[],
+  dataFee: DataFee,
+): readonly Planned[] {
+  return steps.map((step) => {
+    const dataFeeWei = dataFee(
+      step.data === undefined ? futureStepBytes : step.data.length / 2 - 1,
+    );
+    return dataFeeWei === 0n ? step : { ...step, dataFeeWei };
+  });
+}
 
 /** Falls back to the assumed costs, because they limit no transaction: each is estimated before it is sent. */
 export async function readStateCosts(rpc: Endpoint): Promise<StateCosts> {
@@ -71,24 +103,31 @@ export function adjustGas<Planned extends FutureStep & Partial<Step>>(
 }
 
 /**
- * The gas that a node uses in a day if it leads all day, restarts once and submits one vote of no confidence. All nodes of a stable
+ * The wei that a node spends in a day if it leads all day, restarts once and submits one vote of no confidence. All nodes of a stable
  * cluster together use less, apart from their registration.
  */
-export function dailyGas(anchorEveryMs: number | null): bigint {
+export function estimateDailyCost(
+  anchorEveryMs: number | null,
+  { gasPrice, dataFee }: Prices,
+): bigint {
+  const cost = (name: keyof typeof nodeGas) => nodeGas[name] * gasPrice + dataFee(nodeBytes[name]);
   const anchors = anchorEveryMs === null ? 0 : Math.ceil(dayMs / anchorEveryMs);
-  return nodeGas.announceBoot + nodeGas.submitNoConfidence + BigInt(anchors) * nodeGas.anchor;
+  return cost("announceBoot") + cost("submitNoConfidence") + BigInt(anchors) * cost("anchor");
 }
 
 /**
- * The gas that a fully funded wallet pays for: the node's registration, and `days` days of operation. The daily
+ * The wei in a fully funded wallet: for the node's registration, and `days` days of operation. The daily
  * transactions overwrite existing storage, so the cost of new storage does not apply to them.
  */
-export function walletGas(
+export function estimateWalletFunds(
   days: number,
   anchorEveryMs: number | null,
   { storageFactor }: StateCosts,
+  prices: Prices,
 ): bigint {
-  return nodeGas.register * storageFactor + BigInt(days) * dailyGas(anchorEveryMs);
+  const registration =
+    nodeGas.register * storageFactor * prices.gasPrice + prices.dataFee(nodeBytes.register);
+  return registration + BigInt(days) * estimateDailyCost(anchorEveryMs, prices);
 }
 
 const weiPerGwei = 1_000_000_000n;

@@ -8,14 +8,16 @@ export type Step = {
   readonly to: Address;
   readonly data: `0x${string}`;
   readonly value: bigint;
-  /** Maximum gas, as measured by the contract's tests. A chain may add fees of its own. */
+  /** Maximum gas, as measured by the contract's tests. */
   readonly gas: bigint;
+  /** The budget for a rollup's data fee, in wei. `addDataFees` sets it. */
+  readonly dataFeeWei?: bigint;
   /** A contract that this step creates. */
   readonly creates?: Address;
 };
 
 /** A step whose call is not known yet, but whose cost is. */
-export type FutureStep = Pick<Step, "what" | "value" | "gas">;
+export type FutureStep = Pick<Step, "what" | "value" | "gas" | "dataFeeWei">;
 
 export type DesiredState = {
   readonly deployment: Deployment & { readonly contract: Address };

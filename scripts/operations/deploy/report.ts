@@ -133,6 +133,6 @@ export function totalCost(steps: readonly Step[], price: bigint): bigint {
   return steps.reduce((total, step) => total + stepCost(step, price), 0n);
 }
 
-export function stepCost({ gas, value }: FutureStep, price: bigint): bigint {
-  return gas * price + value;
+export function stepCost({ gas, value, dataFeeWei = 0n }: FutureStep, price: bigint): bigint {
+  return gas * price + dataFeeWei + value;
 }

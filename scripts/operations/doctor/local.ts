@@ -10,7 +10,7 @@ import { isRunning } from "../../lib/identity.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "../deploy/deployment.ts";
-import { dailyGas } from "../deploy/gas.ts";
+import { estimateDailyCost, readPrices } from "../deploy/gas.ts";
 import { readMembership } from "../deploy/membership.ts";
 import { openContract } from "../verify/contract.ts";
 import { checkChainAccess } from "./chainAccess.ts";
@@ -81,7 +81,7 @@ export async function checkLocalContract(
   const accounts = await describeAccounts(rpc, address, owner);
   const names = await readMemberNames(rpc, contract, cluster);
   const actions = createViemActions(rpc);
-  const dailyCost = (await actions.getGasPrice()) * dailyGas(null);
+  const dailyCost = estimateDailyCost(null, await readPrices(rpc));
   const wallets = await Promise.all(
     [...cluster.members, ...cluster.pending].map(async (member) => {
       const balance = await actions.getBalance({ address: member.id as Address });

@@ -14,7 +14,7 @@ import { readMemberNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { findMissingEntries, type Measurements } from "../deploy/allowlists.ts";
 import { type Address, type Bytes32, type Deployment, memberName } from "../deploy/deployment.ts";
-import { dailyGas } from "../deploy/gas.ts";
+import { estimateDailyCost, readPrices } from "../deploy/gas.ts";
 import { earlyRemovalRemedy } from "../deploy/kmsRoots.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import { formatEther } from "../deploy/report.ts";
@@ -68,8 +68,7 @@ export async function checkMembers(
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
   const issuers = await readAllowedIssuers(rpc, contract);
-  const price = await createViemActions(rpc).getGasPrice();
-  const dailyCost = price * dailyGas(anchorEveryMs);
+  const dailyCost = estimateDailyCost(anchorEveryMs, await readPrices(rpc));
   const namedMembers = [...members, ...pending].map((member) => ({
     name: memberName(names, member.id) ?? tokenNames.get(member.id) ?? member.id,
     member,

@@ -11,7 +11,7 @@ import { UsageError } from "../../lib/command.ts";
 import { findPasswordProblem } from "../../lib/rootPassword.ts";
 import { type Deployment, fileNames } from "../deploy/deployment.ts";
 import { ignoreSecrets } from "../deploy/files.ts";
-import { dailyGas } from "../deploy/gas.ts";
+import { estimateDailyCost, type Prices } from "../deploy/gas.ts";
 import type { DeployOptions } from "../deploy/options.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
 import { isCoreVersion, readReleases, toCoreVersion } from "../release/records.ts";
@@ -65,7 +65,7 @@ export async function chooseRelease(
 export async function chooseDefaults(
   dir: string,
   given: ClusterValues,
-  gasPrice: bigint,
+  prices: Prices,
 ): Promise<Defaults> {
   const values: Record<string, string> = {};
   const secrets: Record<string, string> = {};
@@ -95,9 +95,9 @@ export async function chooseDefaults(
     }
     Object.assign(values, { BACKUP_RECIPIENTS: recipients.join() });
   }
-  const monthlyGas = 30n * (dailyGas(anchorEveryMs) - dailyGas(null));
-  const anchors =
-    gasPrice * monthlyGas <= anchorCostMax ? { ANCHOR_EVERY_MS: `${anchorEveryMs}` } : {};
+  const monthlyCost =
+    30n * (estimateDailyCost(anchorEveryMs, prices) - estimateDailyCost(null, prices));
+  const anchors = monthlyCost <= anchorCostMax ? { ANCHOR_EVERY_MS: `${anchorEveryMs}` } : {};
   return { values: { NODE_MEMORY_LIMIT: memoryLimit, ...anchors, ...values }, secrets };
 }
 

@@ -28,7 +28,7 @@ export const fastPollMs = 500;
 const backoffMsMax = { early: 5_000, late: 30_000 } as const;
 const hintEveryMs = 10_000;
 /** A timed read after such a pause is not urgent. */
-const routinePauseMs = 5_000;
+export const routinePauseMs = 5_000;
 
 /** The early reads that each cause can save up. `wait` covers one wait of any length. */
 const fullBudgets = { change: 30, doubt: 60, hint: 90, wait: 180 };

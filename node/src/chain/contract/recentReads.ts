@@ -40,7 +40,7 @@ type WatchedMachine = {
 };
 
 /** A little more than the default time between two regular reads. */
-const stateAgeMsMax = 65_000;
+export const stateAgeMsMax = 65_000;
 /** A boot's proof names the same block for this long. */
 const blockAgeMsMax = 300_000;
 const blocksMax = 256;

@@ -26,6 +26,8 @@ export type BootProver = Blocks & {
   readonly nowMs?: () => number;
 };
 
+/** Maximum age of this boot's proof. It is renewed at this age even if peers accept older proofs. */
+export const proofAgeMsMax = 300_000;
 /**
  * When to check, once, that the proof's block is still on the chain. If a peer finds that the block is gone, it closes
  * the connection, and a new proof is made at once.
@@ -45,7 +47,7 @@ type CachedProof = { readonly proof: BootProof; readonly createdMs: number; isCh
  * @throws EnclaveError, ChainError while there is no proof at all
  */
 export function createBootProver(prover: BootProver): ProveBoot {
-  const { renewAfterMs = 300_000, nowMs = () => performance.now(), log } = prover;
+  const { renewAfterMs = proofAgeMsMax, nowMs = () => performance.now(), log } = prover;
   let cached: CachedProof | null = null;
   let renewal: Promise<BootProof> | null = null;
   let lastRefusalMs = Number.NEGATIVE_INFINITY;

@@ -7,7 +7,7 @@ import {
   gasLimits,
   requireAffordable,
   transactionCostMax,
-  walletGas,
+  estimateWalletFunds,
 } from "../../../../scripts/operations/deploy/gas.ts";
 import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 
@@ -40,6 +40,9 @@ test.for([
 });
 
 test("a wallet gets enough to register on a chain with EIP-8037", () => {
-  expect(walletGas(0, null, eip8037)).toBe(5n * walletGas(0, null, assumedStateCosts));
+  const prices = { gasPrice: gwei, dataFee: () => 0n };
+  expect(estimateWalletFunds(0, null, eip8037, prices)).toBe(
+    5n * estimateWalletFunds(0, null, assumedStateCosts, prices),
+  );
   expect(() => requireAffordable(51n * gwei, {}, eip8037)).toThrow("expected at most 50,");
 });

@@ -11,6 +11,7 @@ import { buildEnvironment } from "../../../../scripts/operations/provision/membe
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const gwei = 10n ** 9n;
+const atPrice = (gasPrice: bigint) => ({ gasPrice, dataFee: () => 0n });
 
 test.each([
   { options: {}, previous: null, expected: "2.0.0+core" },
@@ -38,21 +39,21 @@ test.each([
 
 test("anchors are on only where gas is cheap", async () => {
   const given = { ROOT_PASSWORD: "none", BACKUP_RECIPIENTS: "" };
-  expect(await chooseDefaults(temporaryFolder(), given, gwei / 100n)).toMatchObject({
+  expect(await chooseDefaults(temporaryFolder(), given, atPrice(gwei / 100n))).toMatchObject({
     values: { ANCHOR_EVERY_MS: "3600000" },
   });
-  expect((await chooseDefaults(temporaryFolder(), given, gwei)).values).not.toHaveProperty(
+  expect((await chooseDefaults(temporaryFolder(), given, atPrice(gwei))).values).not.toHaveProperty(
     "ANCHOR_EVERY_MS",
   );
 });
 
 test("secrets that a stopped run has stored are used again", async () => {
   const dir = temporaryFolder();
-  const first = await chooseDefaults(dir, {}, gwei);
+  const first = await chooseDefaults(dir, {}, atPrice(gwei));
   expect(readdirSync(dir)).toEqual([]);
   await storeSecrets(dir, first.secrets);
   const { BACKUP_RECIPIENTS } = first.values;
-  const second = await chooseDefaults(dir, {}, gwei);
+  const second = await chooseDefaults(dir, {}, atPrice(gwei));
   expect([second.secrets, second.values]).toEqual([
     {},
     expect.objectContaining({ BACKUP_RECIPIENTS }),
@@ -62,7 +63,7 @@ test("secrets that a stopped run has stored are used again", async () => {
 test("a stored password that is too short is refused", async () => {
   const dir = temporaryFolder();
   writeFileSync(join(dir, "root-password"), "short\n");
-  await expect(chooseDefaults(dir, {}, gwei)).rejects.toThrow("at least 12 characters");
+  await expect(chooseDefaults(dir, {}, atPrice(gwei))).rejects.toThrow("at least 12 characters");
 });
 
 test("a member gets a secret of the command's environment only if a value needs it", async () => {
@@ -107,15 +108,15 @@ test("a new member gets the secrets of the others", async () => {
 test("a stored password with a blank after it is refused", async () => {
   const dir = temporaryFolder();
   writeFileSync(join(dir, "root-password"), "0123456789abcdef \n");
-  await expect(chooseDefaults(dir, {}, gwei)).rejects.toThrow("ends with a blank");
+  await expect(chooseDefaults(dir, {}, atPrice(gwei))).rejects.toThrow("ends with a blank");
 });
 
 test("every key in the backup key's file is used, whatever blanks it has", async () => {
   const [dir, given] = [temporaryFolder(), { ROOT_PASSWORD: "none" }];
-  const made = [await chooseDefaults(dir, given, gwei), await chooseDefaults(dir, given, gwei)];
+  const made = [await chooseDefaults(dir, given, atPrice(gwei)), await chooseDefaults(dir, given, atPrice(gwei))];
   const lines = made.map(({ secrets }) => `# created\n ${secrets["backup-key.txt"]} \n`);
   writeFileSync(join(dir, "backup-key.txt"), lines.join(""));
-  expect((await chooseDefaults(dir, given, gwei)).values).toMatchObject({
+  expect((await chooseDefaults(dir, given, atPrice(gwei))).values).toMatchObject({
     BACKUP_RECIPIENTS: made.map(({ values: { BACKUP_RECIPIENTS } }) => BACKUP_RECIPIENTS).join(),
   });
 });
