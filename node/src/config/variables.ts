@@ -761,7 +761,7 @@ export const variables = {
     schema: wholeNumber(50, 3_600_000).default(60_000),
     group: "chain",
     description:
-      "How often the node reads the contract. While it expects a change, it reads twice a second instead.",
+      "How often the node reads the contract. While it expects a change, it reads up to twice a second.",
     setBy: "operator",
     threat: threats.badTiming,
   },
