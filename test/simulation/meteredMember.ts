@@ -23,6 +23,7 @@ export type MeteredMember = Awaited<ReturnType<typeof startMeteredMember>>;
 type World = {
   providers: "healthy" | "down" | "limited";
   isCalm: boolean;
+  mandate: number;
   balance: bigint;
   calls: number;
   views: number;
@@ -40,6 +41,7 @@ export async function startMeteredMember(rpcUrls: readonly string[]) {
   const world: World = {
     providers: "healthy",
     isCalm: true,
+    mandate: 1,
     balance: 10n ** 18n,
     calls: 0,
     views: 0,
@@ -68,7 +70,12 @@ export async function startMeteredMember(rpcUrls: readonly string[]) {
     }),
   });
   const watch = watchChain({
-    chain,
+    chain: {
+      async read(isRoutine) {
+        const { view, ...rest } = await chain.read(isRoutine);
+        return { ...rest, view: { ...view, mandate: mandate(world.mandate) } };
+      },
+    },
     pollMs: 60_000,
     isCalm: () => world.isCalm,
     onView: () => {

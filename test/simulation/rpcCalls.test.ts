@@ -12,7 +12,7 @@ const idleDay = estimateMonthlyCalls(5, values) / 5 / 30;
 beforeEach(() => {
   vi.useFakeTimers();
   // Vitest's clock does not replace `node:timers/promises`.
-  const pause = (ms = 0) => new Promise<never>((resolve) => setTimeout(resolve, ms));
+  const pause = (ms = 0) => new Promise<never>((resolve) => setTimeout(resolve as () => void, ms));
   vi.spyOn(timers, "setTimeout").mockImplementation(pause);
   vi.spyOn(timers, "setImmediate").mockImplementation(() => pause());
   syncBuiltinESMExports();
@@ -33,7 +33,6 @@ async function start(): Promise<MeteredMember> {
 async function countDay({ world }: MeteredMember): Promise<number> {
   world.calls = 0;
   await vi.advanceTimersByTimeAsync(dayMs);
-  console.log("DAY", expect.getState().currentTestName, world.calls / 3, idleDay);
   return world.calls / 3;
 }
 
@@ -48,8 +47,15 @@ test("five idle members need at most 500,000 calls a month, as deploy estimates"
 });
 
 const standstills: Readonly<Record<string, (member: MeteredMember) => void>> = {
-  "a cold start that waits"({ waitForColdStart }) {
+  "a cold start that waits"({ world, watch, vote, waitForColdStart }) {
     waitForColdStart();
+    // The members replace the waiting leader after their longest timeout (protocol.md, 8.2 and 8.3).
+    repeat(32 * 40 * 1_000, async () => {
+      for (const _transaction of ["vote", "certificate", "withdrawal"]) await vote();
+      world.balance -= 1n;
+      world.mandate += 1;
+      watch.refresh("change");
+    });
   },
   "a node without a token"({ register }) {
     void register(null);

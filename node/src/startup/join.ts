@@ -19,6 +19,7 @@ import { connectToGuestAgent, describeMeasuredMismatch, isControlledByHost } fro
 import { connectServices, createMember } from "./member.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./peers.ts";
+import { slowDownRestartLoop } from "./restartLoop.ts";
 import { openSecrets } from "./secrets.ts";
 import { exitBadConfiguration, haltStart } from "./startFailure.ts";
 import { trackKnowledge } from "./storedView.ts";
@@ -43,6 +44,7 @@ export async function join(
   };
   if (isControlledByHost(context, enclave)) return;
 
+  await slowDownRestartLoop(context);
   const { chain, confirmed, firstAdmission } = await findContract(context, enclave);
   nodeState.chain = chain;
 

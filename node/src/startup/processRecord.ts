@@ -16,6 +16,10 @@ export type ProcessRecord = {
   /** @param reason must hold nothing secret */
   recordFailure(exitCode: number, reason: string): ExitReport;
   recordStop(): void;
+  /** Call this before the chain is first called. @returns how many processes in a row have got this far, and then failed */
+  countChainStart(): number;
+  /** Call this once the node has run for long. */
+  resetChainStarts(): void;
   /** The hash of root's password in the store, as this member last saw it; null if the store had none. */
   getRootHash(): string | null;
   setRootHash(rootHash: string | null): void;
@@ -25,6 +29,7 @@ const schema = z.object({
   version: z.literal(1),
   rootHash: z.string().nullable(),
   exit: exitReportSchema.nullable(),
+  chainStarts: z.int().nonnegative().optional(),
 });
 type Stored = z.infer<typeof schema>;
 
@@ -40,6 +45,8 @@ export function openProcessRecord(folder: string | null, environment: Environmen
   const startId = computeStartId(environment);
   let stored = readRecord(file);
   const previous = stored.exit?.startId === startId ? stored.exit : null;
+  const chainStarts = previous === null ? 0 : (stored.chainStarts ?? 0);
+  stored = { ...stored, chainStarts };
   let count = (previous?.count ?? 0) + 1;
 
   function update(change: Partial<Stored>): void {
@@ -66,6 +73,11 @@ export function openProcessRecord(folder: string | null, environment: Environmen
       return recordExit(exitCode, reason);
     },
     recordStop: () => update({ exit: null }),
+    countChainStart() {
+      update({ chainStarts: chainStarts + 1 });
+      return chainStarts;
+    },
+    resetChainStarts: () => update({ chainStarts: 0 }),
     getRootHash: () => stored.rootHash,
     setRootHash(rootHash) {
       if (rootHash !== stored.rootHash) update({ rootHash });

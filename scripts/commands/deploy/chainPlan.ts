@@ -1,6 +1,7 @@
 /** Plans the transactions of a deployment. It reads the folder and the chain, and changes and prints nothing. */
-import { type DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
 import { UsageError } from "../../lib/command.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
@@ -9,12 +10,12 @@ import type { Address, Deployment } from "../../operations/deploy/deployment.ts"
 import {
   addDataFees,
   adjustGas,
-  readStateCosts,
-  requireAffordable,
-  transactionCostMax,
   estimateWalletFunds,
   type Prices,
   readPrices,
+  readStateCosts,
+  requireAffordable,
+  transactionCostMax,
 } from "../../operations/deploy/gas.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";

@@ -1,6 +1,5 @@
 /** Sends the transactions that a deployment on dstack still needs, and prints the operator's next steps. */
 
-import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
@@ -16,6 +15,7 @@ import {
   stepsToJson,
   totalCost,
 } from "../../operations/deploy/report.ts";
+import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { filterSendable } from "../../operations/deploy/sendSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";

@@ -5,7 +5,6 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { readPrices } from "../../operations/deploy/gas.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
 import {
@@ -17,6 +16,7 @@ import {
 } from "../../operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
+import { readPrices } from "../../operations/deploy/gas.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { readAllowlists } from "../../operations/deploy/membership.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";

@@ -1,12 +1,12 @@
 /** The texts of `deploy --phala` and `deploy --vmm`. */
 
-import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { join } from "node:path";
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
+import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";

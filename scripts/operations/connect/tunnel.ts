@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { HttpProtocol, Tunnel } from "../../../node/src/http/tunnelProtocol.ts";
+import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { get, ResponseTimeoutError } from "../../clusterAccess/request.ts";
@@ -51,6 +52,8 @@ export type Forwarding = {
 
 /** Pause between two checks for a renewed certificate. */
 const renewalEveryMs = 1_000;
+/** Once clients have found no member for `afterMs`, they cause fewer verifications, because each costs RPC calls. */
+const outage = { afterMs: 60_000, pauseMsMax: 600_000 } as const;
 /** How much is read from a client before it has a member. The largest request of etcd's API fits. */
 const keptBytesMax = 4 * 1_024 * 1_024;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
@@ -172,9 +175,10 @@ export async function openTunnel(
     return null;
   }
 
+  const connectOrVerify = createConnector(reverify);
   const server = createForwarder(async (protocol, localPort) => {
     const tunnel = { protocol, port: localPort, hasNamespace };
-    return (await connectToMember(tunnel)) ?? reverify().then(() => connectToMember(tunnel));
+    return await connectOrVerify(() => connectToMember(tunnel));
   });
   if (health !== null) await checkMembers();
   await listen(server, port);
@@ -254,4 +258,23 @@ export function pipeSockets(from: Socket, to: Socket): void {
   from.on("error", () => from.destroy());
   // Close only after the buffered bytes have been written.
   from.once("close", () => to.destroySoon());
+}
+
+/** @returns a function that connects, and verifies the members again if that fails */
+function createConnector(reverify: () => Promise<void>) {
+  let failingSinceMs: number | null = null;
+  let nextVerificationMs = 0;
+  return async <Connection>(connect: () => Promise<Connection | null>) => {
+    let connection = await connect();
+    if (connection === null && performance.now() >= nextVerificationMs) {
+      failingSinceMs ??= performance.now();
+      const failingMs = performance.now() - failingSinceMs;
+      await reverify();
+      if (failingMs >= outage.afterMs)
+        nextVerificationMs = performance.now() + chooseWaitPauseMs(failingMs, 0, outage.pauseMsMax);
+      connection = await connect();
+    }
+    if (connection !== null) [failingSinceMs, nextVerificationMs] = [null, 0];
+    return connection;
+  };
 }

@@ -79,10 +79,13 @@ export function createMemberVerifier(
     const logChange = createChangeLog(report);
     const selectRecent = createRecentFilter(trusted.members);
 
-    async function reverify(previousMembers: readonly Member[]): Promise<TrustedMembers> {
+    async function reverify(
+      previousMembers: readonly Member[],
+      isRoutine: boolean,
+    ): Promise<TrustedMembers> {
       // In a rolling restart, clients need the member that is back, while the next one is still starting.
       const isSufficient = (verdict: Verdict) => hasNewMember(verdict, previousMembers);
-      const newReport = await verify({ isSufficient });
+      const newReport = await verify({ isSufficient: isRoutine ? () => true : isSufficient });
       logChange(newReport);
       const { refusal, isCurrent } = await checkStrictly(newReport);
       if (refusal !== lastRefusal) printError(refusal ?? "--strict accepts the cluster again.");
@@ -108,17 +111,23 @@ export function createMemberVerifier(
 }
 
 /**
- * Each verification costs RPC calls, so a problem that lasts is checked less often. The tunnel does not wait for this
- * timer when a member recovers.
+ * Each verification costs RPC calls, so a problem that lasts is checked less often, and in one round each time. The
+ * tunnel does not wait for this timer when a member recovers.
  */
-function withSlowerRetries(reverify: VerifiedCluster["reverify"]): VerifiedCluster["reverify"] {
+function withSlowerRetries(
+  reverify: (previousMembers: readonly Member[], isRoutine: boolean) => Promise<TrustedMembers>,
+): VerifiedCluster["reverify"] {
   let problemSinceMs: number | null = null;
+  let routineFromMs = Number.POSITIVE_INFINITY;
   return async (previousMembers) => {
-    const trusted = await reverify(previousMembers);
+    const trusted = await reverify(previousMembers, performance.now() >= routineFromMs);
+    routineFromMs = Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     problemSinceMs = trusted.reverifyAfterMs === retryMs ? (problemSinceMs ?? nowMs) : null;
     if (problemSinceMs === null) return trusted;
     const pauseMs = chooseWaitPauseMs(nowMs - problemSinceMs, retryMs, reverifyAfterMs / 2);
+    // A timer may fire a little early.
+    routineFromMs = nowMs + 0.99 * pauseMs;
     return { ...trusted, reverifyAfterMs: pauseMs };
   };
 }

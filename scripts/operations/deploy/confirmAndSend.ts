@@ -1,6 +1,7 @@
 /** Sends transactions after the user has agreed to them. */
-import { fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";

@@ -1,6 +1,7 @@
 /** The cost of a cluster on its chain: for its deployment, and each month. */
-import { type DataFee, fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { type DataFee, fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import {
   assumedStateCosts,
   measureStateCosts,

@@ -1,7 +1,8 @@
 /** Estimates a cluster's RPC calls, by which its operator chooses the providers' plans. `bench --rpc-calls` counts them. */
-import { countAskedFirst } from "../../../node/src/chain/endpoints/quorumRead.ts";
+
 import { routinePauseMs } from "../../../node/src/chain/contract/pollInterval.ts";
 import { stateAgeMsMax } from "../../../node/src/chain/contract/recentReads.ts";
+import { countAskedFirst } from "../../../node/src/chain/endpoints/quorumRead.ts";
 import { schema } from "../../../node/src/config/schema.ts";
 import { proofAgeMsMax } from "../../../node/src/tee/own/proveBoot.ts";
 import type { ClusterValues } from "../release/appCompose.ts";

@@ -3,7 +3,8 @@
  *
  * The node reads once in each `pollMs`. An event makes it read sooner, and then less and less often. Events can repeat
  * forever, and outsiders can cause some, so these early reads have budgets. Each cause has its own, so that no flood of
- * hints can delay an election. A new mandate fills all budgets, and regular reads refill them slowly.
+ * hints can delay an election. Regular reads refill the budgets slowly, and a new mandate fills them once its leader
+ * serves. The mandate alone is not enough, because members keep electing new leaders while a cold start waits.
  */
 import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
 import type { RefreshCause } from "../../runtime/memberTypes.ts";
@@ -14,7 +15,8 @@ export type PollInterval = {
   /** Call this when a read starts, to charge it to its cause. @returns whether nobody is waiting for it */
   startRead(): boolean;
   recordRead(isUnreachable: boolean): void;
-  recordNewMandate(): void;
+  /** @param isBeginning it is a genesis or a cold start, which ends a standstill */
+  recordNewMandate(isBeginning: boolean): void;
   /** Asks for a read at once, and for frequent reads after it. */
   request(cause: RefreshCause): void;
   isRequested(): boolean;
@@ -32,6 +34,8 @@ export const routinePauseMs = 5_000;
 
 /** The early reads that each cause can save up. `wait` covers one wait of any length. */
 const fullBudgets = { change: 30, doubt: 60, hint: 90, wait: 180 };
+/** Each mandate has cost gas, and leaves at least this budget for seeing the next one. */
+const changeReadsPerMandate = 5;
 type Cause = keyof typeof fullBudgets;
 const causes = Object.keys(fullBudgets) as readonly Cause[];
 /** `cause` is null if no budget pays for the read. */
@@ -48,6 +52,7 @@ export function createPollInterval(options: {
   const { pollMs, isCalm } = options;
   const shortestPauseMs = Math.min(fastPollMs, pollMs);
   let budgets = { ...fullBudgets };
+  let isRefillDue = false;
   let requested: NextRead | null = null;
   let outage: { readonly sinceMs: number; readonly backoffMs: number } | null = null;
   let waitingSinceMs: number | null = null;
@@ -59,6 +64,8 @@ export function createPollInterval(options: {
     const nowMs = performance.now();
     if (!isCalm()) waitingSinceMs ??= nowMs;
     else if (waitingSinceMs !== null) [waitingSinceMs, lastEventMs] = [null, nowMs];
+    if (isRefillDue && waitingSinceMs === null)
+      [budgets, isRefillDue] = [{ ...fullBudgets }, false];
     if (requested !== null) return requested;
     if (outage !== null) {
       const { late } = backoffMsMax;
@@ -115,14 +122,18 @@ export function createPollInterval(options: {
       const backoffMs = Math.min((outage?.backoffMs ?? shortestPauseMs) * 2, backoffMsMax.early);
       outage = isUnreachable ? { sinceMs: outage?.sinceMs ?? nowMs, backoffMs } : null;
     },
-    recordNewMandate() {
+    recordNewMandate(isBeginning) {
+      isRefillDue = true;
+      budgets.change = Math.max(budgets.change, changeReadsPerMandate);
+      if (!isBeginning) return;
       budgets = { ...fullBudgets };
       waitingSinceMs = null;
     },
     request(cause) {
       if (budgets[cause] < 1) return advanceRegularRead();
       requested = { pauseMs: 0, cause };
-      lastEventMs = performance.now();
+      // A wait has its own pace.
+      if (waitingSinceMs === null) lastEventMs = performance.now();
     },
     hint() {
       if (budgets.hint < 1) advanceRegularRead();

@@ -82,9 +82,9 @@ export function watchChain(options: {
     const hasChanged = currentMandate !== mandate;
     mandate = currentMandate;
     // Endpoints that go back and forth must not refill the budgets.
-    if (mandate !== null && mandate > highestMandate) {
-      highestMandate = mandate;
-      interval.recordNewMandate();
+    if (!(outcome instanceof ChainError) && outcome.view.mandate > highestMandate) {
+      interval.recordNewMandate(highestMandate === 0 || outcome.view.coldMandate > highestMandate);
+      highestMandate = outcome.view.mandate;
     }
     if (hasChanged || !wasRequested) return pauseMsMin;
     return Math.max(pauseMsMin, Math.min(spacingMs * 2, shortestPauseMs));

@@ -41,7 +41,8 @@ export function withFailurePauses(
     } catch (error) {
       const atMs = performance.now();
       const { count = 0, firstMs = atMs } = failures.get(call.name) ?? {};
-      const countMax = atMs - firstMs < withoutPause.ms ? withoutPause.failures : Number.POSITIVE_INFINITY;
+      const countMax =
+        atMs - firstMs < withoutPause.ms ? withoutPause.failures : Number.POSITIVE_INFINITY;
       const failure = { count: Math.min(count + 1, countMax), firstMs, atMs, circumstances };
       if (error instanceof ChainError) failures.set(call.name, { ...failure, error });
       throw error;

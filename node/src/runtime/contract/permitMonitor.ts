@@ -8,7 +8,7 @@ import type { Sweeper } from "../memberTypes.ts";
 import type { Chain } from "../ports.ts";
 import type { Runner } from "../runner.ts";
 
-const readEveryMs = 2_000;
+const pauseMs = { min: 2_000, max: 120_000 } as const;
 
 /** It reads the contract only while a permit would help, so a healthy cluster sends no further requests. */
 export function createPermitMonitor(
@@ -32,7 +32,7 @@ export function createPermitMonitor(
     ]);
     const { view, nowMs } = replica();
     sinceMs ??= nowMs;
-    nextReadMs = nowMs + chooseWaitPauseMs(nowMs - sinceMs, readEveryMs);
+    nextReadMs = nowMs + chooseWaitPauseMs(nowMs - sinceMs, pauseMs.min, pauseMs.max);
     const members = view?.roster.members ?? [];
     const listed = members.filter(({ slot }) => slots.some((one) => one === slot));
     report([...listed.map(({ id }) => id), ...former]);

@@ -105,7 +105,7 @@ async function measure(
 function countAtBusiest(calls: readonly Call[], account: number): number {
   const own = calls.filter((call) => call.account === account);
   const byProvider = Map.groupBy(own, ({ provider }) => provider);
-  return Math.max(0, ...byProvider.values().map(({ length }) => length));
+  return Math.max(0, ...[...byProvider.values()].map(({ length }) => length));
 }
 
 /** A local cluster lists no devices, so this revokes all of its machines. */

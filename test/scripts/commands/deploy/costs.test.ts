@@ -6,7 +6,11 @@ import { main as deploy } from "../../../../scripts/commands/deploy/main.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-type PlannedStep = { readonly data: string; readonly valueWei: bigint; readonly costWeiMax: bigint };
+type PlannedStep = {
+  readonly data: string;
+  readonly valueWei: bigint;
+  readonly costWeiMax: bigint;
+};
 
 const operator = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
 /** Returns its argument times 16, so a byte costs 16 wei. */
@@ -16,7 +20,15 @@ test("a plan shows the monthly RPC calls, and adds a rollup's data fee to costs 
   const anvil = await startAnvil();
   onTestFinished(() => anvil.stop());
   const folder = temporaryFolder();
-  await deploy(["--rehearse", "--rpc", anvil.url, "--record", join(folder, "none"), "--dir", folder]);
+  await deploy([
+    "--rehearse",
+    "--rpc",
+    anvil.url,
+    "--record",
+    join(folder, "none"),
+    "--dir",
+    folder,
+  ]);
   const dir = join(folder, "rehearsal");
   async function planNewMember() {
     const { text, document } = await deploy([

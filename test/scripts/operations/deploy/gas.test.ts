@@ -4,10 +4,10 @@ import { assumedStateCosts } from "../../../../node/src/chain/wallet/stateCosts.
 import { factory } from "../../../../scripts/contracts/factory.ts";
 import {
   adjustGas,
+  estimateWalletFunds,
   gasLimits,
   requireAffordable,
   transactionCostMax,
-  estimateWalletFunds,
 } from "../../../../scripts/operations/deploy/gas.ts";
 import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 

@@ -113,7 +113,10 @@ test("a stored password with a blank after it is refused", async () => {
 
 test("every key in the backup key's file is used, whatever blanks it has", async () => {
   const [dir, given] = [temporaryFolder(), { ROOT_PASSWORD: "none" }];
-  const made = [await chooseDefaults(dir, given, atPrice(gwei)), await chooseDefaults(dir, given, atPrice(gwei))];
+  const made = [
+    await chooseDefaults(dir, given, atPrice(gwei)),
+    await chooseDefaults(dir, given, atPrice(gwei)),
+  ];
   const lines = made.map(({ secrets }) => `# created\n ${secrets["backup-key.txt"]} \n`);
   writeFileSync(join(dir, "backup-key.txt"), lines.join(""));
   expect((await chooseDefaults(dir, given, atPrice(gwei))).values).toMatchObject({
