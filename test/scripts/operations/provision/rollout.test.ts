@@ -94,7 +94,15 @@ test("an update that fails does not count as the member's last boot", async () =
       throw new Error("bad gateway");
     },
   });
-  const member = { name: "node1", cvm, url: null, variables, hasOtherFile: true, isOutdated: true };
+  const member = {
+    name: "node1",
+    cvm,
+    url: null,
+    variables,
+    isRetired: false,
+    hasOtherFile: true,
+    isOutdated: true,
+  };
   await expect(updateMember(rollout, created, member)).rejects.toThrow("bad gateway");
   expect(readBootRecord(rollout, "node1", variables)).toBeNull();
 });
