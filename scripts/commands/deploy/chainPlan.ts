@@ -113,6 +113,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     signer: signer?.address ?? null,
   });
   const admissions = addDataFees(adjustGas(planned.admissions, costs), dataFee);
+  if (admissions.length > 0) refusals.push(...findFundProblems(options, prices, costs));
   const fundsWallets = [...steps, ...admissions].some(({ value }) => value > 0n);
   return {
     ...resolved,
@@ -212,4 +213,17 @@ function chooseFunds(
   const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];
   const warning = `wallets get ${capped}; ${fundedDays} days require ${wanted}: set the amount with --fund`;
   return { funds: fundsMax, fundWarnings: [warning] };
+}
+
+/** With `--fund 0`, the operator funds the wallets. A confirmed plan, which has `priceMax`, was checked already. */
+function findFundProblems(
+  { fund = 0n, priceMax }: DeployOptions,
+  prices: Prices,
+  costs: StateCosts,
+): readonly string[] {
+  const needed = estimateWalletFunds(0, null, costs, prices);
+  if (fund === 0n || fund >= needed || priceMax !== undefined) return [];
+  return [
+    `--fund is too little for a node to register at the present gas price: expected at least ${formatEther(needed)}`,
+  ];
 }

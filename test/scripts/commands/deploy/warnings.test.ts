@@ -38,6 +38,11 @@ const safe = {
 };
 const toArgs = (change: object) => Object.values({ ...safe, ...change }).flat();
 
+test("funds with which no node can register are refused", async () => {
+  const { code, complaint } = await deploy(...toArgs({}), "--dry-run", "--fund", "0.000000001");
+  expect([code, complaint]).toEqual([1, expect.stringContaining("--fund is too little")]);
+});
+
 test.each<readonly [change: object, warning: string | null]>([
   [{}, null],
   [{ image: [] }, "a host may boot any OS image"],
