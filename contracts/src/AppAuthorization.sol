@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {EnumerableSet} from "@openzeppelin/contracts/utils/structs/EnumerableSet.sol";
 import {IAppAuthBasicManagement} from "./interfaces/IAppAuthBasicManagement.sol";
 import {IAppAuthorization} from "./interfaces/IAppAuthorization.sol";
 import {NodeAccess} from "./NodeAccess.sol";
@@ -9,27 +10,29 @@ import {NodeAccess} from "./NodeAccess.sol";
 /// @notice `KmsViews` applies them when the KMS asks. A change here does not stop instances that
 /// already run.
 abstract contract AppAuthorization is NodeAccess, IAppAuthBasicManagement, IAppAuthorization {
+    using EnumerableSet for EnumerableSet.Bytes32Set;
+
     /// @inheritdoc IAppAuthBasicManagement
     function addComposeHash(bytes32 composeHash) external onlyOwner {
-        _allowedComposeHashes[composeHash] = true;
+        _composeHashes.add(composeHash);
         emit ComposeHashAdded(composeHash);
     }
 
     /// @inheritdoc IAppAuthBasicManagement
     function removeComposeHash(bytes32 composeHash) external onlyOwner {
-        delete _allowedComposeHashes[composeHash];
+        _composeHashes.remove(composeHash);
         emit ComposeHashRemoved(composeHash);
     }
 
     /// @inheritdoc IAppAuthBasicManagement
     function addDevice(bytes32 deviceId) external onlyOwner {
-        _allowedDeviceIds[deviceId] = true;
+        _deviceIds.add(deviceId);
         emit DeviceAdded(deviceId);
     }
 
     /// @inheritdoc IAppAuthBasicManagement
     function removeDevice(bytes32 deviceId) external onlyOwner {
-        delete _allowedDeviceIds[deviceId];
+        _deviceIds.remove(deviceId);
         emit DeviceRemoved(deviceId);
     }
 
@@ -53,20 +56,14 @@ abstract contract AppAuthorization is NodeAccess, IAppAuthBasicManagement, IAppA
 
     /// @inheritdoc IAppAuthorization
     function addOsImageHash(bytes32 osImageHash) external onlyOwner {
-        if (_allowedOsImages[osImageHash]) return;
-
-        _allowedOsImages[osImageHash] = true;
-        ++_osImageCount;
-        emit OsImageHashAdded(osImageHash);
+        if (_osImages.add(osImageHash)) emit OsImageHashAdded(osImageHash);
     }
 
     /// @inheritdoc IAppAuthorization
     function removeOsImageHash(bytes32 osImageHash) external onlyOwner {
-        if (!_allowedOsImages[osImageHash]) return;
-        require(_osImageCount > 1, LastOsImage(osImageHash));
+        if (!_osImages.remove(osImageHash)) return;
+        require(_osImages.length() != 0, LastOsImage(osImageHash));
 
-        delete _allowedOsImages[osImageHash];
-        --_osImageCount;
         emit OsImageHashRemoved(osImageHash);
     }
 }

@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-import {EIP712} from "@openzeppelin/contracts/utils/cryptography/EIP712.sol";
 import {ICheckpoints} from "./interfaces/ICheckpoints.sol";
 import {IMandates} from "./interfaces/IMandates.sol";
-import {Checkpoint} from "./interfaces/MembershipTypes.sol";
 import {Signatures} from "./libraries/Signatures.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
-import {Roster} from "./Roster.sol";
+import {TypedData} from "./libraries/TypedData.sol";
+import {MembershipStorage} from "./MembershipStorage.sol";
 
 /// @title Checks that a quorum of members signed a message
-abstract contract Certificates is Roster, EIP712 {
+/// @dev `MembershipViews` uses this for checkpoints. The membership contract has its own copy, so
+/// that an election needs no further call.
+abstract contract Certificates is MembershipStorage {
     using SlotBitmap for uint256;
-
-    bytes32 private constant CHECKPOINT_TYPEHASH =
-        keccak256("Checkpoint(bytes32 beginning,uint64 index,bytes32 logRoot,bytes32 stateHash)");
 
     /// @dev Reverts unless `signers` is a quorum and each of them signed. No member can count
     /// twice: it has one bit, and one signature at the position of its slot.
@@ -39,18 +37,8 @@ abstract contract Certificates is Roster, EIP712 {
             uint8 slot = signers.lowest();
             signers = signers.withoutLowest();
             address signer =
-                _signerOf(digest, signatures[offset:offset + Signatures.SIGNATURE_BYTES]);
+                TypedData.signerOf(digest, signatures[offset:offset + Signatures.SIGNATURE_BYTES]);
             require(signer == _seats[slot].wallet, ICheckpoints.InvalidSignature(slot));
         }
-    }
-
-    /// @dev Returns zero, which is no member's wallet, if the signature is malformed or has a high
-    /// s.
-    function _signerOf(bytes32 digest, bytes calldata signature) internal pure returns (address) {
-        return Signatures.signerOf(digest, signature, Signatures.ETHEREUM_V);
-    }
-
-    function _checkpointDigest(Checkpoint calldata checkpoint) internal view returns (bytes32) {
-        return _hashTypedDataV4(keccak256(abi.encode(CHECKPOINT_TYPEHASH, checkpoint)));
     }
 }

@@ -3,7 +3,6 @@ pragma solidity 0.8.37;
 
 import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
 import {ERC721} from "@openzeppelin/contracts/token/ERC721/ERC721.sol";
-import {EIP712} from "@openzeppelin/contracts/utils/cryptography/EIP712.sol";
 import {IERC165} from "@openzeppelin/contracts/utils/introspection/IERC165.sol";
 import {LowLevelCall} from "@openzeppelin/contracts/utils/LowLevelCall.sol";
 import {AppAuthorization} from "./AppAuthorization.sol";
@@ -14,6 +13,7 @@ import {IAppEpochAuth, IAppEpochAuthWithTicket} from "./interfaces/IAppEpochAuth
 import {IERC5192} from "./interfaces/IERC5192.sol";
 import {Configuration} from "./interfaces/MembershipTypes.sol";
 import {MembershipViews} from "./MembershipViews.sol";
+import {PrivateGrants} from "./PrivateGrants.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 import {RosterState} from "./RosterState.sol";
 import {TokenRenderer} from "./TokenRenderer.sol";
@@ -39,12 +39,12 @@ import {TokenRenderer} from "./TokenRenderer.sol";
 /// derived from these keys and a secret on its disk. So allowed code can act as any member whose
 /// disk it can read, and can join as a new node. The owner also names the KMS roots that vouch for
 /// members, so with a root of its own it could register nodes that run in no enclave.
-contract DstackMembershipNFT is AppAuthorization, ColdStarts {
+contract DstackMembershipNFT is AppAuthorization, ColdStarts, PrivateGrants {
     /// @notice Nodes and commands read this first, to know which functions and formats apply. It is
     /// also the version of the EIP-712 domain in which members sign.
     uint256 public constant VERSION = 2;
     /// @notice Counts additions that programs for this `VERSION` can ignore.
-    uint256 public constant REVISION = 2;
+    uint256 public constant REVISION = 3;
 
     bytes4 private constant ERC4906_INTERFACE_ID = 0x49064906;
 
@@ -54,14 +54,13 @@ contract DstackMembershipNFT is AppAuthorization, ColdStarts {
     constructor(Configuration memory configuration)
         ERC721(configuration.name, configuration.symbol)
         Ownable(configuration.owner)
-        EIP712("DstackMembershipNFT", "2")
         RegistrationPolicy(configuration.kmsRoot)
         RosterState(configuration)
     {}
 
-    /// @notice Serves the functions of `IMembershipViews` and `IKmsViews`.
+    /// @notice Serves the functions of `MembershipViews`.
     /// @dev The contract first calls itself with a static call, so the delegated code cannot write.
-    /// Its only other call to itself is `onERC721Received`, which the views do not have.
+    /// Its only call to itself that is not static is `onERC721Received`, which the views lack.
     fallback(bytes calldata input) external returns (bytes memory) {
         (bool success, bytes memory output) = msg.sender == address(this)
             ? VIEWS.delegatecall(input)

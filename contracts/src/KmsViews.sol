@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {EnumerableSet} from "@openzeppelin/contracts/utils/structs/EnumerableSet.sol";
 import {IAppAuth} from "./interfaces/IAppAuth.sol";
 import {IAppEpochAuth, IAppEpochAuthWithTicket} from "./interfaces/IAppEpochAuth.sol";
 import {IKmsViews} from "./interfaces/IKmsViews.sol";
@@ -10,6 +11,8 @@ import {MembershipStorage} from "./MembershipStorage.sol";
 /// @notice The KMS asks when an instance boots, and when it signs a certificate. The allow-lists of
 /// `AppAuthorization` apply to every app epoch. This is a part of `MembershipViews`.
 abstract contract KmsViews is MembershipStorage, IKmsViews {
+    using EnumerableSet for EnumerableSet.Bytes32Set;
+
     bytes32 private constant UP_TO_DATE_HASH = keccak256("UpToDate");
     bytes32 private constant TDX_HASH = keccak256("dstack-tdx");
 
@@ -46,6 +49,11 @@ abstract contract KmsViews is MembershipStorage, IKmsViews {
     }
 
     /// @inheritdoc IKmsViews
+    function kmsRoot() external view returns (address) {
+        return _kmsRoots[0];
+    }
+
+    /// @inheritdoc IKmsViews
     function kmsRoots() external view returns (address[] memory roots, uint64 generation) {
         return (_kmsRoots, _kmsGeneration);
     }
@@ -66,23 +74,36 @@ abstract contract KmsViews is MembershipStorage, IKmsViews {
     }
 
     /// @inheritdoc IKmsViews
+    function allowLists()
+        external
+        view
+        returns (
+            bytes32[] memory composeHashes,
+            bytes32[] memory deviceIds,
+            bytes32[] memory osImages
+        )
+    {
+        return (_composeHashes.values(), _deviceIds.values(), _osImages.values());
+    }
+
+    /// @inheritdoc IKmsViews
     function allowedComposeHashes(bytes32 composeHash) external view returns (bool) {
-        return _allowedComposeHashes[composeHash];
+        return _composeHashes.contains(composeHash);
     }
 
     /// @inheritdoc IKmsViews
     function allowedDeviceIds(bytes32 deviceId) external view returns (bool) {
-        return _allowedDeviceIds[deviceId];
+        return _deviceIds.contains(deviceId);
     }
 
     /// @inheritdoc IKmsViews
     function allowedOsImages(bytes32 osImageHash) external view returns (bool) {
-        return _allowedOsImages[osImageHash];
+        return _osImages.contains(osImageHash);
     }
 
     /// @inheritdoc IKmsViews
     function osImageCount() external view returns (uint256) {
-        return _osImageCount;
+        return _osImages.length();
     }
 
     /// @inheritdoc IKmsViews
@@ -120,11 +141,11 @@ abstract contract KmsViews is MembershipStorage, IKmsViews {
         if (_requireTcbUpToDate && keccak256(bytes(bootInfo.tcbStatus)) != UP_TO_DATE_HASH) {
             return "TCB status is not up to date";
         }
-        if (!_allowedComposeHashes[bootInfo.composeHash]) return "Compose hash not allowed";
-        if (!_allowAnyDevice && !_allowedDeviceIds[bootInfo.deviceId]) {
+        if (!_composeHashes.contains(bootInfo.composeHash)) return "Compose hash not allowed";
+        if (!_allowAnyDevice && !_deviceIds.contains(bootInfo.deviceId)) {
             return "Device not allowed";
         }
-        if (_osImageCount != 0 && !_allowedOsImages[bootInfo.osImageHash]) {
+        if (_osImages.length() != 0 && !_osImages.contains(bootInfo.osImageHash)) {
             return "OS image is not allowed";
         }
     }

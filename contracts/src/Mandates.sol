@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {Certificates} from "./Certificates.sol";
 import {Checkpoints} from "./Checkpoints.sol";
 import {IMandates} from "./interfaces/IMandates.sol";
 import {MandateReason} from "./interfaces/MembershipTypes.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
+import {TypedData} from "./libraries/TypedData.sol";
 
 /// @title Changes of leader and of members
 /// @notice A vote of no confidence by a quorum of the members replaces the leader.
-abstract contract Mandates is Checkpoints, IMandates {
+abstract contract Mandates is Certificates, Checkpoints, IMandates {
     using SlotBitmap for uint256;
 
     bytes32 private constant NO_CONFIDENCE_TYPEHASH =
@@ -133,7 +135,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         bytes calldata signatures
     ) private view {
         require(block.timestamp <= deadline, DeadlineExpired(deadline, block.timestamp));
-        _requireCertificate(_hashTypedDataV4(structHash), signerBitmap, signatures);
+        _requireCertificate(TypedData.digest(structHash), signerBitmap, signatures);
     }
 
     /// @dev Mandate 0 is always refused: it has no leader and no roster.
@@ -143,7 +145,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         require(mandate_ == current, StaleMandate(mandate_, current));
     }
 
-    function _requireVoter() private view returns (uint8 slot) {
+    function _requireVoter() internal view returns (uint8 slot) {
         slot = _requireRegistered(msg.sender);
         require(_activeSlots.contains(slot), NotActive(slot));
         require(!_revokedSlots.contains(slot), MemberRevoked(slot));

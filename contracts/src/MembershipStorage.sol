@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {EnumerableSet} from "@openzeppelin/contracts/utils/structs/EnumerableSet.sol";
+import {PrivateGrant} from "./interfaces/IPrivateGrants.sol";
+import {Anchor} from "./interfaces/MembershipTypes.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 
 /// @title The state that the membership contract shares with `MembershipViews`
@@ -98,6 +101,7 @@ abstract contract MembershipStorage {
     bytes32[] internal _beginnings;
     /// @dev Keyed by mandate, so that no vote can count in another one.
     mapping(uint64 mandate => uint256 bitmap) internal _voters;
+    Anchor internal _anchor;
     Permit internal _permit;
     address internal _guardian;
 
@@ -107,13 +111,18 @@ abstract contract MembershipStorage {
     /// @dev Oldest first. Never empty, and without zero or repeats.
     address[] internal _kmsRoots;
 
-    mapping(bytes32 composeHash => bool allowed) internal _allowedComposeHashes;
-    mapping(bytes32 deviceId => bool allowed) internal _allowedDeviceIds;
-    mapping(bytes32 osImageHash => bool allowed) internal _allowedOsImages;
-    uint256 internal _osImageCount;
+    EnumerableSet.Bytes32Set internal _composeHashes;
+    EnumerableSet.Bytes32Set internal _deviceIds;
+    EnumerableSet.Bytes32Set internal _osImages;
     bool internal _allowAnyDevice;
     bool internal _requireTcbUpToDate;
     bool internal _allowAnyTeeVariant;
+
+    uint64 internal _creationBlock;
+
+    /// @dev Only grows, and has no repeats.
+    PrivateGrant[] internal _privateGrants;
+    mapping(address appId => mapping(bytes32 composeHash => bool)) internal _isGrantRecorded;
 
     function _quorum() internal view returns (uint256) {
         // Unchecked: there are at most 256 members.
@@ -135,6 +144,21 @@ abstract contract MembershipStorage {
     /// @dev The active members that a cold start may excuse now.
     function _permittedSlots() internal view returns (uint256) {
         return _cluster.hasPermit && block.timestamp < _permit.expiry ? _permit.absentSlots : 0;
+    }
+
+    /// @dev Searches from the newest beginning, which nearly always matches.
+    function _isBeginning(bytes32 beginning) internal view returns (bool) {
+        for (uint256 i = _beginnings.length; i != 0; --i) {
+            if (_beginnings[i - 1] == beginning) return true;
+        }
+        return false;
+    }
+
+    /// @return position The number of roots if `root` is not among them.
+    function _findKmsRoot(address root) internal view returns (uint256 position) {
+        for (; position < _kmsRoots.length; ++position) {
+            if (_kmsRoots[position] == root) break;
+        }
     }
 
     /// @dev The cast is safe: a seat is a slot plus 1.

@@ -2,9 +2,11 @@
 pragma solidity 0.8.37;
 
 import {IERC721Errors} from "@openzeppelin/contracts/interfaces/draft-IERC6093.sol";
+import {IERC5267} from "@openzeppelin/contracts/interfaces/IERC5267.sol";
+import {CheckpointViews} from "./CheckpointViews.sol";
 import {IERC5192} from "./interfaces/IERC5192.sol";
 import {IMembershipViews} from "./interfaces/IMembershipViews.sol";
-import {INodeAccess} from "./interfaces/INodeAccess.sol";
+import {PrivateGrant} from "./interfaces/IPrivateGrants.sol";
 import {
     ClusterView,
     Member,
@@ -15,11 +17,13 @@ import {
 } from "./interfaces/MembershipTypes.sol";
 import {KmsViews} from "./KmsViews.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
+import {TypedData} from "./libraries/TypedData.sol";
+import {RegistrationChecks} from "./RegistrationChecks.sol";
 
 /// @title Read-only functions for which the membership contract has no room
 /// @notice The membership contract creates this contract, and runs its code on its own storage
 /// inside a static call. Called at its own address, it describes an empty cluster.
-contract MembershipViews is KmsViews, IMembershipViews {
+contract MembershipViews is KmsViews, RegistrationChecks, CheckpointViews, IMembershipViews {
     using SlotBitmap for uint256;
 
     /// @inheritdoc IMembershipViews
@@ -99,6 +103,21 @@ contract MembershipViews is KmsViews, IMembershipViews {
     }
 
     /// @inheritdoc IMembershipViews
+    function privateGrants() external view returns (PrivateGrant[] memory) {
+        return _privateGrants;
+    }
+
+    /// @inheritdoc IMembershipViews
+    function isGrantRecorded(address app, bytes32 composeHash) external view returns (bool) {
+        return _isGrantRecorded[app][composeHash];
+    }
+
+    /// @inheritdoc IMembershipViews
+    function creationBlock() external view returns (uint64) {
+        return _creationBlock;
+    }
+
+    /// @inheritdoc IMembershipViews
     function tokenOf(uint256 tokenId) external view returns (TokenView memory token) {
         Token storage stored = _requireToken(tokenId);
         token.name = _nodeNames[tokenId];
@@ -166,10 +185,36 @@ contract MembershipViews is KmsViews, IMembershipViews {
         }
     }
 
+    /// @inheritdoc IERC5267
+    function eip712Domain()
+        external
+        view
+        returns (
+            bytes1 fields,
+            string memory name,
+            string memory version,
+            uint256 chainId,
+            address verifyingContract,
+            bytes32 salt,
+            uint256[] memory extensions
+        )
+    {
+        // One bit for each field that is used: all but the salt.
+        return (
+            0x0f,
+            TypedData.NAME,
+            TypedData.VERSION,
+            block.chainid,
+            address(this),
+            0,
+            new uint256[](0)
+        );
+    }
+
     function _serves(uint256 tokenId, address wallet) private view returns (bool) {
         Token storage token = _tokens[tokenId];
         if (tokenId == 0 || token.revoked || token.seat != 0) return false;
-        return INodeAccess(address(this)).nodeWalletOf(tokenId) == wallet;
+        return nodeWalletOf(tokenId) == wallet;
     }
 
     /// @dev Ids are counted from 1, and tokens cannot be burnt.

@@ -36,13 +36,6 @@ abstract contract NodeAccess is MembershipStorage, ERC721, Ownable2Step, IERC490
         emit NodeWalletAssigned(tokenId, nodeWallet);
     }
 
-    /// @inheritdoc INodeAccess
-    function nodeWalletOf(uint256 tokenId) public view returns (address) {
-        address holder = _requireOwned(tokenId);
-        address assigned = _tokens[tokenId].nodeWallet;
-        return assigned == address(0) ? holder : assigned;
-    }
-
     /// @inheritdoc ERC721
     function _update(address to, uint256 tokenId, address auth)
         internal

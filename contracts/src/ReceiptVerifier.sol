@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-import {ICheckpoints} from "./interfaces/ICheckpoints.sol";
+import {ICheckpointViews} from "./interfaces/ICheckpointViews.sol";
 import {Anchor, Checkpoint} from "./interfaces/MembershipTypes.sol";
 import {MerkleLog} from "./libraries/MerkleLog.sol";
 import {Held, StateLeaf, StatePath, StateTree} from "./libraries/StateTree.sol";
@@ -17,9 +17,9 @@ contract ReceiptVerifier {
     uint256 public constant VERSION = 2;
 
     /// @notice The membership contract of the cluster.
-    ICheckpoints public immutable MEMBERSHIP;
+    ICheckpointViews public immutable MEMBERSHIP;
 
-    constructor(ICheckpoints membership) {
+    constructor(ICheckpointViews membership) {
         MEMBERSHIP = membership;
     }
 

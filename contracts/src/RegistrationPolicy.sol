@@ -3,19 +3,12 @@ pragma solidity 0.8.37;
 
 import {INodeAccess} from "./interfaces/INodeAccess.sol";
 import {IRegistrationPolicy} from "./interfaces/IRegistrationPolicy.sol";
-import {KeyProof} from "./interfaces/MembershipTypes.sol";
-import {Endpoints} from "./libraries/Endpoints.sol";
-import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
 import {RosterState} from "./RosterState.sol";
 
-/// @title The KMS roots, app id and app epochs that registrations prove, and endpoints' format
+/// @title The KMS roots, app id and app epochs that registrations prove
 abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     uint256 private constant KMS_ROOTS_MAX = 8;
     uint256 private constant APP_EPOCHS_MAX = 8;
-
-    /// @inheritdoc IRegistrationPolicy
-    /// @dev A copy of the first of `_kmsRoots`, so that a registration reads only one slot.
-    address public kmsRoot;
 
     constructor(address kmsRoot_) {
         _setKmsRoot(kmsRoot_);
@@ -54,7 +47,7 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
         }
         _kmsRoots.pop();
         emit KmsRootRemoved(root);
-        if (position == 0) _useOldestKmsRoot();
+        if (position == 0) emit KmsRootSet(_kmsRoots[0]);
     }
 
     /// @inheritdoc IRegistrationPolicy
@@ -78,47 +71,13 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
         emit AppEpochsSet(oldest, current);
     }
 
-    /// @dev Requires that an allowed root signed the proof's app key, for an allowed epoch. A proof
-    /// does not name its epoch, so each one is tried.
-    function _requireIssuedAppKey(KeyProof calldata proof) internal view {
-        for (uint32 epoch = _app.oldestEpoch;; ++epoch) {
-            address signer = KmsSignatureChain.recoverKmsRoot(proof, _app.id, epoch);
-            if (signer == kmsRoot || _findKmsRoot(signer) < _kmsRoots.length) return;
-            require(epoch < _app.epoch, KmsSignatureChain.InvalidKmsSignature(signer, kmsRoot));
-        }
-    }
-
-    /// @dev For the URL that clients use.
-    function _requireEndpoint(string calldata endpoint) internal pure {
-        _requireText(endpoint);
-        require(Endpoints.hasHost(bytes(endpoint)), InvalidEndpoint(endpoint));
-    }
-
-    /// @dev For the address that members dial.
-    function _requirePeerEndpoint(string calldata peerEndpoint) internal pure {
-        _requireText(peerEndpoint);
-    }
-
     function _setKmsRoot(address newKmsRoot) private {
         _requireNotStarted();
         require(newKmsRoot != address(0), INodeAccess.ZeroAddress());
 
         delete _kmsRoots;
         _kmsRoots.push(newKmsRoot);
-        _useOldestKmsRoot();
-    }
-
-    function _useOldestKmsRoot() private {
-        address root = _kmsRoots[0];
-        kmsRoot = root;
-        emit KmsRootSet(root);
-    }
-
-    /// @return position The number of roots if `root` is not among them.
-    function _findKmsRoot(address root) private view returns (uint256 position) {
-        for (; position < _kmsRoots.length; ++position) {
-            if (_kmsRoots[position] == root) break;
-        }
+        emit KmsRootSet(newKmsRoot);
     }
 
     function _setAppId(address newAppId) private {
@@ -133,15 +92,5 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     /// later would exclude all of them.
     function _requireNotStarted() private view {
         require(_cluster.mandate == 0, AlreadyStarted());
-    }
-
-    function _requireText(string calldata text) private pure {
-        uint256 length = bytes(text).length;
-        require(
-            length != 0 && length <= Endpoints.ENDPOINT_BYTES_MAX,
-            InvalidEndpointLength(length, Endpoints.ENDPOINT_BYTES_MAX)
-        );
-        uint256 position = Endpoints.firstForbidden(bytes(text));
-        require(position == length, InvalidEndpointCharacter(position));
     }
 }

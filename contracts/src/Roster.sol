@@ -2,9 +2,9 @@
 pragma solidity 0.8.37;
 
 import {IERC5192} from "./interfaces/IERC5192.sol";
+import {IRegistrationChecks} from "./interfaces/IRegistrationChecks.sol";
 import {IRoster} from "./interfaces/IRoster.sol";
 import {KeyProof, NodeRecord, MandateReason} from "./interfaces/MembershipTypes.sol";
-import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 
@@ -18,13 +18,8 @@ abstract contract Roster is RegistrationPolicy {
     function register(uint256 tokenId, NodeRecord calldata record, KeyProof calldata proof)
         external
     {
-        _requireRegistrable(tokenId, record.instanceId);
-        require(record.instanceId != 0, ZeroInstanceId());
         _requireBootKey(record.bootKey);
-        _requireEndpoint(record.endpoint);
-        _requirePeerEndpoint(record.peerEndpoint);
-        KmsSignatureChain.requireDerivedKey(proof, msg.sender, record.instanceId);
-        _requireIssuedAppKey(proof);
+        _checks().requireRegistrable(msg.sender, tokenId, record, proof);
 
         uint8 slot = _takeSeat(tokenId, record);
         emit NodeRegistered(_cluster.mandate, slot, tokenId, msg.sender, record);
@@ -37,7 +32,7 @@ abstract contract Roster is RegistrationPolicy {
     /// @inheritdoc IRoster
     function update(string calldata endpoint) external {
         uint8 slot = _requireRegistered(msg.sender);
-        _requireEndpoint(endpoint);
+        _checks().requireEndpoint(endpoint);
 
         _seats[slot].endpoint = endpoint;
         emit EndpointUpdated(_cluster.mandate, slot, endpoint);
@@ -46,7 +41,7 @@ abstract contract Roster is RegistrationPolicy {
     /// @inheritdoc IRoster
     function updatePeerEndpoint(string calldata peerEndpoint) external {
         uint8 slot = _requireRegistered(msg.sender);
-        _requirePeerEndpoint(peerEndpoint);
+        _checks().requirePeerEndpoint(peerEndpoint);
 
         _seats[slot].peerEndpoint = peerEndpoint;
         emit PeerEndpointUpdated(_cluster.mandate, slot, peerEndpoint);
@@ -198,14 +193,8 @@ abstract contract Roster is RegistrationPolicy {
         require(bootKey != EXCUSED, ReservedBootKey());
     }
 
-    function _requireRegistrable(uint256 tokenId, bytes20 instanceId) private view {
-        address nodeWallet = nodeWalletOf(tokenId);
-        require(nodeWallet == msg.sender, NotNodeWallet(tokenId, msg.sender, nodeWallet));
-        require(!_tokens[tokenId].revoked, TokenRevoked(tokenId));
-        require(_tokens[tokenId].seat == 0, TokenInUse(tokenId));
-        require(!_tokens[_wallets[msg.sender].tokenId].revoked, WalletRevoked(msg.sender));
-        require(_wallets[msg.sender].seat == 0, WalletInUse(msg.sender));
-        require(!_tokens[_instances[instanceId].tokenId].revoked, InstanceRevoked(instanceId));
-        require(_instances[instanceId].seat == 0, InstanceInUse(instanceId));
+    /// @dev The fallback function serves these checks.
+    function _checks() private view returns (IRegistrationChecks) {
+        return IRegistrationChecks(address(this));
     }
 }

@@ -21,6 +21,7 @@ abstract contract RosterState is NodeAccess, IRoster {
 
         _cluster.genesisSize = genesisSize;
         _cluster.maxMembers = maxMembers_;
+        _creationBlock = uint64(block.number);
         emit SizesSet(genesisSize, maxMembers_);
     }
 
@@ -40,14 +41,6 @@ abstract contract RosterState is NodeAccess, IRoster {
     function _begin(bytes32 former, uint64 mandate_, bytes32[] memory bootKeys) internal {
         // encodePacked: replicas hash the same bytes. All parts but the last have fixed lengths.
         _beginnings.push(sha256(abi.encodePacked(former, mandate_, bootKeys)));
-    }
-
-    /// @dev Searches from the newest beginning, which nearly always matches.
-    function _isBeginning(bytes32 beginning) internal view returns (bool) {
-        for (uint256 i = _beginnings.length; i != 0; --i) {
-            if (_beginnings[i - 1] == beginning) return true;
-        }
-        return false;
     }
 
     function _requireRegistered(address wallet) internal view returns (uint8 slot) {

@@ -47,10 +47,17 @@ contract DeploymentTest is ClusterTest {
         assertEq(nft.maxMembers(), 256);
         assertEq(nft.totalMinted(), 0);
         assertEq(nft.VERSION(), 2);
-        assertEq(nft.REVISION(), 2);
+        assertEq(nft.REVISION(), 3);
         assertEq(nft.kmsRoot(), vm.addr(KMS_KEY));
         assertEq(nft.appId(), address(nft));
         assertStanding(0, NodeStanding.None);
+    }
+
+    function test_remembersTheBlockOfItsCreation() public {
+        vm.roll(70_000_000);
+        nft = deploy(configuration(1, 1));
+        vm.roll(80_000_000);
+        assertEq(nft.creationBlock(), 70_000_000);
     }
 
     function test_supportsTheInterfacesThatDstackAsksFor() public view {

@@ -27,6 +27,16 @@ contract MembershipViewsTest is ClusterTest {
         assertFalse(hasWritten);
     }
 
+    function test_eip712Domain_namesTheMembershipContract() public view {
+        (bytes1 fields, string memory name, string memory version, uint256 chainId, address to,,) =
+            nft.eip712Domain();
+        assertEq(fields, bytes1(0x0f));
+        assertEq(name, "DstackMembershipNFT");
+        assertEq(version, vm.toString(nft.VERSION()));
+        assertEq(chainId, block.chainid);
+        assertEq(to, address(nft));
+    }
+
     function test_currentLeader_isZeroBeforeMandateOne() public {
         mintAndRegister(0);
         assertEq(nft.currentLeader(), address(0));

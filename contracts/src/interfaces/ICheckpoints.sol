@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-import {Anchor, Checkpoint} from "./MembershipTypes.sol";
+import {Checkpoint} from "./MembershipTypes.sol";
 
 /// @title Checkpoints that members sign: anchors, certificates and evidence of equivocation
 interface ICheckpoints {
@@ -56,15 +56,4 @@ interface ICheckpoints {
         Checkpoint calldata b,
         bytes calldata signatureB
     ) external;
-
-    /// @notice Reverts unless a quorum of the present roster has signed the checkpoint since the
-    /// last cold start.
-    function requireCertified(
-        Checkpoint calldata checkpoint,
-        uint256 signerBitmap,
-        bytes calldata signatures
-    ) external view;
-
-    /// @notice The latest anchor; all zero if there is none.
-    function latestAnchor() external view returns (Anchor memory);
 }

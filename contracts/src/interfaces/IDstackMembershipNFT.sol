@@ -4,11 +4,14 @@ pragma solidity 0.8.37;
 import {IERC721} from "@openzeppelin/contracts/token/ERC721/IERC721.sol";
 import {IAppAuthBasicManagement} from "./IAppAuthBasicManagement.sol";
 import {IAppAuthorization} from "./IAppAuthorization.sol";
+import {ICheckpointViews} from "./ICheckpointViews.sol";
 import {ICheckpoints} from "./ICheckpoints.sol";
 import {IColdStarts} from "./IColdStarts.sol";
 import {IKmsViews} from "./IKmsViews.sol";
 import {IMembershipViews} from "./IMembershipViews.sol";
 import {INodeAccess} from "./INodeAccess.sol";
+import {IPrivateGrants} from "./IPrivateGrants.sol";
+import {IRegistrationChecks} from "./IRegistrationChecks.sol";
 import {IRegistrationPolicy} from "./IRegistrationPolicy.sol";
 import {IRoster} from "./IRoster.sol";
 import {IMandates} from "./IMandates.sol";
@@ -21,8 +24,11 @@ interface IDstackMembershipNFT is
     IRoster,
     IMandates,
     IColdStarts,
+    IPrivateGrants,
+    IRegistrationChecks,
     IMembershipViews,
     ICheckpoints,
+    ICheckpointViews,
     IKmsViews,
     IAppAuthBasicManagement,
     IAppAuthorization

@@ -17,6 +17,9 @@ interface IKmsViews is IAppAuth, IAppEpochAuth, IAppEpochAuthWithTicket {
     /// @notice The app whose keys are accepted, as dstack writes it: the address of its contract.
     function appId() external view returns (address);
 
+    /// @notice Address of the oldest allowed KMS root. The members' shared secrets come from it.
+    function kmsRoot() external view returns (address);
+
     /// @return roots All allowed KMS roots, oldest first.
     /// @return generation How often the oldest root or app epoch has changed since mandate 1 began.
     function kmsRoots() external view returns (address[] memory roots, uint64 generation);
@@ -26,6 +29,16 @@ interface IKmsViews is IAppAuth, IAppEpochAuth, IAppEpochAuthWithTicket {
 
     /// @notice Whether machines other than dstack's TDX guests may have the app's keys.
     function allowAnyTeeVariant() external view returns (bool);
+
+    /// @notice All entries of the three allow-lists, in no order.
+    function allowLists()
+        external
+        view
+        returns (
+            bytes32[] memory composeHashes,
+            bytes32[] memory deviceIds,
+            bytes32[] memory osImages
+        );
 
     function allowedComposeHashes(bytes32 composeHash) external view returns (bool);
 

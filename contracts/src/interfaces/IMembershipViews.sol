@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {IERC5267} from "@openzeppelin/contracts/interfaces/IERC5267.sol";
 import {IERC5192} from "./IERC5192.sol";
+import {PrivateGrant} from "./IPrivateGrants.sol";
 import {ClusterView, Member, NodeView, TokenView} from "./MembershipTypes.sol";
 
 /// @title The read-only functions that `MembershipViews` implements
 /// @notice Call them at the address of the membership contract.
-interface IMembershipViews is IERC5192 {
+interface IMembershipViews is IERC5192, IERC5267 {
     /// @notice Mandate, leader, active members and beginnings at one block.
     /// @dev A beginning is sha256(the beginning that it follows, its mandate as 8 bytes, the boot
     /// keys of its roster ascending by slot). The genesis follows the empty log, which is zero.
@@ -40,6 +42,15 @@ interface IMembershipViews is IERC5192 {
 
     /// @notice The account besides the owner that may give and withdraw permits; zero if none.
     function guardian() external view returns (address);
+
+    /// @notice Every grant of the role `private` that members have recorded, oldest first.
+    function privateGrants() external view returns (PrivateGrant[] memory);
+
+    /// @notice Whether the workload is in `privateGrants`.
+    function isGrantRecorded(address app, bytes32 composeHash) external view returns (bool);
+
+    /// @notice The value of `block.number` when this contract was created.
+    function creationBlock() external view returns (uint64);
 
     /// @notice A token's name, standing and slot. Reverts if the token does not exist.
     function tokenOf(uint256 tokenId) external view returns (TokenView memory);

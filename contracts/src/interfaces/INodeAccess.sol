@@ -39,7 +39,4 @@ interface INodeAccess {
     /// @notice Lets `nodeWallet` register with the token; zero undoes that. Only the holder may
     /// call it, while no node is registered with the token.
     function assign(uint256 tokenId, address nodeWallet) external;
-
-    /// @notice The wallet that may register with the token: the assigned one, else the holder.
-    function nodeWalletOf(uint256 tokenId) external view returns (address);
 }

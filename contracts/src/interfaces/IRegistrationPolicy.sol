@@ -55,7 +55,4 @@ interface IRegistrationPolicy {
     /// @dev Unlike in dstack's own contract, both values may fall. A KMS or a guest OS without app
     /// epochs boots nothing unless `current` is 0, and this contract cannot be upgraded.
     function setAppEpochs(uint32 oldest, uint32 current) external;
-
-    /// @notice Address of the oldest allowed KMS root. The members' shared secrets come from it.
-    function kmsRoot() external view returns (address);
 }

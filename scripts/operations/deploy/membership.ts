@@ -1,6 +1,7 @@
 /** Reads the parts of the membership contract's state that a deployment depends on. */
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readKmsRoots } from "../../../node/src/chain/contract/kmsRoots.ts";
+import { contractRevision, listsRevision } from "../../../node/src/chain/contract/version.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
@@ -8,7 +9,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 
-/** The allowlists contain only the entries that were in the query. */
+/** Before revision 3 of the contract, the allowlists contain only the entries that were in the query. */
 export type Membership = Allowlists & {
   readonly owner: Address;
   /** The account that ownership was offered to; zero: none. */
@@ -84,7 +85,32 @@ export async function readMembership(
   };
 }
 
-/** @throws ChainError, RpcRefusal */
+/**
+ * @returns all entries of each allowlist, in no order; null if the contract is too old to list them
+ * @throws ChainError, RpcRefusal
+ */
+export async function listAllowedEntries(
+  rpc: Endpoint,
+  contract: Address,
+  blockTag: BlockTag = "latest",
+): Promise<Pick<Allowlists, keyof typeof allowlistGetters> | null> {
+  if ((await contractRevision(rpc, contract)) < listsRevision) return null;
+  const read = {
+    address: contract,
+    abi: membershipAbi,
+    functionName: "allowLists",
+    blockTag,
+  } as const;
+  const [composeHashes, devices, osImages] = await createViemActions(rpc).readContract(read);
+  return { composeHashes, devices, osImages };
+}
+
+/**
+ * Each list has the allowed entries of the query, and then all others that the contract lists. Those are sorted, because
+ * the id of a timelock's operation depends on the order of its calls.
+ *
+ * @throws ChainError, RpcRefusal
+ */
 export async function readAllowlists(
   rpc: Endpoint,
   contract: Address,
@@ -93,7 +119,12 @@ export async function readAllowlists(
 ): Promise<Allowlists> {
   const { readContract } = createViemActions(rpc);
   const readOptions = { address: contract, abi: membershipAbi, blockTag };
+  const listed = await listAllowedEntries(rpc, contract, blockTag);
   const filterAllowed = async (list: keyof typeof allowlistGetters) => {
+    if (listed !== null) {
+      const known = query[list].filter((entry) => listed[list].includes(entry));
+      return [...new Set([...known, ...listed[list].toSorted()])];
+    }
     const results = await Promise.all(
       query[list].map((entry) =>
         readContract({ ...readOptions, functionName: allowlistGetters[list], args: [entry] }),

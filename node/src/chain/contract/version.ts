@@ -17,6 +17,8 @@ import { toChainError } from "./refusal.ts";
 
 /** The newest version that this program knows. */
 export const newestContractVersion = 2;
+/** From this revision on, the contract lists what it allows and the past private grants, so nobody needs its old events. */
+export const listsRevision = 3;
 
 export type ContractIdentity =
   | { readonly version: number }
@@ -56,7 +58,7 @@ export async function contractVersion(endpoint: Endpoint, contract: string): Pro
 
 /**
  * Revision 1 adds the owner's cold-start permit and the tokens' metadata. Revision 2 adds permits for former members,
- * the guardian, and app epochs.
+ * the guardian, and app epochs. For revision 3, see `listsRevision`.
  *
  * @returns 0 if the contract has no `REVISION`
  * @throws ChainError chain.unreachable; RpcRefusal
