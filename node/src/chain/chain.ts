@@ -23,6 +23,7 @@ import {
   createContractReader,
   readBlock,
 } from "./contract/contractReader.ts";
+import { createGrantPublisher } from "./contract/grantPublisher.ts";
 import { type IdentifyOptions, identifyChain } from "./contract/identify.ts";
 import { createMandateReader } from "./contract/mandates.ts";
 import { createRecentReads, type RecentReads } from "./contract/recentReads.ts";
@@ -194,6 +195,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     readRegistrationStatus: createStatusReader(identification, wallet.address),
     ...createContractCalls(pausingSend, keyProof),
     ...createPermitReader(failover(plainEndpoints), callContract, contract),
+    publishGrant: createGrantPublisher({ ...identification, send }),
     canPayForColdStart: funds.canPayForColdStart,
     refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,

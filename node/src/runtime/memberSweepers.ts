@@ -122,11 +122,13 @@ export function createServiceSweepers(
 }
 
 export function createMemberGrantRecorder(
-  { chain }: MemberOptions,
+  { chain, log }: MemberOptions,
   core: MemberCore,
   chainView: Member["chainView"],
 ): Sweeper {
   return createGrantRecorder({
+    publishGrant: (user) => chain.publishGrant(user),
+    log,
     contract: chain.contract,
     chainView,
     read: core.replicated.read,

@@ -199,6 +199,8 @@ export type Chain = {
   refreshBalance(): void;
   admit(change: { mandate: Mandate; slot: number; bootKey: BootKey }): Promise<void>;
   remove(change: { mandate: Mandate; slot: number }): Promise<void>;
+  /** Resolves once the contract's record of private grants has this workload, or if the contract is too old to keep one. */
+  publishGrant(user: WorkloadRole["user"]): Promise<void>;
   anchor(certificate: CheckpointCertificate): Promise<void>;
   reportEquivocation(evidence: readonly [SignedCheckpoint, SignedCheckpoint]): Promise<void>;
 };

@@ -4,6 +4,8 @@
  * The chain lists only the present grants, and most RPC providers do not search old events. So the leader records each grant
  * that it sees, and a member honours a grant only if its own state has that record. A grant that is missing here has
  * therefore opened nothing, even if a host showed it to one follower for a moment. Records are never deleted.
+ *
+ * A cold start can roll this record back. So the leader first adds each grant to the membership contract, from revision 3 on.
  */
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";

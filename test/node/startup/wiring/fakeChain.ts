@@ -41,6 +41,7 @@ const unusedParts = {
   findTokenNames: notModelled,
   readColdStartPermit: async () => [],
   readExcusedFormerMembers: async () => [],
+  publishGrant: async () => undefined,
   hasPermits: () => false,
   canExcuseFormerMembers: () => false,
   canPayForColdStart: () => true,

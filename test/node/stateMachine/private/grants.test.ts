@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { setImmediate as settle } from "node:timers/promises";
+import { expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createContractRoleLookup } from "../../../../node/src/runtime/contract/contractRoles.ts";
 import { createGrantRecorder } from "../../../../node/src/runtime/contract/grantRecorder.ts";
@@ -35,27 +36,43 @@ function createCluster(options: BackupClusterOptions = {}, contract = firstContr
   const cluster = createBackupCluster({ ...options, contractRoles });
   let nowMs = 0;
   const { read, commit: propose } = cluster;
-  const recorder = createGrantRecorder({ contract, chainView, read, propose, nowMs: () => nowMs });
+  const publishGrant = vi.fn(async (_user: string) => undefined);
+  const warn = vi.fn();
+  const recorder = createGrantRecorder({
+    contract,
+    chainView,
+    read,
+    propose,
+    publishGrant,
+    log: { warn },
+    nowMs: () => nowMs,
+  });
   return {
     ...cluster,
     workloads,
     readRecord: () => read(readGrantRecord),
     readAs: (user: string) => cluster.ask("kv/range", below(prefix), user),
-    sweep(isSelf = true) {
+    publishGrant,
+    warn,
+    /** The first sweep publishes new grants, and the second proposes them. */
+    async sweep(isSelf = true) {
       nowMs += 1_000;
-      recorder.sweep({ ...a, term: term(1), mandate: mandate(1), isSelf });
+      const serving = { ...a, term: term(1), mandate: mandate(1), isSelf };
+      recorder.sweep(serving);
+      await settle();
+      recorder.sweep(serving);
     },
   };
 }
 
 test("a grant opens nothing until the leader has recorded it, and the record outlasts it", async () => {
   const { sweep, readAs, readRecord, workloads, log } = createCluster();
-  sweep(false);
+  await sweep(false);
   await expect(readAs(app)).rejects.toThrow("permission denied");
-  sweep();
+  await sweep();
   await expect(readAs(app)).resolves.toHaveProperty("header");
   const entryCount = log.length;
-  sweep();
+  await sweep();
   expect(log).toHaveLength(entryCount);
 
   workloads.length = 0;
@@ -69,9 +86,9 @@ test("a grant opens nothing until the leader has recorded it, and the record out
   });
 });
 
-test("the record has the stored form of format 1", () => {
+test("the record has the stored form of format 1", async () => {
   const { sweep, list } = createCluster();
-  sweep();
+  await sweep();
   expect(list("system").filter(({ key }) => key.startsWith("privateGrants/"))).toMatchObject([
     { key: `privateGrants/1/${firstContract}/${app}`, value: '{"timeMs":1000,"block":7}' },
     { key: "privateGrants/start", value: '{"upgrade":null}' },
@@ -81,9 +98,9 @@ test("the record has the stored form of format 1", () => {
 test("a record whose entry is lost opens nothing, and is written again", async () => {
   const { sweep, readAs, loseNextEntry } = createCluster();
   loseNextEntry();
-  expect(sweep).toThrow("the entry was lost");
+  await expect(sweep()).rejects.toThrow("the entry was lost");
   await expect(readAs(app)).rejects.toThrow("permission denied");
-  sweep();
+  await sweep();
   await expect(readAs(app)).resolves.toHaveProperty("header");
 });
 
@@ -93,7 +110,7 @@ test("an upgrade interrupts no app, and the record reports that it began late", 
   });
   for (const step of [sweep, () => commit(encodeRaiseVersion(ownersVersion)), sweep]) {
     expect(readRecord()).toMatchObject({ isKept: false, grants: [] });
-    step();
+    await step();
     await expect(readAs(app)).resolves.toHaveProperty("header");
   }
   expect(readRecord()).toMatchObject({
@@ -111,7 +128,7 @@ test("a full store still records a grant", async () => {
   const { sweep, readAs, leader } = createCluster(quota);
   expect(isFull(leader.store(), quota)).toBe(true);
   isDiskFull = true;
-  sweep();
+  await sweep();
   await expect(readAs(app)).resolves.toHaveProperty("header");
 });
 
@@ -119,7 +136,7 @@ test.for([true, false])(
   "a restore brings the earlier grants only with private state: %s",
   async (isRestored) => {
     const old = createCluster();
-    old.sweep();
+    await old.sweep();
     await old.ask("kv/put", put(isRestored ? `${prefix}key` : "key", "value"), app);
     const next = createCluster({ allowsRestore: true }, nextContract);
     await next.restore(await old.backUp());
@@ -129,3 +146,18 @@ test.for([true, false])(
     await expect(next.readAs(app)).rejects.toThrow("permission denied");
   },
 );
+
+test("a grant opens nothing until the contract has it, and failed attempts become rarer", async () => {
+  const { sweep, readAs, publishGrant, warn } = createCluster();
+  publishGrant.mockRejectedValue(new Error("no funds"));
+  for (let second = 1; second < 16; second += 1) await sweep();
+  expect(publishGrant.mock.calls).toEqual([[app], [app], [app], [app]]);
+  expect(warn).toHaveBeenLastCalledWith(
+    { reason: "Error: no funds", retryMs: 8_000 },
+    expect.any(String),
+  );
+  await expect(readAs(app)).rejects.toThrow("permission denied");
+  publishGrant.mockResolvedValue(undefined);
+  await sweep();
+  await expect(readAs(app)).resolves.toHaveProperty("header");
+});

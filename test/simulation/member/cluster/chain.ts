@@ -62,6 +62,7 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
     read: () => callEndpoint(chain, random().integer(1, 30), () => describeChain(chain)),
     readColdStartPermit: async () => [],
     readExcusedFormerMembers: async () => [],
+    publishGrant: async () => undefined,
     canPayForColdStart: () => true,
     refreshBalance: () => undefined,
     submitNoConfidence({ mandate, successorSlot, deadline, signatures: submitted }) {
