@@ -14,7 +14,7 @@ export type NamesByWallet = ReadonlyMap<string, string>;
 const searchMsMax = 5_000;
 const searchLimits = { pauseMs: 0, scanRequestsMax: 10 };
 
-/** Reads the names from the tokens' mint events. A token whose name is not found is called `token-ID`. */
+/** A token whose name is not found is called `token-ID`. */
 export async function readMemberNames(
   rpc: Endpoint,
   contract: string,

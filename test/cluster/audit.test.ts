@@ -233,7 +233,7 @@ test("connect --strict serves only while the cluster has no weakness, and an out
   await expect(get(`${sidecar.url}/readyz`, patienceMs)).rejects.toThrow("ECONNREFUSED");
   await rpc.call("anvil_setCode", [owner, timelockCode]);
   await expect.poll(sidecar.output, patience).toContain("to allow the workload");
-  expect(sidecar.output()).toContain("limit the search for events");
+  expect(sidecar.output()).not.toContain("limit the search for events");
   await sidecar.stop();
   expect((await verify("--strict", ...standby)).code).toBe(0);
 

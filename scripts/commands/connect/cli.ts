@@ -121,12 +121,16 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
 }
 
 function readAuditSources(connect: Command): AuditSources | null {
-  const { strict, record, kms, standby } = connect.opts<AuditSources & { strict?: true }>();
-  if (strict) return { record, kms, standby };
-  const given = ["record", "kms", "standby"].find(
-    (name) => connect.getOptionValueSource(name) === "cli",
+  const { strict, record, kms, standby, osImage } = connect.opts<
+    AuditSources & { strict?: true }
+  >();
+  if (strict) return { record, kms, standby, osImage };
+  const given = connect.options.find(
+    (option) =>
+      auditFlags.includes(option.long ?? "") &&
+      connect.getOptionValueSource(option.attributeName()) === "cli",
   );
-  if (given !== undefined) connect.error(`error: --${given} has no effect without --strict`);
+  if (given !== undefined) connect.error(`error: ${given.long} has no effect without --strict`);
   return null;
 }
 

@@ -157,11 +157,20 @@ export function withAuditOptions(command: Command): Command {
       "--standby <key>",
       "the recipient or signer of another cluster that you trust with private state; repeatable",
       collectStandbyKeys,
+    )
+    .option(
+      "--os-image <hash>",
+      "an OS image that you trust, besides those that this release knows; repeatable",
+      collectOsImages,
     );
 }
 
 /** The options that `withAuditOptions` adds. */
-export const auditFlags = ["--record", "--kms", "--standby"];
+export const auditFlags = ["--record", "--kms", "--standby", "--os-image"];
+
+function collectOsImages(text: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, ...collectComposeHashes(text, []).map((digits) => `0x${digits}`)];
+}
 
 function collectStandbyKeys(text: string, previous: readonly string[] = []): readonly string[] {
   if (/^(age1[0-9a-z]{58,}|[0-9a-f]{64})$/i.test(text)) return [...previous, text.toLowerCase()];

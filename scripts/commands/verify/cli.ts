@@ -19,8 +19,8 @@ export function parseVerifyOptions(args: readonly string[]): {
   readonly sources: AuditSources;
 } {
   const verify = command().parse(args, { from: "user" });
-  const { record, kms, standby } = verify.opts<AuditSources>();
-  return { options: readVerifyOptions(verify), sources: { record, kms, standby } };
+  const { record, kms, standby, osImage } = verify.opts<AuditSources>();
+  return { options: readVerifyOptions(verify), sources: { record, kms, standby, osImage } };
 }
 
 const optionGroups: OptionGroups = {

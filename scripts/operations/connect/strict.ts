@@ -45,6 +45,7 @@ const overlapBlocks = 30n;
 export function createStrictCheck(options: VerifyOptions, sources: AuditSources): StrictCheck {
   const trusted = {
     standbyKeys: sources.standby ?? [],
+    osImages: sources.osImage,
     composeHashes: options.composeHash.map((hash): Bytes32 => `0x${hash}`),
   };
   const measured = new Map<string, MeasuredMember>();

@@ -110,7 +110,7 @@ async function findMember(
     return { slot: null, wallet, name: text };
   const names = members.map(({ name }) => name).join(", ");
   throw new UsageError(
-    `${text} is not a member: expected one of ${names}, or the wallet address of a member or of a removed one`,
+    `${text} is not a member: expected one of ${names}, or the wallet address of a member or of a removed one. Once a removed member's token has a new node, its name works only with an endpoint that returns old events`,
   );
 }
 

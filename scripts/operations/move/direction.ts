@@ -2,6 +2,7 @@
 import * as AbiEvent from "ox/AbiEvent";
 import type { Address } from "viem";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { contractRevision } from "../../../node/src/chain/contract/version.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Cluster } from "./cluster.ts";
@@ -36,16 +37,28 @@ export function swappedError(symptom: string): UsageError {
   );
 }
 
-/** Endpoints may limit log searches, or lack old state. If an endpoint has both limitations, the result is false. */
+/** A contract before revision 3 does not store its age. Without old events and old state, only its revision shows it. */
 async function isCreatedBefore(one: Cluster, other: Cluster): Promise<boolean> {
-  const [first, second] = await Promise.all(
-    [one, other].map((cluster) =>
-      findCreationBlockByEvent(cluster)
-        .catch(() => findCreationBlockByCode(cluster))
-        .catch(() => null),
-    ),
-  );
-  return typeof first === "bigint" && typeof second === "bigint" && first < second;
+  // Both blocks must come from one source, because on some rollups a contract sees the block numbers of Ethereum.
+  for (const find of [readCreationBlock, searchCreationBlock]) {
+    const blocks = await Promise.all([find(one), find(other)]).catch(() => null);
+    if (blocks !== null) return blocks[0] < blocks[1];
+  }
+  const readRevision = ({ rpc, contract }: Cluster) => contractRevision(rpc, contract);
+  return one.version === other.version && (await readRevision(one)) < (await readRevision(other));
+}
+
+function readCreationBlock({ rpc, contract }: Cluster): Promise<bigint> {
+  const read = {
+    address: contract as Address,
+    abi: membershipAbi,
+    functionName: "creationBlock",
+  } as const;
+  return createViemActions(rpc).readContract(read);
+}
+
+function searchCreationBlock(cluster: Cluster): Promise<bigint> {
+  return findCreationBlockByEvent(cluster).catch(() => findCreationBlockByCode(cluster));
 }
 
 async function findCreationBlockByEvent({ rpc, contract }: Cluster): Promise<bigint> {

@@ -15,3 +15,34 @@ export const productionImages = [
 export function findProductionImageName(hash: string): string | null {
   return productionImages.find((image) => image.hash === hash)?.name ?? null;
 }
+
+type WeakImage = { readonly name: string; readonly kind: "outdated" | "for development" };
+
+/** Images that may let the host in, as docs/security/hosts.md describes. An image in neither list may well be newer. */
+const weakImages = new Map<string, WeakImage>([
+  [
+    "0x6427f4f5ded88b72d326bd973e581c1689c5080c6444a0cf90fec7d9e4c8b92a",
+    { name: "dstack-0.5.8", kind: "outdated" },
+  ],
+  [
+    "0xbd369a8c2f9edb2b52dad48ac8e0b32dde5f1337c423a506b48d07403a7d8033",
+    { name: "dstack-0.5.9", kind: "outdated" },
+  ],
+  [
+    "0xde9c74f0c85d0820ce075cb4a99f8e39f7b681be632907c5bf8bdc95ea72feb9",
+    { name: "dstack-dev-0.5.9", kind: "for development" },
+  ],
+  [
+    "0x8409e2a24ea8325f3ea45d7c50622c952a8a4a961ffc139f5d9a81c4e47bd744",
+    { name: "dstack-0.6.0", kind: "outdated" },
+  ],
+  [
+    "0xec43cb8c5e04b6bb6c53b33b16076a01d83d01f7f4b703f2f78a0d947d6247e6",
+    { name: "dstack-0.6.1", kind: "outdated" },
+  ],
+]);
+
+/** @param hash with 0x */
+export function findWeakImage(hash: string): WeakImage | null {
+  return weakImages.get(hash) ?? null;
+}

@@ -44,6 +44,7 @@ export async function auditCluster(options: VerifyOptions, sources: AuditSources
     record: sources.record,
     kms: sources.kms,
     standby: sources.standby,
+    osImage: sources.osImage,
     endpoints,
     cluster,
     members: passing.map((member) => toMeasured(member, report)),

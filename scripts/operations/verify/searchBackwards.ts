@@ -21,6 +21,9 @@ export type Search<Item> = {
 const rangeSizes = [100_000n, 10_000n, 2_000n, 500n, 100n, 10n];
 const requestsMax = 50;
 
+export const oldEventsRemedy =
+  "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/move.md";
+
 /** @param oldestBlock where an earlier search has ended */
 export async function searchBackwards<Item>(
   fetchPage: (range: BlockRange) => Promise<Page<Item>>,

@@ -2,10 +2,11 @@
  * Finds the names of tokens. Contracts before revision 1 have a name only in the event of the token's mint, which
  * may be millions of blocks old. The search uses the cheapest way that the endpoint allows:
  *
- * 1. One request for the logs of all blocks. 2. If the endpoint limits the range, the newest blocks, because a token is
- * usually minted just before it is used. 3. A binary search for the block at which `totalMinted()` reached the token's
- * id. This needs old state. 4. If old state is pruned, one range after the other, backwards, up to a limit for the life
- * of the process.
+ * 1. One request for the logs of all blocks.
+ * 2. The contract's `tokenOf`, for each name that is still missing.
+ * 3. The newest blocks, because a token is usually minted just before it is used.
+ * 4. A binary search for the block at which `totalMinted()` reached the token's id. This needs old state.
+ * 5. If old state is pruned, one range after the other, backwards, up to a limit for the life of the process.
  *
  * Names are only shown to people, so the response of a single endpoint is enough.
  */
@@ -14,20 +15,20 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
+import { isTooLarge } from "../../runtime/contract/logRanges.ts";
 import type { FindTokenNames, TokenNameSearch } from "../../runtime/contract/nameLookup.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
-import { hexCount, parseResult } from "../endpoints/rpc.ts";
-import { ChainError } from "../errors.ts";
+import { hexCount, parseResult, RpcRefusal } from "../endpoints/rpc.ts";
 import { toBlockTag } from "./contractReader.ts";
 import { hexSchema } from "./viewCalls.ts";
 
 export type SearchLimits = {
   /**
-   * Pause before each request of steps 3 and 4, so that the search does not use up the rate limit that elections need.
+   * Pause before each request of steps 4 and 5, so that the search does not use up the rate limit that elections need.
    */
   readonly pauseMs: number;
-  /** Maximum number of requests in step 4, for all searches together. */
+  /** Maximum number of requests in step 5, for all searches together. */
   readonly scanRequestsMax: number;
 };
 
@@ -38,6 +39,7 @@ const rangeSizes = [10_000n, 2_000n, 500n, 100n, 10n, 5n];
 const nameLengthMax = 64;
 
 const mintedTopic = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NodeAccessMinted"));
+const tokenOfFunction = AbiFunction.fromAbi(membershipAbi, "tokenOf");
 const totalMintedCalldata = AbiFunction.encodeData(
   AbiFunction.fromAbi(membershipAbi, "totalMinted"),
 );
@@ -65,7 +67,8 @@ export function createTokenNameFinder(
   return async (request) => {
     const search = { ...request, endpoints, contract, pauseMs, missing: new Set(request.tokenIds) };
     const hasReadAll = await succeeds(readMints(search, 0n, search.newestBlock));
-    if (hasReadAll) return;
+    await succeeds(readStoredNames(search));
+    if (hasReadAll || search.missing.size === 0) return;
     const rangeSize = await readNewestMints(search);
     for (const tokenId of search.missing) {
       const last = await locateMint(search, tokenId, rangeSize);
@@ -73,6 +76,21 @@ export function createTokenNameFinder(
       await readMints(search, last - rangeSize + 1n, last);
     }
   };
+}
+
+/** @throws if the contract is older than revision 1 */
+async function readStoredNames(search: Search): Promise<void> {
+  for (const tokenId of search.missing) {
+    search.signal.throwIfAborted();
+    const call = { to: search.contract, data: AbiFunction.encodeData(tokenOfFunction, [tokenId]) };
+    const response = await search.endpoints.call("eth_call", [call, "latest"]);
+    const token = AbiFunction.decodeResult(
+      tokenOfFunction,
+      parseResult(hexSchema, response, "eth_call"),
+    );
+    search.onName(tokenId, token.name.slice(0, nameLengthMax));
+    search.missing.delete(tokenId);
+  }
 }
 
 /** Reads the blocks `from` to `to`, both included. */
@@ -100,7 +118,9 @@ async function readNewestMints(search: Search): Promise<bigint> {
       await readMints(search, search.newestBlock - size + 1n, search.newestBlock);
       return size;
     } catch (error) {
-      if (!(error instanceof ChainError && error.fault.code === "chain.tooLarge")) throw error;
+      // Commands pass a single endpoint, whose refusals are not converted.
+      const isRefused = error instanceof RpcRefusal && error.kind === "tooLarge";
+      if (!isRefused && !isTooLarge(error)) throw error;
       refusal = error;
     }
   }

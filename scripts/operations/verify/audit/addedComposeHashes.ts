@@ -1,4 +1,4 @@
-/** Finds the compose hashes that were ever allowed. The contract cannot list them, so they come from its events. */
+/** Finds the compose hashes that were ever allowed. A contract before revision 3 has them only in its events. */
 import * as Abi from "ox/Abi";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions } from "../../../lib/viem.ts";

@@ -9,7 +9,7 @@ import { phalaKmsContracts } from "../../../contracts/phalaKms.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { createViemActions } from "../../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../deploy/deployment.ts";
-import { productionImages } from "../../release/osImages.ts";
+import { findWeakImage, productionImages } from "../../release/osImages.ts";
 import type { ClusterOnChain } from "../contract.ts";
 import { fetchMeasuredFile, fetchPermissionsState } from "./askMembers.ts";
 import { examineFile } from "./examineFile.ts";
@@ -26,6 +26,8 @@ export type AuditSources = {
   readonly kms?: Address | undefined;
   /** The recipients and signers of other clusters that may exchange private state with this one. */
   readonly standby?: readonly string[] | undefined;
+  /** OS images that this release does not know, and that the caller has checked. */
+  readonly osImage?: readonly Bytes32[] | undefined;
 };
 
 export type AuditOptions = AuditSources &
@@ -53,17 +55,22 @@ export async function audit(options: AuditOptions): Promise<Audit> {
   );
   const arePermissionsOn = areAlwaysOn ? null : await fetchPermissionsState(members, timeoutMs);
   const facts = { members, otherMembers, files, arePermissionsOn, contract, anchor };
-  const warnings = findWarnings(facts, { standbyKeys: standby, composeHashes: [] });
+  const warnings = findWarnings(facts, {
+    standbyKeys: standby,
+    composeHashes: [],
+    osImages: options.osImage,
+  });
   return { facts, summary: summarizeFacts(facts), warnings };
 }
 
 export function buildContractQuery(
-  options: Pick<AuditOptions, "cluster" | "members" | "kms" | "composeHashes">,
+  options: Pick<AuditOptions, "cluster" | "members" | "kms" | "composeHashes" | "osImage">,
 ): ContractQuery {
   const { cluster, members } = options;
   const osImages = [
     ...members.flatMap(({ osImageHash }) => osImageHash ?? []),
     ...productionImages.map(({ hash }) => hash),
+    ...(options.osImage ?? []).filter((hash) => findWeakImage(hash) === null),
   ];
   return {
     contract: cluster.contract as Address,

@@ -103,15 +103,19 @@ export type ContractFacts = {
   readonly allowsAnyDevice: boolean;
   /** The length of the contract's list of OS images. With 0, any image is allowed. */
   readonly osImageCount: number;
-  /** The listed images that a member runs, or that are known production images. */
+  /** The listed images that a member runs, that are known production images, or that the caller trusts. */
   readonly knownOsImages: readonly Bytes32[];
+  /** The remaining listed images. It is empty for a contract before revision 3, which only counts them. */
+  readonly otherOsImages: readonly Bytes32[];
   /** dstack's KMS contract, with its present CA key if it publishes one. */
   readonly kms: { readonly address: Address; readonly caKey?: string } | Unknown;
   readonly kmsRoots: readonly KmsRoot[];
   /** The allowed compose hashes that were found. */
   readonly composeHashes: readonly Bytes32[];
-  /** False if the RPC endpoints did not return all of the contract's events. */
+  /** False if the contract cannot list them, and no RPC endpoint returned all of its events. */
   readonly hasAllComposeHashes: boolean;
+  /** Set if only these endpoints returned all events, so that the others cannot confirm that no hash is missing. */
+  readonly eventSources?: readonly string[];
 };
 
 export type Controller =

@@ -1,11 +1,13 @@
 /**
  * Reads who controls the membership contract, and what it allows.
  *
- * Safety assumes: fewer than `quorum` endpoints give the same false response.
+ * Safety assumes: fewer than `quorum` endpoints give the same false response. With a contract before revision 3, one of
+ * the endpoints that return old events must also leave none out.
  */
 import * as Abi from "ox/Abi";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { readKmsRoots } from "../../../../node/src/chain/contract/kmsRoots.ts";
+import { contractRevision, listsRevision } from "../../../../node/src/chain/contract/version.ts";
 import { createViewCalls } from "../../../../node/src/chain/contract/viewCalls.ts";
 import { readWithQuorum } from "../../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
@@ -30,6 +32,8 @@ export type ContractQuery = {
   readonly osImages: readonly Bytes32[];
 };
 
+type EndpointSearch = AddedComposeHashes & Pick<Endpoint, "name">;
+
 const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 /** The code of an account that delegates to a contract (EIP-7702). Its key still controls it. */
 const delegationPrefix = "0xef0100";
@@ -40,14 +44,23 @@ export async function readContractFacts(
   query: ContractQuery,
   quorum = endpoints.length,
 ): Promise<ContractFacts> {
-  const searches = await searchEvents(endpoints, query, quorum);
+  const hasLists = await readWithQuorum(endpoints, quorum, {
+    query: async (rpc) => (await contractRevision(rpc, query.contract)) >= listsRevision,
+    toKey: String,
+  });
+  const searches = hasLists ? [] : await searchEvents(endpoints, query, quorum);
   const added = searches.flatMap(({ hashes }) => hashes);
   const composeHashes = [...new Set([...query.composeHashes, ...added])];
   const facts = await readWithQuorum(endpoints, quorum, {
     query: (rpc) => readFromEndpoint(rpc, { ...query, composeHashes }),
     toKey: (result) => JSON.stringify(result),
   });
-  return { ...facts, hasAllComposeHashes: searches.every(({ isComplete }) => isComplete) };
+  const eventSources = searches.flatMap(({ name, isComplete }) => (isComplete ? name : []));
+  return {
+    ...facts,
+    hasAllComposeHashes: hasLists || eventSources.length > 0,
+    ...(eventSources.length > 0 && eventSources.length < quorum && { eventSources }),
+  };
 }
 
 /** @returns what the first `quorum` endpoints have found. They need not agree, because each hash is looked up afterwards. */
@@ -55,13 +68,14 @@ async function searchEvents(
   endpoints: readonly Endpoint[],
   { contract, newestBlock, oldestBlock }: ContractQuery,
   quorum: number,
-): Promise<readonly AddedComposeHashes[]> {
-  const searches: AddedComposeHashes[] = [];
+): Promise<readonly EndpointSearch[]> {
+  const searches: EndpointSearch[] = [];
   await readWithQuorum(endpoints, quorum, {
     async query(rpc) {
       // A search cannot tell an endpoint that is down from one that refuses every range.
       await rpc.call("eth_chainId", []);
-      searches.push(await findAddedComposeHashes(rpc, contract, newestBlock, oldestBlock));
+      const found = await findAddedComposeHashes(rpc, contract, newestBlock, oldestBlock);
+      searches.push({ ...found, name: rpc.name });
     },
     toKey: () => "searched",
   });
@@ -86,7 +100,8 @@ async function readFromEndpoint(
     guardian: await readGuardian(rpc, contract),
     allowsAnyDevice: lists.allowAnyDevice,
     osImageCount: Number(await readContract({ ...membership, functionName: "osImageCount" })),
-    knownOsImages: lists.osImages,
+    knownOsImages: lists.osImages.filter((hash) => osImages.includes(hash)),
+    otherOsImages: lists.osImages.filter((hash) => !osImages.includes(hash)),
     ...(await compareWithKms(rpc, kms, roots)),
     composeHashes: lists.composeHashes,
   };

@@ -1,5 +1,6 @@
 /** Decides which facts of an audit are weaknesses, and what removes each. docs/reference/verify.md has the same list. */
-import { findProductionImageName, productionImages } from "../../release/osImages.ts";
+import { findProductionImageName, findWeakImage } from "../../release/osImages.ts";
+import { oldEventsRemedy } from "../searchBackwards.ts";
 import type {
   ContractFacts,
   Controller,
@@ -23,6 +24,8 @@ export type Trusted = {
   readonly standbyKeys: readonly string[];
   /** These need no record of their release, and the contract may allow them before a member runs them. */
   readonly composeHashes: readonly string[];
+  /** An image that is known to be weak stays a weakness. */
+  readonly osImages?: readonly string[] | undefined;
 };
 
 export function findWarnings(
@@ -38,7 +41,7 @@ export function findWarnings(
     ...files.flatMap((file) => checkFile(file, trusted)),
     ...checkCaKeys(facts),
     ...checkPermissions(facts),
-    ...checkMemberImages(members),
+    ...checkMemberImages(members, trusted),
     ...checkSharedMachines(members),
     ...("unknown" in contract
       ? warnIf(true, "contract", {
@@ -147,15 +150,23 @@ function checkPermissions({ files, arePermissionsOn }: Facts): readonly Warning[
   });
 }
 
-const newestImage = productionImages.at(-1) ?? productionImages[0];
-
-function checkMemberImages(members: Members): readonly Warning[] {
-  return [...Map.groupBy(members, ({ osImageHash }) => osImageHash)].flatMap(([hash, group]) =>
-    warnIf(hash === null || findProductionImageName(hash) === null, "OS image", {
-      found: `the image of ${listNames(group)} (${hash ?? "not measured"}) is not a known production image, so it may let the host in`,
-      remedy: `move to ${newestImage.name}`,
-    }),
-  );
+function checkMemberImages(members: Members, { osImages = [] }: Trusted): readonly Warning[] {
+  const remedy = "move to dstack's newest production image, with `deploy --os-image`";
+  return [...Map.groupBy(members, ({ osImageHash }) => osImageHash)].flatMap(([hash, group]) => {
+    const image = `the image of ${listNames(group)} (${hash ?? "not measured"})`;
+    if (hash === null)
+      return warnIf(true, "OS image", { found: `${image} may let the host in`, remedy });
+    const weak = findWeakImage(hash);
+    if (weak !== null) {
+      const found = `${image} is ${weak.name}, which is ${weak.kind}, so it may let the host in`;
+      return warnIf(true, "OS image", { found, remedy });
+    }
+    return warnIf(findProductionImageName(hash) === null && !osImages.includes(hash), "OS image", {
+      found: `${image} is unknown to this release`,
+      remedy:
+        "if https://github.com/Dstack-TEE/dstack/releases lists it as a current production image, trust it with `verify --os-image`",
+    });
+  });
 }
 
 function checkSharedMachines(members: Members): readonly Warning[] {
@@ -170,15 +181,18 @@ function checkSharedMachines(members: Members): readonly Warning[] {
 function checkContract(contract: ContractFacts, members: Members): readonly Warning[] {
   const { owner, pendingOwner, osImageCount, knownOsImages, kms, kmsRoots } = contract;
   const otherImageCount = osImageCount - knownOsImages.length;
+  const otherImages =
+    contract.otherOsImages.length === 0 ? "" : `: ${contract.otherOsImages.join(", ")}`;
   return [
     ...warnIf(osImageCount === 0, "OS image", {
       found:
         "the contract pins no image, so a host may boot any that the KMS allows, even one with a root shell",
-      remedy: `deploy with --os-image ${newestImage.hash}, which is ${newestImage.name}`,
+      remedy: "deploy with --os-image, and the hash of the production image that the members run",
     }),
     ...warnIf(otherImageCount > 0, "OS image", {
-      found: `a host may boot ${otherImageCount} of the contract's images that no member runs, and that are not known production images`,
-      remedy: "the owner removes them with removeOsImageHash",
+      found: `a host may boot ${otherImageCount} of the contract's images that no member runs, and that are not known production images${otherImages}`,
+      remedy:
+        "the owner removes them with removeOsImageHash, or you check them and trust them with `verify --os-image`",
     }),
     ...warnIf(contract.allowsAnyDevice, "machines", {
       found:
@@ -217,8 +231,9 @@ function checkComposeHashes(contract: ContractFacts, members: Members): readonly
       }),
     ),
     ...warnIf(!contract.hasAllComposeHashes, "compose hash", {
-      found: "the contract may allow further hashes, because not all of its events could be read",
-      remedy: "use an RPC endpoint that returns the events of all blocks",
+      found:
+        "the contract may allow further hashes, because it is too old to list them, and not all of its events could be read",
+      remedy: oldEventsRemedy,
     }),
   ];
 }

@@ -1,5 +1,6 @@
 /** Puts the list of grants into words. */
 import type { Warning } from "../audit/facts.ts";
+import { oldEventsRemedy } from "../searchBackwards.ts";
 import type { Grant, PrivateGrants } from "./listPrivateGrants.ts";
 
 export function formatGrants(list: PrivateGrants): readonly string[] {
@@ -19,9 +20,17 @@ export function describeGrant({ composeHash, standing, contract, block }: Grant)
   return `compose hash ${composeHash}: ${state}, first seen at block ${block}`;
 }
 
-export function describeCoverage({ apps, isComplete, hasAllEvents, gaps }: PrivateGrants): string {
+export function describeCoverage({
+  apps,
+  isComplete,
+  hasAllEvents,
+  eventSources,
+  gaps,
+}: PrivateGrants): string {
   const subject = apps.length === 0 ? "none found; the list" : "the list";
-  if (isComplete && hasAllEvents) return `${subject} is complete, by the chain's events`;
+  const sources =
+    eventSources === undefined ? "" : `, which only ${eventSources.join(", ")} returned`;
+  if (isComplete && hasAllEvents) return `${subject} is complete, by the chain's events${sources}`;
   if (isComplete)
     return `${subject} has every grant that the members have honoured, by their record`;
   const reasons = hasAllEvents ? gaps : ["not all of the chain's events could be read", ...gaps];
@@ -31,6 +40,5 @@ export function describeCoverage({ apps, isComplete, hasAllEvents, gaps }: Priva
 /** A restore alone is not a warning, because nothing could ever remove it. */
 export function findGrantWarnings(list: PrivateGrants): readonly Warning[] {
   if (list.isComplete || list.hasAllEvents) return [];
-  const remedy = "use an RPC endpoint that returns the events of all blocks";
-  return [{ topic: "private grants", found: describeCoverage(list), remedy }];
+  return [{ topic: "private grants", found: describeCoverage(list), remedy: oldEventsRemedy }];
 }

@@ -2,7 +2,7 @@
  * Lists the present and past grants of the role `private`, for `verify` and `doctor`.
  *
  * The contract has the present grants. Past grants come from the chain's events and from the members' record, and the list
- * is complete if either of these is.
+ * is complete if either of these is. A cold start can roll the record back, unless the contract keeps a copy.
  */
 
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
@@ -12,14 +12,17 @@ import type { Unknown } from "../audit/facts.ts";
 import type { ClusterOnChain } from "../contract.ts";
 import { type FetchedRecord, fetchGrantRecord, type RecordSource } from "./fetchGrantRecord.ts";
 import { findGrantEvents, type GrantEvents } from "./grantEvents.ts";
+import { readPublishedGrants } from "./readPublishedGrants.ts";
 
 /** `verify --json` prints this type. */
 export type PrivateGrants = {
   readonly apps: readonly { readonly appId: string; readonly grants: readonly Grant[] }[];
   /** Whether every grant that could have read this cluster's private state is listed. */
   readonly isComplete: boolean;
-  /** Whether each endpoint has returned all events since the contract's creation. */
+  /** Whether an endpoint has returned all events since the contract's creation. */
   readonly hasAllEvents: boolean;
+  /** Set if only these endpoints have returned all events. */
+  readonly eventSources?: readonly string[];
   /** Why the list may be incomplete. */
   readonly gaps: readonly string[];
   /** The permits to drop data that the contract lists, used or not, as `drop:SCOPE:OWNER:NUMBER`. */
@@ -55,15 +58,24 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
   const { contract, block } = cluster;
   const fetched = await fetchGrantRecord(members, timeoutMs);
   const record = "unknown" in fetched ? null : fetched;
+  const copies = await Promise.all(
+    endpoints.map((rpc) => readPublishedGrants(rpc, contract).catch(() => noEvents)),
+  );
   const searches = await Promise.all(
     endpoints.map((rpc) =>
       findGrantEvents(rpc, contract, block.number, record?.upgrade?.block).catch(() => noEvents),
     ),
   );
-  const events = searches.flatMap(({ items }) => items.map((item) => ({ ...item, contract })));
-  const hasAllEvents = searches.every(({ isComplete }) => isComplete);
+  const events = [...searches, ...copies].flatMap(({ items }) =>
+    items.map((item) => ({ ...item, contract })),
+  );
+  const eventSources = endpoints.flatMap(({ name }, index) =>
+    searches[index]?.isComplete ? name : [],
+  );
+  const hasAllEvents = eventSources.length > 0;
+  const hasCopy = copies.every(({ isComplete }) => isComplete);
   const gaps = [
-    ...(hasAllEvents ? [] : findRecordGaps(fetched, cluster)),
+    ...(hasAllEvents ? [] : findRecordGaps(fetched, cluster, hasCopy)),
     ...(record?.isRestored
       ? ["private state came from a backup, and the earlier cluster may have had further grants"]
       : []),
@@ -73,12 +85,20 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
   const dropPermits = cluster.workloads
     .filter(({ user, role }) => user === permitHolder && /^drop:[a-z0-9:/-]+$/.test(role))
     .map(({ role }) => role);
-  return { apps, isComplete: gaps.length === 0, hasAllEvents, gaps, dropPermits };
+  return {
+    apps,
+    isComplete: gaps.length === 0,
+    hasAllEvents,
+    ...(hasAllEvents && eventSources.length < endpoints.length && { eventSources }),
+    gaps,
+    dropPermits,
+  };
 }
 
 function findRecordGaps(
   record: FetchedRecord | Unknown,
   { view }: GrantSources["cluster"],
+  hasCopy: boolean,
 ): readonly string[] {
   if ("unknown" in record) return [`the members' record cannot be read (${record.unknown})`];
   const { isKept, upgrade, mayBeAltered } = record;
@@ -87,6 +107,7 @@ function findRecordGaps(
     upgrade !== null && `the members' record began only with an upgrade, at block ${upgrade.block}`,
     mayBeAltered && "the members' record did not come over attested TLS",
     view.coldMandate > 0 &&
+      !hasCopy &&
       `the cold start in mandate ${view.coldMandate} may have rolled the members' record back`,
   ];
   return gaps.filter((gap) => gap !== false);

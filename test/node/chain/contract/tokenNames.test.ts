@@ -22,14 +22,19 @@ let anvil: Anvil;
 let contract: string;
 let newestBlock: bigint;
 
-/** Tokens 1 and 2 are about 200 blocks old. Token 3 is new, and has no name. */
+/** The contract has names only in its events. Tokens 1 and 2 are about 200 blocks old. Token 3 is new, and has no name. */
 beforeAll(async () => {
   anvil = await startAnvil();
   const [owner = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
   const mint = (name: string) =>
     transact(anvil, { from: owner, to: contract, data: encodeMint(owner, name) });
   await anvil.rpc("anvil_mine", [120]);
-  ({ contract } = await deployMembership(anvil, { kmsRoot: owner, appId: owner, genesisSize: 3 }));
+  ({ contract } = await deployMembership(anvil, {
+    kmsRoot: owner,
+    appId: owner,
+    genesisSize: 3,
+    release: "4838b3b4",
+  }));
   await mint("node1");
   await mint("zürich");
   await anvil.rpc("anvil_mine", [200]);
@@ -62,8 +67,8 @@ function createFinder(provider: Provider) {
 }
 
 const allNames = ["node1", "zürich", ""];
-/** The request for all blocks, and one for each size of range down to ten blocks. */
-const probes = 6;
+/** The request for all blocks, one for `tokenOf`, and one for each size of range down to ten blocks. */
+const probes = 7;
 
 test("all token names are fetched in one request from an RPC endpoint without limits", async () => {
   const { namesOf: findNames, requests } = createFinder({});

@@ -62,6 +62,7 @@ function createFacts({ contract, file, settings, lastMember, ...rest }: Changes)
       allowsAnyDevice: false,
       osImageCount: 1,
       knownOsImages: [osImageHash],
+      otherOsImages: [],
       kms: { address: "0x4b" },
       kmsRoots: [currentRoot],
       composeHashes: ["0xc1"],
@@ -172,4 +173,23 @@ test("a pinned CA key must be the one that the KMS contract names", () => {
   const check = (kmsCaKey: string) => findWarnings(createFacts({ contract, file: { kmsCaKey } }));
   expect(check("30aa")).toEqual([]);
   expect(check("30bb")).toMatchObject([{ topic: "KMS root" }]);
+});
+
+test("an unknown OS image is not called outdated, and can be trusted", () => {
+  const facts = createFacts({ lastMember: { osImageHash: "0x0b" } });
+  const warnings = findWarnings(facts);
+  expect(warnings).toMatchObject([{ found: expect.stringContaining("unknown to this release") }]);
+  expect(JSON.stringify(warnings)).not.toMatch(/outdated|move to|dstack-0/);
+  expect(findWarnings(facts, { standbyKeys: [], composeHashes: [], osImages: ["0x0b"] })).toEqual(
+    [],
+  );
+});
+
+test.for([
+  ["outdated", "0xec43cb8c5e04b6bb6c53b33b16076a01d83d01f7f4b703f2f78a0d947d6247e6"],
+  ["for development", "0xde9c74f0c85d0820ce075cb4a99f8e39f7b681be632907c5bf8bdc95ea72feb9"],
+] as const)("an OS image that is known to be %s cannot be trusted", ([kind, hash]) => {
+  const facts = createFacts({ lastMember: { osImageHash: hash } });
+  const trusted = { standbyKeys: [], composeHashes: [], osImages: [hash] };
+  expect(findWarnings(facts, trusted)).toMatchObject([{ found: expect.stringContaining(kind) }]);
 });

@@ -40,7 +40,12 @@ beforeAll(async () => {
   anvil = await startAnvil();
   rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const [owner = "0x"] = await anvil.rpc<readonly Address[]>("eth_accounts");
-  const settings = { kmsRoot: `0x${"11".repeat(20)}`, appId: "22".repeat(20), genesisSize: 3 };
+  const settings = {
+    kmsRoot: `0x${"11".repeat(20)}`,
+    appId: "22".repeat(20),
+    genesisSize: 3,
+    release: "0082f1d0",
+  } as const;
   const own = (await deployMembership(anvil, settings)).contract;
   const other = (await deployMembership(anvil, settings)).contract;
   for (const [contract, user, role] of [
@@ -64,6 +69,7 @@ beforeAll(async () => {
   // The blocks of the year that follows are empty.
   proxy.tamper((call, forward) =>
     gate(call, async () => {
+      if (call.method !== "eth_getLogs") return forward();
       const [{ fromBlock }] = call.params as [{ fromBlock: string }];
       return BigInt(fromBlock) > cluster.block.number
         ? '{"jsonrpc":"2.0","id":1,"result":[]}'
@@ -119,7 +125,18 @@ test("the record alone gives a complete list, after a bounded number of queries"
   const list = await listAfterYear({ grants });
   expect(list).toMatchObject({ apps: both, isComplete: true, hasAllEvents: false });
   expect(findGrantWarnings(list)).toEqual([]);
-  expect(proxy.calls.length - before).toBe(50);
+  expect(proxy.calls.length - before).toBe(51);
+});
+
+test("one endpoint with all events completes the list, and is named", async () => {
+  await anvil.rpc("anvil_mine", [600]);
+  const list = await listPrivateGrants({
+    endpoints: [createRpcEndpoint(proxy.url, 1, patienceMs), rpc],
+    cluster: { ...cluster, block: { number: BigInt(await anvil.rpc<string>("eth_blockNumber")) } },
+    members: [],
+    timeoutMs: patienceMs,
+  });
+  expect(list).toMatchObject({ apps: both, isComplete: true, eventSources: [rpc.name] });
 });
 
 test("the blocks before an upgrade are searched too", async () => {
