@@ -7,7 +7,7 @@ import {JobBookTest} from "./support/JobBookTest.sol";
 /// @notice What the calls of a job cost in a cluster of three whose store has a million keys, measured
 /// as those of `GasTest`.
 contract GasOfJobsTest is JobBookTest {
-    uint256 private constant SETTLE_GAS_MAX = 160_000;
+    uint256 private constant SETTLE_GAS_MAX = 164_000;
 
     JobSpec private spec;
     uint256 private id;

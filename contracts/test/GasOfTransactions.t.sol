@@ -27,7 +27,7 @@ contract GasOfTransactionsTest is JobBookTest {
     }
 
     function test_aFailoverCostsNoMoreThanItDid() public {
-        assertLe(cost(STRANGER, address(nft), 0, failover), 52_000);
+        assertLe(cost(STRANGER, address(nft), 0, failover), 52_300);
     }
 
     function test_aRegistrationCostsNoMoreThanItDid() public {

@@ -52,7 +52,9 @@ export async function deployMembership(
     deployment.release === undefined
       ? membershipCreation(configuration)
       : releasedCreation(deployment.release, configuration);
-  const { contractAddress } = await transact(anvil, { from: owner, data });
+  // An estimate at block 0 is too low, because the contract stores its block, and a zero is cheaper to store.
+  const gas = `0x${(12_000_000).toString(16)}`;
+  const { contractAddress } = await transact(anvil, { from: owner, data, gas });
   if (contractAddress === null) throw new Error("the contract was not created");
   const to = contractAddress;
 

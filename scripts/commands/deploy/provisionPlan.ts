@@ -176,8 +176,11 @@ async function readFormerEntries(
   const { contract, formerOsImages: osImages = [] } = deployment;
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };
   const allowed = await readAllowlists(rpc, contract, query);
+  const unneeded = allowed.composeHashes.filter((hash) => !neededHashes.includes(hash));
+  // A hash that was allowed in another way may be for the next release, so it alone starts no pruning.
+  const isUpgrade = unneeded.some((hash) => query.composeHashes.includes(hash));
   return {
-    formerHashes: allowed.composeHashes.filter((hash) => !neededHashes.includes(hash)),
+    formerHashes: isUpgrade ? unneeded : [],
     formerImages: allowed.osImages.filter((hash) => osImages.includes(hash)),
   };
 }

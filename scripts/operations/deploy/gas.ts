@@ -16,14 +16,14 @@ import type { FutureStep, Step } from "./planTypes.ts";
 
 /** Gas limits of whole transactions, before `adjustGas`. Tests compare them with the actual use. */
 export const gasLimits = {
-  creation: 10_200_000n,
+  creation: 11_000_000n,
   registerApp: 50_000n,
   setKmsRoot: 60_000n,
   addKmsRoot: 80_000n,
   removeKmsRoot: 100_000n,
   setAppEpochs: 80_000n,
   setGuardian: 60_000n,
-  listing: 75_000n,
+  listing: 100_000n,
   mint: 140_000n,
   assign: 55_000n,
   retire: 60_000n,
