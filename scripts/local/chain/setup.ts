@@ -175,7 +175,8 @@ async function deploy(
     genesisSize,
     maxMembers: membersMax,
   });
-  const nonce = await outbox.send("deploy the contract", { data });
+  // An estimate at block 0 is too low, because the contract stores its block, and a zero is cheaper to store.
+  const nonce = await outbox.send("deploy the contract", { data, gas: creationGas });
   return ContractAddress.fromCreate({ from: outbox.from, nonce: BigInt(nonce) });
 }
 
