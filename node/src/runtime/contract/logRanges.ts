@@ -41,6 +41,6 @@ export function createLogRanges(): LogRanges {
   };
 }
 
-function isTooLarge(error: unknown): boolean {
+export function isTooLarge(error: unknown): boolean {
   return error instanceof ClusterError && error.fault.code === "chain.tooLarge";
 }
