@@ -6,6 +6,7 @@ import { printLine } from "../lib/terminal.ts";
 import {
   findEpochProblem,
   listObstacles,
+  phalaEpochProblem,
   planRotation,
   type Rotation,
   type RotationAction,
@@ -64,7 +65,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   const document = { contract, ...rotation };
   if (action === undefined)
     return { exitCode: exitCodes.success, document, text: describeRotation(rotation) };
-  const problem = await confirmEpochs(parsed.opts<Options>(), rotation);
+  const options = parsed.opts<Options>();
+  const problem =
+    (action === "start" ? await findProviderProblem(options) : null) ??
+    (await confirmEpochs(options, rotation));
   const plan = problem === null ? planRotation(action, rotation) : { refusals: [problem] };
   if ("refusals" in plan) {
     const text = formatList("Nothing was sent:", plan.refusals);
@@ -73,6 +77,12 @@ export async function main(args: readonly string[]): Promise<Result> {
   printLine(warnings[action]);
   const step = { ...plan.call, by: owner, to: contract, value: 0n };
   return confirmAndSend(rpc, [step], sendOptions, document);
+}
+
+async function findProviderProblem({ dir, contract }: Options): Promise<string | null> {
+  const saved = contract === undefined ? null : await readDeployment(dir);
+  if (saved?.hosting?.provider !== "phala" || saved.contract !== contract) return null;
+  return `${phalaEpochProblem}: move to a new contract instead, as docs/move.md describes`;
 }
 
 /** @returns why the epochs are not confirmed; null if they are, or if this is the local cluster */

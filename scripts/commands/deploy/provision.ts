@@ -118,11 +118,15 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   const newNames = plan.newcomers;
   if (newNames.length > 0) printLine("\nCVMs");
   await updateNewcomers(plan);
-  for (const placement of placements)
-    await createCvm(rollout, hosting.members, placement, (members) => save({ members }));
   const newcomers = [];
-  for (const name of newNames)
-    newcomers.push({ name, ...(await awaitWallet(rollout, hosting.members, name)) });
+  // One at a time, so that a file that does not boot costs only one CVM.
+  for (const name of rollout.members) {
+    const placement = placements.find(({ member }) => member === name);
+    if (placement !== undefined)
+      await createCvm(rollout, hosting.members, placement, (members) => save({ members }));
+    if (newNames.includes(name))
+      newcomers.push({ name, ...(await awaitWallet(rollout, hosting.members, name)) });
+  }
 
   if (newcomers.length > 0) {
     printLine("\nAdmission");

@@ -5,6 +5,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { phalaEpochProblem, readEpochs } from "../../operations/deploy/appKeyRotation.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
 import {
@@ -145,6 +146,9 @@ export async function planProvision(
     ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
   });
   mismatches.add([...chain.refusals, ...chain.problems]);
+  const outdated = (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated);
+  if (placements.length + outdated.length > 0)
+    await attempt(() => requireEnvironmentKey(rpc, draft));
   const owner = deployment.creation?.owner ?? chain.signer?.address ?? contract;
   return {
     options: { ...options, priceMax: chain.price, fund: chain.desiredState.funds },
@@ -157,7 +161,7 @@ export async function planProvision(
     placements,
     cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
     existing,
-    outdated: (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated),
+    outdated,
     retired,
     imageChanges: await planImageChanges(rpc, draft, existing, mismatches),
     formerHashes,
@@ -166,6 +170,15 @@ export async function planProvision(
 }
 
 type Draft = Awaited<ReturnType<typeof draftPlan>>;
+
+async function requireEnvironmentKey(
+  rpc: Endpoint,
+  { draftOptions, deployment, isDeployed }: Draft,
+): Promise<void> {
+  if (draftOptions.phala !== true || !isDeployed) return;
+  if ((await readEpochs(rpc, deployment.contract)).current === 0) return;
+  throw new Error(`${phalaEpochProblem}: run \`rotate-app-key cancel\`, or move to a new contract`);
+}
 
 async function readFormerEntries(
   rpc: Endpoint,

@@ -1,4 +1,4 @@
-/** How the simulated Phala Cloud creates and changes CVMs. Most changes take two requests: one prepares, one commits. */
+/** How the simulated Phala Cloud creates and changes CVMs. A new CVM takes two requests: one prepares, one commits. */
 import { randomUUID } from "node:crypto";
 import { developmentCaKey } from "../../contracts/kms.ts";
 import type { CvmSettings, Cvms, SimulatedCvm } from "./cvms.ts";
@@ -9,7 +9,7 @@ import {
   type PhalaConditions,
 } from "./phalaCatalog.ts";
 import { addRootScript, hashFile, writeNewFile, writeUpdatedFile } from "./phalaMeasuredFile.ts";
-import { Refusal, requestSchemas } from "./phalaRequests.ts";
+import { fileSchema, Refusal, requestSchemas } from "./phalaRequests.ts";
 
 type Resource = {
   readonly vcpu: number;
@@ -25,8 +25,6 @@ export type Cloud = {
   readonly conditions: PhalaConditions;
   /** The prepared CVMs, by their tokens. */
   readonly orders: Map<string, Order>;
-  /** The prepared file of each CVM. */
-  readonly updates: Map<SimulatedCvm, string>;
   readonly resources: Map<SimulatedCvm, Resource | undefined>;
 };
 
@@ -96,10 +94,12 @@ export function prepareInstance(cloud: Cloud, appId: string, body: unknown): nev
     os_image,
     ...request
   } = requestSchemas.prepareInstance.parse(body);
-  const source = cloud.cvms.all.find(
+  const sources = cloud.cvms.all.filter(
     (cvm) => cvm.appId === appId && hashFile(cvm.appCompose) === compose_hash,
   );
+  const source = sources.find((cvm) => !isBusy(cvm)) ?? sources[0];
   if (source === undefined) throw new Refusal(404, "ERR-03-008", "The app has no such revision");
+  requireSettled(source);
   const token = randomUUID();
   const { name = `${source.name}-rep-${token.slice(0, 5)}`, encrypted_env = source.encryptedEnv } =
     request;
@@ -125,7 +125,6 @@ export function commitInstance(cloud: Cloud, appId: string, body: unknown): Prom
 export function prepareUpdate(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
   const { update_env_vars: _, ...fields } = requestSchemas.prepareUpdate.parse(body);
   const file = offerFile(cloud, writeUpdatedFile(fields, cvm.appCompose));
-  cloud.updates.set(cvm, file);
   return {
     app_id: cvm.appId,
     compose_hash: hashFile(file),
@@ -133,19 +132,34 @@ export function prepareUpdate(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
   };
 }
 
-export function commitUpdate(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
+export function patchCvm(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
   const {
-    compose_hash,
-    encrypted_env = "",
-    update_env_vars,
-  } = requestSchemas.commitUpdate.parse(body);
-  const appCompose = cloud.updates.get(cvm);
-  if (appCompose === undefined || hashFile(appCompose) !== compose_hash)
-    throw new Refusal(466, "ERR-01-006", "No such compose hash was prepared");
+    image,
+    encrypted_env = cvm.encryptedEnv,
+    compose,
+    ...fields
+  } = requestSchemas.patchCvm.parse(body);
+  const changes = { ...fields, ...compose };
+  const merged = mergePatch({ pre_launch_script: "", ...JSON.parse(cvm.appCompose) }, changes);
   return applyChange(cvm, {
-    appCompose,
-    encryptedEnv: update_env_vars ? encrypted_env : cvm.encryptedEnv,
+    appCompose:
+      Object.keys(changes).length === 0
+        ? cvm.appCompose
+        : writeUpdatedFile(fileSchema.parse(merged), cvm.appCompose),
+    image: image === undefined ? cvm.image : requireImage(cloud, image),
+    encryptedEnv: encrypted_env,
   });
+}
+
+/** @see RFC 7396 */
+function mergePatch(target: unknown, patch: unknown): unknown {
+  if (typeof patch !== "object" || patch === null || Array.isArray(patch)) return patch;
+  const merged = new Map(Object.entries(Object(target)));
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null) merged.delete(name);
+    else merged.set(name, mergePatch(merged.get(name), value));
+  }
+  return Object.fromEntries(merged);
 }
 
 /** A running CVM restarts, and a stopped one stays stopped. */
@@ -167,7 +181,7 @@ export function requireSettled(cvm: SimulatedCvm): void {
   if (isBusy(cvm)) throw new Refusal(409, null, "Another operation is in progress");
 }
 
-export function requireImage({ catalog }: Cloud, name: string, code = "ERR-02-010") {
+function requireImage({ catalog }: Cloud, name: string, code = "ERR-02-010") {
   const image = catalog.listImages().find((one) => one.name === name);
   if (image === undefined)
     throw new Refusal(400, code, `The node does not offer the image ${name}`);

@@ -30,7 +30,7 @@ export function toErrorResponse(error: Error, requestId: string): Response {
   const { status, code, message, values } = error;
   if (code === null) return respond(status, { detail: message });
   const details = Object.entries(values).map(([field, value]) => ({ field, value, message: null }));
-  return respond(status, {
+  const response = respond(status, {
     error_code: code,
     message,
     details,
@@ -38,6 +38,8 @@ export function toErrorResponse(error: Error, requestId: string): Response {
     links: [],
     request_id: requestId,
   });
+  if (code === "ERR-12-008") response.headers.set("retry-after", "1");
+  return response;
 }
 
 export const apiVersions = ["2026-01-21", "2026-05-22", "2026-06-23", "2026-11-11"];
@@ -119,14 +121,19 @@ export const requestSchemas = {
     transaction_hash: z.string(),
   }),
   prepareUpdate: fileSchema.extend({ update_env_vars: z.boolean().optional() }),
-  commitUpdate: z.strictObject({
-    compose_hash: hash,
-    encrypted_env: hex.optional(),
-    env_keys: z.array(z.string()).optional(),
-    update_env_vars: z.boolean().optional(),
-  }),
+  patchCvm: z
+    .strictObject({
+      docker_compose_file: z.string(),
+      allowed_envs: z.array(z.string()),
+      public_logs: z.boolean(),
+      public_sysinfo: z.boolean(),
+      public_tcbinfo: z.boolean(),
+      compose: z.partialRecord(z.enum(["port_policy", "requirements", "secure_time"]), z.unknown()),
+      encrypted_env: hex,
+      image: z.string(),
+    })
+    .partial(),
   updateEnvironment: z.strictObject({ encrypted_env: hex }),
-  changeImage: z.strictObject({ image: z.string() }),
   listStatuses: z.strictObject({ vm_uuids: z.array(z.string()) }),
   listCvms: z.strictObject({
     page: z.coerce.number().int().min(1).default(1),

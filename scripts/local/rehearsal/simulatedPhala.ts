@@ -18,12 +18,11 @@ import {
   type Cloud,
   commitCvm,
   commitInstance,
-  commitUpdate,
   isBusy,
+  patchCvm,
   prepareCvm,
   prepareInstance,
   prepareUpdate,
-  requireImage,
   requireSettled,
 } from "./phalaChanges.ts";
 import { hashFile } from "./phalaMeasuredFile.ts";
@@ -48,7 +47,6 @@ export function createSimulatedPhala(options: SimulatedPhalaOptions): Hono {
     ...options,
     catalog: createPhalaCatalog(options),
     orders: new Map(),
-    updates: new Map(),
     resources: new Map(),
     logSignature: randomUUID(),
   };
@@ -93,7 +91,7 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
       const firstMs = firstRequestsMs.get(appId) ?? performance.now();
       firstRequestsMs.set(appId, firstMs);
       if (performance.now() - firstMs < conditions.kmsLagMs)
-        throw new Refusal(400, null, "App not registered");
+        throw new Refusal(409, "ERR-12-008", "The registration is not final yet");
       const rootEpoch =
         (await cvms.readRootEpoch()) + Number(dishonesty.has("own-environment-key"));
       const { public_key, signature } = signEnvironmentKey(appId, rootEpoch);
@@ -164,22 +162,14 @@ function createChangeRoutes(service: Service): Hono {
       context.json(prepareUpdate(service, findCvm(service, context), await context.req.json())),
     )
     .patch(
-      "/cvms/:id/compose_file",
-      accept((cvm, body) => commitUpdate(service, cvm, body)),
+      "/cvms/:id",
+      accept((cvm, body) => patchCvm(service, cvm, body)),
     )
     .patch(
       "/cvms/:id/envs",
       accept((cvm, body) =>
         applyChange(cvm, {
           encryptedEnv: requestSchemas.updateEnvironment.parse(body).encrypted_env,
-        }),
-      ),
-    )
-    .patch(
-      "/cvms/:id",
-      accept((cvm, body) =>
-        applyChange(cvm, {
-          image: requireImage(service, requestSchemas.changeImage.parse(body).image),
         }),
       ),
     )

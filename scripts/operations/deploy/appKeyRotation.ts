@@ -57,7 +57,10 @@ export async function readRotation(rpc: Endpoint, contract: Address): Promise<Ro
   return { ...epochs, members: await Promise.all(memberEpochs) };
 }
 
-async function readEpochs(rpc: Endpoint, contract: Address): Promise<AppEpochs> {
+export const phalaEpochProblem =
+  "Phala Cloud's API has no key for the environment of an app epoch above 0, so no member could be created or updated";
+
+export async function readEpochs(rpc: Endpoint, contract: Address): Promise<AppEpochs> {
   return (await readAppEpochs(createViewCalls(rpc, contract), "latest")) ?? onlyEpochZero;
 }
 

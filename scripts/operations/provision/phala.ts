@@ -2,6 +2,7 @@
  * Runs the CVMs on Phala Cloud. Its API creates only one CVM for an app id, and returns that one if it is asked again.
  * So the other members are further instances of that app. docs/reference/phala.md lists the requests and their sources.
  */
+import { isDeepStrictEqual } from "node:util";
 import { encryptEnvVars } from "@phala/dstack-sdk/encrypt-env-vars";
 import { verifyEnvEncryptPublicKeyLegacy } from "@phala/dstack-sdk/verify-env-encrypt-public-key";
 import * as Hex from "ox/Hex";
@@ -36,8 +37,10 @@ export type PhalaOptions = Pick<Deployment, "chainId" | "kms" | "values"> & {
   readonly fetch?: typeof fetch;
 };
 
+type Fields = Readonly<Record<string, unknown>>;
 type Context = PhalaOptions & CvmReader & { readonly kmsType: string };
 
+const kmsLagMsMax = 45 * 60_000;
 const kmsTypes: Readonly<Record<number, string>> = { 1: "ethereum", 8453: "base" };
 
 /** @throws UsageError */
@@ -82,9 +85,7 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
 }
 
 /** Without the empty script, Phala Cloud would add its own, which runs as root. */
-function buildComposeFile({
-  appCompose,
-}: Pick<App, "appCompose">): Readonly<Record<string, unknown>> {
+function buildComposeFile({ appCompose }: Pick<App, "appCompose">): Fields {
   return { pre_launch_script: "", ...parseAppCompose(Buffer.from(appCompose)) };
 }
 
@@ -171,6 +172,13 @@ async function create(
   if (cvms.some((cvm) => cvm.name === name)) return;
   const source = cvms.find((cvm) => cvm.composeHash === app.composeHash) ?? chooseSource(cvms);
   if (source === undefined) return await createFirst(context, app, placement);
+  await waitUntilSolved(member, async () => {
+    const isSettled = (cvm: Cvm) =>
+      cvm.composeHash === source.composeHash && cvm.state !== "changing";
+    return (await listCvms(context, app.contract)).some(isSettled)
+      ? null
+      : "the CVM that it is copied from is still changing";
+  });
   if (source.composeHash !== app.composeHash) await requireUpdate(context, app, member, source);
 
   const compose_hash = source.composeHash.slice(2);
@@ -230,7 +238,7 @@ async function prepareUpdate(
       action: `prepare an update of the CVM ${id}`,
       method: "POST",
       path: `${buildCvmPath(id)}/compose_file/provision`,
-      body: { ...buildComposeFile(app), update_env_vars: true },
+      body: buildComposeFile(app),
     },
     z.object({ compose_hash: hexSchema(32) }),
   );
@@ -245,26 +253,42 @@ async function requireUpdate(context: Context, app: App, member: string, cvm: Cv
   );
 }
 
+/** The service applies a patch only if the contract allows the resulting file. */
 async function update(
   context: Context,
   ...[app, member, cvm, beforeRestart]: Parameters<Provider["update"]>
 ): Promise<void> {
   const encrypted_env = await encryptEnvironment(context, app, member);
-  const patch = async (part: string, body: object) => {
+  const patch = async (path: string, changes: object) => {
     await beforeRestart();
-    const path = `${buildCvmPath(cvm.id)}/${part}`;
+    const body = { ...changes, encrypted_env };
     await context.api.change({ action: `update ${member}`, method: "PATCH", path, body });
   };
-  if (cvm.composeHash === app.composeHash) return await patch("envs", { encrypted_env });
+  const path = buildCvmPath(cvm.id);
+  if (cvm.composeHash === app.composeHash) return await patch(`${path}/envs`, {});
   await requireUpdate(context, app, member, cvm);
-  // Other names, or another order, could change the file's hash.
-  const { allowed_envs: env_keys } = buildComposeFile(app);
-  await patch("compose_file", {
-    compose_hash: app.composeHash.slice(2),
-    encrypted_env,
-    env_keys,
-    update_env_vars: true,
-  });
+  await patch(path, buildPatch(await fetchFile(context.api, cvm), buildComposeFile(app)));
+}
+
+/** Only the changed fields are sent, because the service may reorder `allowed_envs`. null removes a field. */
+function buildPatch(current: Fields, next: Fields): object {
+  const pickChanged = (...names: readonly string[]) =>
+    Object.fromEntries(
+      names
+        .filter((name) => !isDeepStrictEqual(current[name], next[name]))
+        .map((name) => [name, next[name] ?? null]),
+    );
+  const compose = pickChanged("port_policy", "requirements", "secure_time");
+  return {
+    ...pickChanged(
+      "docker_compose_file",
+      "allowed_envs",
+      "public_logs",
+      "public_sysinfo",
+      "public_tcbinfo",
+    ),
+    ...(Object.keys(compose).length === 0 ? {} : { compose }),
+  };
 }
 
 /** The environment holds API keys, so it is encrypted only to a key that the KMS's root has signed. */
@@ -295,22 +319,28 @@ async function encryptEnvironment(
 
 const signedKeySchema = z.object({ public_key: hexSchema(32), signature: hexSchema(65) });
 
-/** The KMS has its own view of the chain. Until it sees the app, the status is 400, 404 or that of an outage. */
+/** The KMS has its own view of the chain. Until it sees the app, the error is transient, or has no code. */
 async function awaitEnvironmentKey({ api }: Context, { contract }: App, kmsId: string) {
   const path = `/kms/${encodeURIComponent(kmsId)}/pubkey/${contract.slice(2)}`;
   let signedKey: z.infer<typeof signedKeySchema> | undefined;
-  await waitUntilSolved("Phala Cloud's KMS", async () => {
-    try {
-      signedKey = await api.query(
-        { action: "fetch the key for the environment", path },
-        signedKeySchema,
-      );
-      return null;
-    } catch (error) {
-      if (!(error instanceof PhalaError)) throw error;
-      if (error.status === 400 || error.status === 404 || isTransient(error)) return error.message;
-      throw new HopelessError(error.message, { cause: error });
-    }
-  });
+  await waitUntilSolved(
+    "Phala Cloud's KMS",
+    async () => {
+      try {
+        signedKey = await api.query(
+          { action: "fetch the key for the environment", path },
+          signedKeySchema,
+        );
+        return null;
+      } catch (error) {
+        if (!(error instanceof PhalaError)) throw error;
+        const isUnknownApp =
+          error.code === undefined && (error.status === 400 || error.status === 404);
+        if (isUnknownApp || isTransient(error)) return error.message;
+        throw new HopelessError(error.message, { cause: error });
+      }
+    },
+    kmsLagMsMax,
+  );
   return signedKey as NonNullable<typeof signedKey>;
 }

@@ -151,9 +151,9 @@ function readSettings(environment: NodeJS.ProcessEnv) {
   );
 }
 
-/** Status 409 without a code means that another operation is under way. */
+/** Status 409 without a code means that another operation is under way, and ERR-12-008 that the app is not final yet. */
 export function isTransient({ status, code }: Pick<Failure, "status" | "code">): boolean {
-  if (status === null || status >= 500) return true;
+  if (status === null || status >= 500 || code === "ERR-12-008") return true;
   return status === 408 || status === 429 || (status === 409 && code === undefined);
 }
 

@@ -9,7 +9,7 @@ export class HopelessError extends Error {
 }
 
 /** A first boot downloads the node's image. */
-const timeoutMs = 20 * 60_000;
+const defaultTimeoutMs = 20 * 60_000;
 const pollMs = { first: 250, max: 5_000 };
 const reportEveryMs = 15_000;
 
@@ -21,6 +21,7 @@ const reportEveryMs = 15_000;
 export async function waitUntilSolved(
   subject: string,
   findProblem: () => Promise<string | null>,
+  timeoutMs = defaultTimeoutMs,
 ): Promise<void> {
   const startMs = performance.now();
   let reportedMs = startMs;

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { productionImages } from "../../../scripts/operations/release/osImages.ts";
+import { tryCli } from "../../support/commandLine.ts";
 import { createOperator } from "./operator.ts";
 
 test("one command deploys three verified members, and a second run does nothing", async () => {
@@ -73,7 +74,7 @@ test.each([
 ] as const)("the CVM of a provider that $kind gets no keys", async ({ kind, message }) => {
   const { deploy, dishonesty, cvms } = await createOperator();
   dishonesty.add(kind);
-  const { code, stderr } = await deploy("--members", "1");
+  const { code, stderr } = await deploy();
   expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining(message) });
   expect(cvms.all).toMatchObject([
     { instanceId: null, bootError: expect.stringContaining("no keys") },
@@ -98,3 +99,17 @@ test("the account's limit is checked first, a lagging KMS is waited for, and a m
   expect(JSON.parse(grown.stdout).release).toBe("1.1.0+core");
   expect(await Promise.all(cvms.all.map(readGreeting))).toEqual(["hello", "hello", "hello"]);
 }, 600_000);
+
+test("an app epoch above 0 is refused by rotate-app-key, and by a plan that sends an environment", async () => {
+  const { deploy, dir, rpc, operator, environment } = await createOperator();
+  const { contract } = JSON.parse((await deploy("--members", "1", "--json")).stdout);
+  const args = ["--contract", contract, "--rpc", rpc, "--unlocked", operator, "--yes"];
+  const start = (folder: string) =>
+    tryCli(["rotate-app-key", "start", "--epoch", "0", "--dir", folder, ...args], environment);
+  expect(await start(dir)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("app epoch above 0"),
+  });
+  expect(await start(join(dir, "other"))).toMatchObject({ code: 0 });
+  expect((await deploy("--dry-run", "SNAPSHOT_EVERY=30000")).stderr).toContain("app epoch above 0");
+});

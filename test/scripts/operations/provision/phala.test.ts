@@ -204,6 +204,8 @@ test("a member with a new file begins with the old one, and only if it can be up
   await provider.update(next, "node2", await find(2), nothing);
   expect(await provider.fetchFile(await find(2))).toEqual(JSON.parse(next.appCompose));
   expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual([1, 2]);
+  await provider.update(makeApp(), "node2", await find(2), nothing);
+  expect(cvms.all[1]?.appCompose).toBe(makeApp().appCompose);
 });
 
 test("a CVM with the name and the file of 0.4.0 can be started, joined and upgraded", async () => {
@@ -277,7 +279,7 @@ test("a lagging KMS, an outage and a rate limit are waited for", async () => {
   intercept(async ({ body }, forward) => {
     const status = ("token" in body ? commitFailures : queryFailures).shift();
     const response = status === undefined ? await forward() : new Response("", { status });
-    if (response.status === 400) conditions.kmsLagMs = 0;
+    if (response.status === 409) conditions.kmsLagMs = 0;
     return response;
   });
   await create(1);
@@ -331,4 +333,28 @@ test("a response that lacks a needed field names it", async () => {
   const { provider, intercept } = await createCloud();
   intercept(async () => Response.json({ items: [{ name: "other" }], pages: 1, cursor: null }));
   await expect(provider.listCvms(contract)).rejects.toThrow(/\/cvms\/paginated.*items\.0\.status/);
+});
+
+test.each([
+  [404, "ERR-12-009"],
+  [409, "ERR-12-005"],
+])("a key that is refused with %i %s is not waited for", async (status, code) => {
+  const { create, intercept } = await createCloud();
+  intercept(async ({ path }, forward) =>
+    path.includes("/pubkey/") ? Response.json({ error_code: code }, { status }) : forward(),
+  );
+  await expect(create(1)).rejects.toThrow(code);
+});
+
+test("a further member waits until the first CVM has settled", async () => {
+  const { create, intercept, cvms } = await createCloud();
+  await create(1);
+  const statuses = ["starting", "starting"];
+  intercept(({ path }, forward) => {
+    if (path === "/cvms/paginated")
+      Object.assign(cvms.all[0] ?? {}, { status: statuses.shift() ?? "running" });
+    return forward();
+  });
+  await create(2);
+  expect(cvms.all).toHaveLength(2);
 });
