@@ -45,7 +45,7 @@ const nodeGas = {
   /** Sent after a restart. */
   announceBoot: 35_000n,
   submitNoConfidence: 60_000n,
-  anchor: 80_000n,
+  anchor: 86_000n,
 } as const;
 
 /** Their calldata with up to seven members, rounded up. */
