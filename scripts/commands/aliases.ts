@@ -5,6 +5,7 @@
 
 import { Command } from "commander";
 import { type Result, UsageError } from "../lib/command.ts";
+import type { DeployOptions } from "../operations/deploy/options.ts";
 import { addSpecOptions } from "../operations/deployments/specOptions.ts";
 import { command as deployCommand, parseDeployOptions } from "./deploy/cli.ts";
 import { requireNoProviderOptions } from "./deploy/providerOptions.ts";
@@ -39,6 +40,12 @@ export async function main(args: readonly string[]): Promise<Result> {
   // This parse prints the help, which lists both forms.
   command().parse(args, { from: "user" });
   const options = parseDeployOptions(args);
+  if (options.replay !== undefined && !(options.phala === true && options.rehearse))
+    throw new UsageError("--replay: expected --phala and --rehearse as well");
+  return (await import("./deploy/failureReport.ts")).withFailureReport(options, deployCluster);
+}
+
+async function deployCluster(options: DeployOptions): Promise<Result> {
   if (options.phala === true || options.vmm !== undefined) {
     const { provision } = await import("./deploy/provision.ts");
     if (options.rehearse)

@@ -33,6 +33,8 @@ export type Result = {
   readonly document: object;
   /** The output without `--json`; absent if everything was already printed. */
   readonly text?: string;
+  /** Printed last, to standard error. */
+  readonly note?: string;
   /** Work that continues after the output, such as a cluster in the foreground. */
   readonly ongoingWork?: Promise<unknown>;
 };
@@ -160,10 +162,11 @@ export async function runAndReport(
   );
   reserveStdout(isJson);
   hideSecrets(args);
-  const { exitCode, document, text, ongoingWork } = await catchToResult(work);
+  const { exitCode, document, text, note, ongoingWork } = await catchToResult(work);
   if (isJson) printJson(document);
   else if (text !== undefined) printLine(text);
   if ("error" in document) printError(`error: ${document.error}`);
+  if (note !== undefined) printError(note);
   try {
     await ongoingWork;
     return exitCode;

@@ -2,6 +2,7 @@
  * An RPC endpoint that retries rate-limited calls. A command has only one endpoint, so it waits until the rate limit
  * passes, whereas a node tries another endpoint.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
 import {
   classifyError,
@@ -11,6 +12,7 @@ import {
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
 import { withReadYourWrites } from "./readYourWrites.ts";
 import { withReportedBlockRetries } from "./reportedBlocks.ts";
+import { observeEndpoint } from "./runObserver.ts";
 
 const retryDelayMs = { initial: 200, max: 2_000 } as const;
 /** Limits the retries of a call that is always refused while other calls succeed. */
@@ -27,7 +29,8 @@ export function createRetryingEndpoint(url: string, timeoutMs: number): Endpoint
 }
 
 /** Retries rate-limited calls. It gives up once no call at all has succeeded for `retryWindowMs`. */
-export function withRateLimitRetries(rpc: Endpoint, retryWindowMs: number): Endpoint {
+export function withRateLimitRetries(endpoint: Endpoint, retryWindowMs: number): Endpoint {
+  const rpc = observeEndpoint(endpoint);
   let lastSuccessMs = 0;
   const call: Endpoint["call"] = async (method, ...rest) => {
     const startMs = performance.now();

@@ -36,6 +36,11 @@ export function createRedactor(
     replacements.reduce((rest, [secret, shown]) => rest.replaceAll(secret, () => shown), text);
 }
 
+/** The secrets in the value of a variable or an option, both as they were given and decoded. */
+export function listSecretValues(name: string, text: string): readonly string[] {
+  return findSecrets(name, text).flatMap(({ value }) => [value, querystring.unescape(value)]);
+}
+
 /** @param name of the variable, or the argument before this value */
 function findSecrets(name: string, text: string): readonly Secret[] {
   const find = (pattern: RegExp) =>

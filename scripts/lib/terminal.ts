@@ -2,9 +2,11 @@
  * All human-readable output goes through this file. Much of it comes from nodes, endpoints and files, which must not be
  * able to send control characters to the terminal. Errors may repeat a password or an API key, which is removed here.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { printableLines } from "../../node/src/runtime/lib/printable.ts";
 import { createRedactor } from "./redact.ts";
+import { observeOutput } from "./runObserver.ts";
 
 /** The reader has closed the pipe or the socket, as `head` does. */
 const closedCodes = ["EPIPE", "ECONNRESET"];
@@ -42,6 +44,7 @@ export function humanStream(): NodeJS.WriteStream {
 
 /** @param text the text to print, without a trailing newline */
 export function printLine(text: string): void {
+  observeOutput(text);
   // Tabs only move the cursor to the right, so they hide nothing.
   humanStream().write(`${redact(text).split("\t").map(printableLines).join("\t")}\n`);
 }
@@ -62,6 +65,7 @@ export function printJson(document: object): void {
 
 /** Prints errors, and progress that is never part of the result. */
 export function printError(text: string): void {
+  observeOutput(text);
   process.stderr.write(`${printableLines(redact(text))}\n`);
 }
 

@@ -96,7 +96,9 @@ test("deploying a release starts three members that serve requests and pass veri
   expect(await kms.refusalOf({ contract, composeHash: "00".repeat(32) })).toMatch(/Compose hash/);
 
   const early = await deploy("--member", `node1=${"1d".repeat(20)}`);
-  expect(early.stderr).toMatch(/^error: node1: \S+ does not give its URL: ENDPOINT: not set\n$/);
+  expect(early.stderr).toMatch(
+    /^error: node1: \S+ does not give its URL: ENDPOINT: not set\nA report .*\n$/,
+  );
   expect(early.code).toBe(1);
   expect(await readFile(join(deployment, "deployment.json"), "utf8")).toContain("1d1d1d");
 

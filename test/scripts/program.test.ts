@@ -104,7 +104,15 @@ test("bash completes commands, options and choices", () => {
 test("a command ends when the program that launched it is killed", async () => {
   const silent = createServer((socket) => socket.resume());
   const rpc = `http://127.0.0.1:${await listenLocally(silent)}`;
-  const args = ["scripts/dstack-cluster.js", "deploy", "--dry-run", "--rpc", rpc];
+  const args = [
+    "scripts/dstack-cluster.js",
+    "deploy",
+    "--dry-run",
+    "--rpc",
+    rpc,
+    "--dir",
+    temporaryFolder(),
+  ];
   // Only another Node.js than the project's starts the command as a child.
   const otherNode = join(temporaryFolder(), "node");
   copyFileSync(process.execPath, otherNode);
@@ -112,7 +120,7 @@ test("a command ends when the program that launched it is killed", async () => {
   await once(silent, "connection");
   launcher.kill("SIGKILL");
   // The command shares this pipe. Left alone, it would complain that the endpoint does not answer.
-  expect(await textOf(launcher.stderr)).toBe("");
+  expect(await textOf(launcher.stderr)).toMatch(/^\nStopped.*\nA report .*\n$/);
 });
 
 test("npm scripts and npx ask for `npm ci` if it has not been run", () => {

@@ -28,6 +28,10 @@ export function withProviderOptions(deploy: Command): Command {
       "with --phala or --vmm: clear these variables of the members' files",
       listOf(parseClearable),
     )
+    .option(
+      "--replay <file>",
+      "with --rehearse and --phala: answer with the replies in a report.json",
+    )
     .option("--keep", "with --rehearse and --phala or --vmm: keep it all running until Ctrl-C");
 }
 

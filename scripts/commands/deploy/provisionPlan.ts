@@ -12,6 +12,7 @@ import {
   type Address,
   type Bytes32,
   type Deployment,
+  fileNames,
   type Hosting,
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
@@ -34,11 +35,10 @@ import {
   describeRetired,
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
-import { openPhala } from "../../operations/provision/phala.ts";
+import { openProvider } from "../../operations/provision/openProvider.ts";
 import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
 import type { Image, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
-import { openVmm } from "../../operations/provision/vmm.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { Mismatches } from "./mismatches.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
@@ -232,11 +232,10 @@ async function draftPlan(
   const { draftOptions, secrets } = await addDefaults(rpc, given, previous, chainId);
   const draft = chooseDeployment(previous, draftOptions, chainId);
   const members = Object.keys(draft.members);
-  const { vmm: urls } = given;
-  const provider =
-    urls === undefined
-      ? await openPhala({ ...draft, dir, environment })
-      : openVmm({ ...draft, urls, dir, environment });
+  // The hash of a random password gives nothing away.
+  const { ROOT_PASSWORD = "" } = draft.values;
+  if (fileNames.rootPassword in secrets) given.recorder?.secrets.allowHash(ROOT_PASSWORD);
+  const provider = await openProvider(draft, given, environment);
   const listed = await attempt(() => provider.listMachines());
   const machines = listed ?? [];
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);

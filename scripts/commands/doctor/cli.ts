@@ -43,6 +43,7 @@ export function command(): Command {
       "the file that lists the releases (default: releases.json in --dir, or else in compose/)",
       existingRecord,
     )
+    .option("--report", "also write report.json into --dir, without secrets, for a bug report")
     .option("--wait", "first wait until changes on the chain are final, about 20 minutes", false)
     .option(
       "--timeout <seconds>",

@@ -1,4 +1,5 @@
 /** `deploy --rehearse` with `--phala` or `--vmm`: the real command, against a simulated provider. */
+
 import assert from "node:assert";
 import { once } from "node:events";
 import { cp, rm } from "node:fs/promises";
@@ -16,6 +17,7 @@ import {
   type SimulatedProviders,
   startSimulatedProviders,
 } from "../../local/rehearsal/providers.ts";
+import { openReplay, type Replay } from "../../local/rehearsal/replay.ts";
 import { checkValues } from "../../operations/deploy/chooseDeployment.ts";
 import { readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
@@ -26,6 +28,7 @@ import {
   toPackageVersion,
   writeReleases,
 } from "../../operations/release/records.ts";
+import { collectState } from "../../operations/report/collectState.ts";
 import { formatProvider } from "./adaptCommand.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
 import { closeWorkspace, createWorkspace } from "./workspace.ts";
@@ -50,12 +53,21 @@ export async function rehearseProvider(
       `a rehearsal with a provider has its own chain, owner and machines: leave out ${conflict}`,
     );
   checkValues({ ...placeholderValues, ...options.values });
+  const { recorder } = options;
+  // The report may be in the folder that is emptied next.
+  const replay = options.replay === undefined ? null : openReplay(options.replay);
   const dir = join(options.dir, "rehearsal");
   await requireUnused(join(dir, "logs"));
   await rm(dir, { recursive: true, force: true });
   const signal = abortOnStopRequest();
-  const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0);
+  const providers = await startSimulatedProviders(
+    join(dir, "logs"),
+    options.vmm?.length ?? 0,
+    replay?.options.osImage,
+  );
   const lock = lockDirectory(join(dir, "logs"));
+  // The report of a failure needs the machines.
+  const collect = () => recorder && collectState(recorder);
   const close = () =>
     closeWorkspace(dir)
       .finally(providers.close)
@@ -65,10 +77,21 @@ export async function rehearseProvider(
     // The user's own credentials must not reach even a simulated provider.
     const { PATH, HOME } = process.env;
     const result = await Promise.race([
-      provision(adapted, { PATH, HOME, ...providers.environment }),
+      ...(replay && recorder ? [replay.start(recorder, providers.gatewayPort)] : []),
+      provision(replay === null ? adapted : withRecordedOptions(adapted, replay), {
+        PATH,
+        HOME,
+        ...providers.environment,
+      }),
       rejectOnAbort(signal),
     ]);
-    if (options.keep !== true || options.dryRun || result.exitCode !== exitCodes.success) {
+    if (result.exitCode !== exitCodes.success) await collect();
+    if (
+      options.keep !== true ||
+      replay !== null ||
+      options.dryRun ||
+      result.exitCode !== exitCodes.success
+    ) {
       await close();
       return {
         ...result,
@@ -83,9 +106,19 @@ export async function rehearseProvider(
       ongoingWork: (signal.aborted ? Promise.resolve() : once(signal, "abort")).then(close),
     };
   } catch (error) {
+    await collect();
     await close();
     throw error;
   }
+}
+
+function withRecordedOptions(
+  given: DeployOptions,
+  { options, recordedError }: Replay,
+): DeployOptions {
+  printLine(`The recorded run ended with: ${recordedError}\n`);
+  const values = { ...given.values, ...options.values };
+  return { ...given, ...options, values, dryRun: given.dryRun || options.dryRun };
 }
 
 /** @throws Error while a rehearsal that was kept still uses the folder */

@@ -13,7 +13,7 @@ import { attestationRoot } from "../../clusterAccess/layout.ts";
 import { findBasePort, getPccsPort, host, nodeCountMax } from "../../clusterAccess/ports.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import type { Address } from "../../operations/deploy/deployment.ts";
+import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { startChain } from "../../operations/deploy/rehearse.ts";
 import { findPrograms } from "../programs.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
@@ -58,6 +58,7 @@ const apiKey = "phak_simulated";
 export async function startSimulatedProviders(
   logDir: string,
   vmmCount: number,
+  furtherImages: readonly Bytes32[] = [],
 ): Promise<SimulatedProviders> {
   const cleanups: (() => unknown)[] = [];
   const close = async () => {
@@ -78,10 +79,9 @@ export async function startSimulatedProviders(
     const { url: rpc, stop } = await startChain(anvilOptions);
     cleanups.push(stop);
     const endpoint = createRpcEndpoint(rpc, 0, rpcTimeoutMs);
-    const kms = await deployDevelopmentKms(
-      endpoint,
-      [...simulatedImages, newerImage].map(({ hash }) => hash),
-    );
+    const kms = await deployDevelopmentKms(endpoint, [
+      ...new Set([...[...simulatedImages, newerImage].map(({ hash }) => hash), ...furtherImages]),
+    ]);
     const gateway = await startGateway();
     const processes = createProcesses(await findPrograms(undefined), logDir);
     cleanups.push(gateway.close, processes.close);

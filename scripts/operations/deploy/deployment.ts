@@ -120,6 +120,7 @@ export const fileNames = {
   appCompose: "app-compose.json",
   rootPassword: "root-password",
   backupKey: "backup-key.txt",
+  report: "report.json",
 } as const;
 
 /**

@@ -77,7 +77,11 @@ export async function writeFiles(
 
 /** The members' environment files hold API keys. The files without secrets are worth keeping in a repository. */
 export async function ignoreSecrets(folder: string, hasKeys: boolean): Promise<void> {
-  const patterns = ["*.env", ...(hasKeys ? [fileNames.rootPassword, fileNames.backupKey] : [])];
+  const patterns = [
+    "*.env",
+    fileNames.report,
+    ...(hasKeys ? [fileNames.rootPassword, fileNames.backupKey] : []),
+  ];
   await writeFile(join(folder, ".gitignore"), `${patterns.join("\n")}\n`);
 }
 

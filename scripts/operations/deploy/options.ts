@@ -1,5 +1,7 @@
 /** The options of a deployment. */
+
 import type { ClusterValues } from "../release/appCompose.ts";
+import type { Recorder } from "../report/recorder.ts";
 import type { Address, Bytes32, Hosting } from "./deployment.ts";
 import type { SignerOptions } from "./signer.ts";
 import type { MemberIdentifiers } from "./wallets.ts";
@@ -66,6 +68,10 @@ export type DeployOptions = SignerOptions & {
   readonly root?: string;
   /** Whether a rehearsal with a provider keeps running until it is stopped. */
   readonly keep?: boolean;
+  /** A report whose replies take the place of the simulated Phala Cloud. */
+  readonly replay?: string;
+  /** Not from the command line. It collects what the report of a failure needs. */
+  readonly recorder?: Recorder;
   /** Not from the command line. It replaces what the folder records. */
   readonly hosting?: Hosting;
   /** Not from the command line. Runs with the same salt plan the same new contract, even if they save nothing. */

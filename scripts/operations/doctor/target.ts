@@ -79,6 +79,8 @@ export type DoctorOptions = LocalOptions & {
   readonly record?: string;
   /** Whether to wait until changes on the chain are final. */
   readonly wait: boolean;
+  /** Whether to write report.json. */
+  readonly report?: boolean;
   /** Seconds. */
   readonly timeout: number;
 };

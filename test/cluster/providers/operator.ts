@@ -64,6 +64,7 @@ export async function createOperator(
     ...providers,
     dir,
     countTransactions,
+    startDeploy,
     call,
     recordRelease: (version: string) => recordPlaceholderRelease(folder, version),
     deploy: (...more: readonly string[]) => tryCli(listArgs(more), environment),

@@ -1,5 +1,5 @@
 /** `deploy --phala` against the simulated Phala Cloud, whose CVMs run real nodes. */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { productionImages } from "../../../scripts/operations/release/osImages.ts";
@@ -61,7 +61,8 @@ test("a provider that offers something else than the release gets no transaction
   expect((await deploy("--kms-root", `0x${"12".repeat(10)}${"34".repeat(10)}`)).stderr).toContain(
     "--kms-root",
   );
-  expect([existsSync(dir), cvms.all.length, await countTransactions()]).toEqual([false, 0, 0]);
+  expect([cvms.all.length, await countTransactions()]).toEqual([0, 0]);
+  expect(readdirSync(dir)).toEqual([".gitignore", "report.json"]);
 
   dishonesty.add("own-environment-key");
   expect((await deploy()).stderr).toContain("is not signed by the KMS root");

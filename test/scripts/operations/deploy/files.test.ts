@@ -75,7 +75,7 @@ test("a member's environment file lists all allowed variables in order, and is i
       "RPC_KEYS=\nGATEWAY_DOMAIN=gateway.example\n",
   );
   expect(await readFile(join(folder, "app-compose.json"), "utf8")).toBe(text);
-  expect(await readFile(join(folder, ".gitignore"), "utf8")).toBe("*.env\n");
+  expect(await readFile(join(folder, ".gitignore"), "utf8")).toBe("*.env\nreport.json\n");
 });
 
 test("a new gateway domain replaces the previous one and fills empty values, but keeps values that the user set", async () => {

@@ -93,13 +93,24 @@ test.each<Partial<SignerOptions>>([
 test("a keystore without a terminal fails with an error that names --password-file", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [option = "", path = ""] = options;
-  const args = ["scripts/main.ts", "deploy", "--rpc", anvil.url, option, path];
+  const args = [
+    "scripts/main.ts",
+    "deploy",
+    "--rpc",
+    anvil.url,
+    option,
+    path,
+    "--dir",
+    temporaryFolder(),
+  ];
   // In its own session it has no terminal, whoever runs the test.
   const child = spawn(process.execPath, args, {
     detached: true,
     stdio: ["ignore", "pipe", "pipe"],
   });
-  expect(await text(child.stderr)).toMatch(/no terminal to ask .*: expected --password-file\n$/);
+  expect(await text(child.stderr)).toMatch(
+    /no terminal to ask .*: expected --password-file\nA report .*\n$/,
+  );
 });
 
 test("a password file with a byte-order mark is reported as the cause", async () => {

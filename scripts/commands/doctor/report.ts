@@ -1,0 +1,73 @@
+/**
+ * `doctor` with its option `--report`, which writes the same file as a failed `deploy`. This is apart from the checks,
+ * so that the image for a CVM needs no provider's code.
+ */
+
+import { join } from "node:path";
+import { catchToResult, exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { setRunObserver } from "../../lib/runObserver.ts";
+import { printError } from "../../lib/terminal.ts";
+import { fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
+import type { DoctorOptions } from "../../operations/doctor/target.ts";
+import { openProvider } from "../../operations/provision/openProvider.ts";
+import { type RecordedRun, readDeployRun } from "../../operations/report/format.ts";
+import { createObserver, createRecorder } from "../../operations/report/recorder.ts";
+import { writeReport } from "../../operations/report/writeReport.ts";
+import { parseDoctorOptions } from "./cli.ts";
+import { main as runChecks } from "./main.ts";
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const options = parseDoctorOptions(args);
+  return await (options.report ? withReport(options, () => runChecks(args)) : runChecks(args));
+}
+
+/** @throws UsageError without a deployment */
+async function withReport(options: DoctorOptions, check: () => Promise<Result>): Promise<Result> {
+  const { dir, selectedBy } = options;
+  const deployment = (selectedBy ?? "dir") === "dir" ? await readDeployment(dir) : null;
+  if (deployment === null)
+    throw new UsageError(
+      "--report describes a cluster on dstack: expected --dir with a folder that `deploy` has written",
+    );
+  const recorder = createRecorder(dir);
+  setRunObserver(createObserver(recorder));
+  const result = await catchToResult(check);
+  const { hosting } = deployment;
+  if (hosting !== undefined) {
+    const machines = Object.keys(deployment.members).flatMap(
+      (name) => hosting.members[name]?.machine ?? [],
+    );
+    const hosts = hosting.provider === "vmm" ? { vmm: [...new Set(machines)] } : {};
+    await openProvider(deployment, { dir, recorder, ...hosts }, process.env).catch(
+      (error: unknown) => printError(`warning: the report lacks the CVMs: ${describeError(error)}`),
+    );
+  }
+  setRunObserver(null);
+  const { document } = result;
+  const errors = "error" in document ? [document.error] : [];
+  const lastDeploy = readLastDeploy(dir);
+  try {
+    const path = await writeReport(recorder, {
+      command: "doctor",
+      options,
+      errors,
+      result: document,
+      lastDeploy,
+    });
+    printError(`A report, without secrets, is in ${path}.`);
+    return result;
+  } catch (error) {
+    printError(`error: no report could be written: ${describeError(error)}`);
+    return { ...result, exitCode: result.exitCode || exitCodes.failure };
+  }
+}
+
+/** The requests of a failed deployment cannot be collected again, so they stay in the file. */
+function readLastDeploy(dir: string): RecordedRun | undefined {
+  try {
+    return readDeployRun(join(dir, fileNames.report));
+  } catch {
+    return undefined;
+  }
+}
