@@ -28,7 +28,7 @@ import { type IdentifyOptions, identifyChain } from "./contract/identify.ts";
 import { createMandateReader } from "./contract/mandates.ts";
 import { createRecentReads, type RecentReads } from "./contract/recentReads.ts";
 import { createTokenNameFinder } from "./contract/tokenNames.ts";
-import { createViews } from "./contract/views.ts";
+import { createViews, type Views } from "./contract/views.ts";
 import { withChainIdCheck } from "./endpoints/chainIdCheck.ts";
 import { withCombinedViews } from "./endpoints/combinedViews.ts";
 import { createDisagreementLog } from "./endpoints/disagreements.ts";
@@ -184,8 +184,6 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     costMax: options.transactionCostMax,
     funds,
   });
-  const describeCircumstances = () => `${views.changeCount()} ${funds.depositCount()}`;
-  const pausingSend = withFailurePauses(send, describeCircumstances, funds.prolongFailure);
   return {
     ...recentReads,
     chainId,
@@ -193,7 +191,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     contractVersion,
     read,
     readRegistrationStatus: createStatusReader(identification, wallet.address),
-    ...createContractCalls(pausingSend, keyProof),
+    ...createContractCalls(pauseFailingCalls(send, views, funds), keyProof),
     ...createPermitReader(failover(plainEndpoints), callContract, contract),
     publishGrant: createGrantPublisher({ ...identification, send }),
     canPayForColdStart: funds.canPayForColdStart,
@@ -217,6 +215,13 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     readMandates: createMandateReader(failover(plainEndpoints), contract),
     findTokenNames: createTokenNameFinder(failover(plainEndpoints), contract),
   };
+}
+
+function pauseFailingCalls(send: ReturnType<typeof createSender>, views: Views, funds: Funds) {
+  const describeCircumstances = () => `${views.changeCount()} ${funds.depositCount()}`;
+  // A registration costs almost two changes of leader.
+  const isExplained = () => views.isFailing() || (funds.affordableLeaderChanges() ?? 2) < 2;
+  return withFailurePauses(send, describeCircumstances, funds.prolongFailure, isExplained);
 }
 
 function withMetrics({ name, call }: Endpoint, count: Count, log: Log): Endpoint {

@@ -53,6 +53,8 @@ export function createPollInterval(options: {
   const shortestPauseMs = Math.min(fastPollMs, pollMs);
   let budgets = { ...fullBudgets };
   let isRefillDue = false;
+  /** The causes that have lacked a budget since the last read. */
+  const overBudget = new Set<Cause>();
   let requested: NextRead | null = null;
   let outage: { readonly sinceMs: number; readonly backoffMs: number } | null = null;
   let waitingSinceMs: number | null = null;
@@ -96,7 +98,8 @@ export function createPollInterval(options: {
    * at about the same time (protocol.md, 11.6), and each member's read is an event for the others. They fall into step,
    * because this pause is below half of the regular one. It is random, so that they also meet if the events never stop.
    */
-  function advanceRegularRead(): void {
+  function advanceRegularRead(cause: Cause): void {
+    overBudget.add(cause);
     if (outage !== null) return;
     overBudgetPauseMs ??= Math.min(pollMs, 60_000) * (0.4 + 0.1 * Math.random());
     if (performance.now() - lastReadMs >= overBudgetPauseMs)
@@ -109,10 +112,12 @@ export function createPollInterval(options: {
     startRead() {
       const { pauseMs, cause } = planNextRead();
       if (cause !== null) budgets[cause] -= 1;
-      else if (pauseMs >= pollMs) {
-        for (const each of causes)
+      else if (pauseMs >= pollMs || (waitingSinceMs === null && outage === null)) {
+        // An endless stream of one event brings every read forward, which must not starve the other causes.
+        for (const each of causes.filter((one) => pauseMs >= pollMs || !overBudget.has(one)))
           budgets[each] = Math.min(fullBudgets[each], budgets[each] + 1 / causes.length);
       }
+      overBudget.clear();
       [requested, overBudgetPauseMs, lastReadMs] = [null, null, performance.now()];
       return pauseMs >= routinePauseMs;
     },
@@ -130,13 +135,13 @@ export function createPollInterval(options: {
       waitingSinceMs = null;
     },
     request(cause) {
-      if (budgets[cause] < 1) return advanceRegularRead();
+      if (budgets[cause] < 1) return advanceRegularRead(cause);
       requested = { pauseMs: 0, cause };
       // A wait has its own pace.
       if (waitingSinceMs === null) lastEventMs = performance.now();
     },
     hint() {
-      if (budgets.hint < 1) advanceRegularRead();
+      if (budgets.hint < 1) advanceRegularRead("hint");
       else if (performance.now() - lastEventMs >= hintEveryMs) lastEventMs = performance.now();
     },
   };

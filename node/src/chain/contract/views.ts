@@ -12,6 +12,8 @@ export type Views = {
   read(turn?: number): Promise<ChainView>;
   /** Grows when the contract's state changes, and when it can be read again after a failure. */
   changeCount(): number;
+  /** Whether the last read has failed. */
+  isFailing(): boolean;
   /** Number of the last block read; 0 if none. */
   newestBlockNumber(): bigint;
 };
@@ -50,5 +52,5 @@ export function createViews(
   }
 
   const newestBlockNumber = () => newest?.chainView.block.number ?? 0n;
-  return { read, newestBlockNumber, changeCount: () => changeCount };
+  return { read, newestBlockNumber, changeCount: () => changeCount, isFailing: () => hasFailed };
 }

@@ -17,21 +17,25 @@ type Failure = {
 /** Pauses begin only after both of these. */
 const withoutPause = { failures: 10, ms: 30_000 } as const;
 const pause = { firstMs: 500, growth: 1.15, maxMs: 600_000 } as const;
-/** The contract may stop refusing a call for a reason that no view shows, such as a new token. */
-const revertPauseMsMax = 120_000;
+/** For a cause whose end no view shows, such as a missing token or a sequencer that is down. */
+const unexplainedPauseMsMax = 120_000;
 
-/** @param describeCircumstances its result changes when a failed transaction may succeed, which ends the pause */
+/**
+ * @param describeCircumstances its result changes when a failed transaction may succeed, which ends the pause
+ * @param isExplained whether the circumstances explain a failure, so that they will also show its end
+ */
 export function withFailurePauses(
   send: Send,
   describeCircumstances: () => string,
   onSkipped: () => void,
+  isExplained: () => boolean,
 ): Send {
   const failures = new Map<string, Failure>();
   return async (call) => {
     const circumstances = describeCircumstances();
     const last = failures.get(call.name);
     if (last?.circumstances !== circumstances) failures.delete(call.name);
-    else if (performance.now() - last.atMs < choosePauseMs(last)) {
+    else if (performance.now() - last.atMs < choosePauseMs(last, isExplained())) {
       onSkipped();
       throw last.error;
     }
@@ -50,8 +54,9 @@ export function withFailurePauses(
   };
 }
 
-function choosePauseMs({ error, count }: Failure): number {
+function choosePauseMs({ error, count }: Failure, isExplained: boolean): number {
   if (count <= withoutPause.failures) return 0;
-  const maxMs = error.fault.code === "chain.reverted" ? revertPauseMsMax : pause.maxMs;
+  const maxMs =
+    isExplained && error.fault.code !== "chain.reverted" ? pause.maxMs : unexplainedPauseMsMax;
   return Math.min(pause.firstMs * pause.growth ** (count - withoutPause.failures), maxMs);
 }

@@ -106,9 +106,7 @@ export function watchFunds(options: {
     nextCheckMs =
       nowMs + (isHealthy ? checkEveryMs : chooseWaitPauseMs(nowMs - lastHealthyMs, recheckMs));
     try {
-      const method = "eth_getBalance";
-      const response = await endpoints.call(method, [wallet, "latest"]);
-      const current = BigInt(parseResult(hexWei, response, method));
+      const current = await fetchBalance(endpoints, wallet, balance);
       if (current !== balance || prices.countCheck() === "due") await prices.update(isHealthy);
       if (balance !== null && current > balance) {
         depositCount += 1;
@@ -187,6 +185,26 @@ export function watchFunds(options: {
       lastRecordedMs = performance.now();
     },
   };
+}
+
+/** The endpoints take turns, and a second one must confirm a change. So one that is stuck neither hides nor fakes a deposit. */
+async function fetchBalance(
+  endpoints: Endpoints,
+  wallet: MemberId,
+  known: bigint | null,
+): Promise<bigint> {
+  async function askNext(): Promise<bigint> {
+    const method = "eth_getBalance";
+    const response = await endpoints.call(method, [wallet, "latest"]);
+    endpoints.rotate();
+    return BigInt(parseResult(hexWei, response, method));
+  }
+  const first = await askNext();
+  if (known === null || first === known || first === (await askNext())) return first;
+  const third = await askNext();
+  // Otherwise the next check would begin with the same one of three endpoints.
+  endpoints.rotate();
+  return third;
 }
 
 function trackPrices(endpoints: Endpoints, currentFees: () => Promise<Fees>) {

@@ -106,3 +106,13 @@ test("endless hints and doubts use up their budgets, but do not slow down an ele
   watch.refresh("change");
   expect(await countReadsDuring(0)).toBe(1);
 });
+
+test("endless hints do not keep the other budgets empty", async () => {
+  setInterval(watch.speedUp, 1_000);
+  const doubts = setInterval(watch.refresh, 1_000);
+  await countReadsDuring(10 * minuteMs);
+  clearInterval(doubts);
+  await countReadsDuring(30 * minuteMs);
+  setInterval(watch.refresh, 1_000);
+  expect(await countReadsDuring(10_000)).toBeGreaterThanOrEqual(9);
+});

@@ -106,3 +106,28 @@ test("a failure is no longer reported once the wallet has been funded", async ()
   await funds.checkBalance();
   expect(funds.problem()).toBeNull();
 });
+
+test.each([0, 1, 2])("a deposit counts once, although endpoint %i is stuck", async (stuck) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  let [position, balance] = [0, "0x0"];
+  const funds = watchFunds({
+    endpoints: {
+      call: async (method) =>
+        method !== "eth_getBalance" ? "0x" : position === stuck ? "0x0" : balance,
+      rotate() {
+        position = (position + 1) % 3;
+      },
+    },
+    wallet: memberId(`0x${"3c".repeat(20)}`),
+    currentFees: async () => ({ maxFeePerGas: 10n ** 9n, maxPriorityFeePerGas: 1n }),
+    costMax: 10n ** 17n,
+    log: recordingLog().log,
+  });
+  for (let check = 0; check < 9; check += 1) {
+    await funds.checkBalance();
+    if (check >= 2) expect([funds.balance(), funds.depositCount()]).toEqual([1, 1]);
+    balance = `0x${(10n ** 18n).toString(16)}`;
+    vi.advanceTimersByTime(300_000);
+  }
+});

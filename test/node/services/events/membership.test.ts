@@ -3,11 +3,18 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
 
-test("the followed events are the contract's current events, except those for wallets, plus six that only version 1 had", () => {
+test("the followed events are the contract's current events, except those for wallets and grants, plus six that only version 1 had", () => {
   const followed = eventsByTopic(membershipEvents);
-  const forWallets = ["BatchMetadataUpdate", "Locked", "MetadataUpdate", "Unlocked"];
+  // A report stores the list, so members of two releases must not differ in it.
+  const leftOut = [
+    "BatchMetadataUpdate",
+    "Locked",
+    "MetadataUpdate",
+    "Unlocked",
+    "PrivateGrantRecorded",
+  ];
   const current = eventsByTopic(
-    membershipAbi.filter((item) => item.type === "event" && !forWallets.includes(item.name)),
+    membershipAbi.filter((item) => item.type === "event" && !leftOut.includes(item.name)),
   );
   expect(followed).toMatchObject(current);
   const others = Object.keys(followed).filter((topic) => !(topic in current));
