@@ -1,5 +1,8 @@
 /** Checks the variables that each CVM would get from `deploy --phala` or `deploy --vmm`. */
-import { findEndpointProblems } from "../../operations/deploy/nodeEndpoints.ts";
+import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
+import { describeError } from "../../lib/failure.ts";
+import { findEndpointProblems, isDevelopmentChain } from "../../operations/deploy/nodeEndpoints.ts";
+import { checkPccs } from "../../operations/doctor/machine.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import {
   findEnvironmentProblems,
@@ -9,11 +12,14 @@ import { findHostProblems } from "../../operations/release/startProblems.ts";
 import type { Mismatches } from "./mismatches.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 
+const pccsTimeoutMs = 15_000;
+
 export async function checkMembers(
   plan: ProvisionPlan,
   { add, attempt }: Mismatches,
 ): Promise<void> {
   const { rollout, deployment, options, placements, outdated, existing } = plan;
+  add(findUnknownFiles(plan));
   add(await findEnvironmentProblems(rollout, existing));
   add(
     findSizeProblems(
@@ -34,6 +40,20 @@ export async function checkMembers(
   }
   const keyLists = booting.map(({ variables: { RPC_KEYS = "" } }) => RPC_KEYS);
   add(await findEndpointProblems(deployment, options, keyLists));
+  add(await findPccsProblems(plan));
+}
+
+/** A run from an old copy of the folder would take the members back to its release and values. */
+function findUnknownFiles({ chain, outdated, newcomers }: ProvisionPlan): readonly string[] {
+  return outdated
+    .filter(({ name }) => !newcomers.includes(name))
+    .map(({ cvm }) => cvm.composeHash)
+    .filter((hash) => !chain.deployment.composeHashes.includes(hash))
+    .map(
+      (hash) =>
+        `a member has the compose hash ${hash}, which this folder has never deployed: expected the newest copy of the folder. ` +
+        "To replace that file anyway, add the hash to composeHashes in deployment.json",
+    );
 }
 
 /** A node starts without them, but writes no backups. */
@@ -45,4 +65,25 @@ function findMissingCredentials(
   return [
     "BACKUP_S3_URL needs BACKUP_S3_CREDENTIALS: expected it in this command's environment, or in the members' files",
   ];
+}
+
+/** Running members have their collateral already, so a wrong service would stop them only days later. */
+async function findPccsProblems({
+  previous,
+  deployment,
+  options,
+}: ProvisionPlan): Promise<readonly string[]> {
+  const { PCCS_URL = "", PCCS_CERTIFICATE = "" } = deployment.values;
+  const { PCCS_URL: before = "" } = previous?.values ?? {};
+  if (PCCS_URL === "" || PCCS_URL === before || options.despiteSilence) return [];
+  if (isDevelopmentChain(options) && !isLoopback(PCCS_URL)) return [];
+  const service = { pccsUrl: PCCS_URL, pccsCertificate: PCCS_CERTIFICATE || null };
+  const problems = await checkPccs(service, pccsTimeoutMs).then(
+    (diagnoses) => diagnoses.filter(({ result }) => result !== "well").map(({ found }) => found),
+    (error: unknown) => [describeError(error)],
+  );
+  return problems.map(
+    (problem) =>
+      `PCCS_URL: ${problem}; check the URL, or pass --despite-silence if only the CVMs can reach it`,
+  );
 }

@@ -67,7 +67,10 @@ async function tryToReport(
       errors: [error],
       result,
     });
-    return { path, note: `A report of this run, without its secrets, is in ${path}.` };
+    return {
+      path,
+      note: `A report of this run, without its secrets, is in ${path}. To get help, attach it to an issue in the project's repository.`,
+    };
   } catch (cause) {
     return { note: `warning: no report could be written: ${describeError(cause)}` };
   }

@@ -38,7 +38,7 @@ import {
   updateMember,
   updateMembers,
 } from "../../operations/provision/rollout.ts";
-import { waitUntilSolved } from "../../operations/provision/wait.ts";
+import { HopelessError, waitUntilSolved } from "../../operations/provision/wait.ts";
 import { auditCluster } from "../../operations/verify/auditCluster.ts";
 import {
   formatReport,
@@ -87,7 +87,10 @@ export function provision(options: DeployOptions, environment = process.env): Pr
       return await execute(rpc, plan, document);
     } catch (error) {
       if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
-      throw new InterruptedRunError(describeError(error), error);
+      const orMove =
+        plan.formerImages.length > 0 ? ", or give --move-to-os-image another image" : "";
+      const advice = error instanceof HopelessError ? `; fix the cause first${orMove}` : "";
+      throw new InterruptedRunError(`${describeError(error)}${advice}`, error);
     }
   });
 }
@@ -275,7 +278,7 @@ function verify({
     composeHash: [...hashes].map((hash) => hash.slice(2)),
     timeoutMs: verifyTimeoutMs,
   };
-  return auditCluster(options, { record, kms: deployment.kms });
+  return auditCluster(options, { record, kms: deployment.kms, osImage: deployment.osImages });
 }
 
 /** @returns what happened */

@@ -5,6 +5,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { listFormerImages } from "../../operations/deploy/allowlists.ts";
 import { phalaEpochProblem, readEpochs } from "../../operations/deploy/appKeyRotation.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
@@ -182,7 +183,7 @@ async function requireEnvironmentKey(
 
 async function readFormerEntries(
   rpc: Endpoint,
-  { previous, deployment, isDeployed }: Draft,
+  { previous, deployment, isDeployed, draftOptions }: Draft,
   neededHashes: readonly Bytes32[],
 ): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages">> {
   if (!isDeployed) return { formerHashes: [], formerImages: [] };
@@ -192,10 +193,9 @@ async function readFormerEntries(
   const unneeded = allowed.composeHashes.filter((hash) => !neededHashes.includes(hash));
   // A hash that was allowed in another way may be for the next release, so it alone starts no pruning.
   const isUpgrade = unneeded.some((hash) => query.composeHashes.includes(hash));
-  return {
-    formerHashes: isUpgrade ? unneeded : [],
-    formerImages: allowed.osImages.filter((hash) => osImages.includes(hash)),
-  };
+  const formerImages = listFormerImages(deployment, allowed);
+  const isPruning = isUpgrade || formerImages.length > 0 || draftOptions.prune;
+  return { formerHashes: isPruning ? unneeded : [], formerImages };
 }
 
 async function planImageChanges(

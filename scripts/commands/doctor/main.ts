@@ -126,6 +126,7 @@ async function checkDstackCluster(
         composeHashes: deployment?.composeHashes ?? [],
         record,
         kms: deployment?.kms,
+        osImage: deployment?.osImages,
         anchorEveryMs,
         timeoutMs,
       }),

@@ -86,6 +86,10 @@ export async function rehearseProvider(
       rejectOnAbort(signal),
     ]);
     if (result.exitCode !== exitCodes.success) await collect();
+    else if (replay !== null)
+      printLine(
+        "\nThe replay has not failed: the fault is fixed, or it was not in the provider's replies.",
+      );
     if (
       options.keep !== true ||
       replay !== null ||
@@ -116,7 +120,7 @@ function withRecordedOptions(
   given: DeployOptions,
   { options, recordedError }: Replay,
 ): DeployOptions {
-  printLine(`The recorded run ended with: ${recordedError}\n`);
+  printLine(`The recorded run ended with: ${recordedError.replaceAll("\n", "\n  ")}\n`);
   const values = { ...given.values, ...options.values };
   return { ...given, ...options, values, dryRun: given.dryRun || options.dryRun };
 }

@@ -29,7 +29,7 @@ export type PhalaConditions = {
 
 export function createPhalaConditions(): PhalaConditions {
   return {
-    listedImages: new Set(simulatedImages.map(({ name }) => name)),
+    listedImages: new Set([...simulatedImages, newerImage].map(({ name }) => name)),
     kmsLagMs: 0,
     cvmCountMax: nodeCountMax,
     creditDollars: 100,

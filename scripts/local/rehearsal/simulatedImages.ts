@@ -7,7 +7,7 @@ export const simulatedImages = [
   { name: "dstack-dev-0.6.5", is_dev: true, hash: `0x${"de".repeat(32)}` },
 ] as const;
 
-/** A production image that appears after this release. The KMS allows it, and a test can have Phala Cloud list it. */
+/** A production image that is newer than this release, to which a cluster can move. */
 export const newerImage = {
   name: "dstack-0.9.0",
   is_dev: false,

@@ -4,7 +4,7 @@
  * checked before it is sent. This file does no I/O.
  */
 import { union } from "./chooseDeployment.ts";
-import type { Bytes32 } from "./deployment.ts";
+import type { Bytes32, Deployment } from "./deployment.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 export type Allowlists = {
@@ -37,16 +37,24 @@ export function applyToAllowlists(
   { deployment, composeHashes, prune }: DesiredState,
   before: Allowlists,
 ): Allowlists {
-  const { devices, osImages, formerOsImages = [] } = deployment;
+  const { devices, osImages } = deployment;
+  const removedImages = prune ? listFormerImages(deployment, before) : [];
   return {
     composeHashes: union(prune ? [] : before.composeHashes, composeHashes),
     allowAnyDevice: devices === "any",
     devices: union(before.devices, devices === "any" ? [] : devices),
     restrictsOsImages: before.restrictsOsImages || osImages.length > 0,
-    osImages: union(before.osImages, osImages).filter(
-      (hash) => !(prune && formerOsImages.includes(hash)),
-    ),
+    osImages: union(before.osImages, osImages).filter((hash) => !removedImages.includes(hash)),
   };
+}
+
+/** During a move to another image: the allowed images that no member will need. */
+export function listFormerImages(
+  { osImages, formerOsImages }: Deployment,
+  allowed: Allowlists,
+): readonly Bytes32[] {
+  if (formerOsImages === undefined) return [];
+  return allowed.osImages.filter((hash) => !osImages.includes(hash));
 }
 
 export function isNarrower(after: Allowlists, before: Allowlists): boolean {

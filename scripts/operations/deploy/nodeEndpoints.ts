@@ -9,6 +9,7 @@ import {
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Deployment } from "./deployment.ts";
 import { exampleHost } from "./endpointQuorum.ts";
@@ -41,10 +42,18 @@ export async function findEndpointProblems(
     const remedy = `members need ${quorum} that work: check the URL and RPC_KEYS, or pass --despite-silence if only the CVMs can reach it`;
     return faults.flatMap(({ kind, text }) => {
       if (kind === "wrong") return `RPC_URLS: ${text}`;
-      return lacksQuorum ? `RPC_URLS: ${text}; ${remedy}` : [];
+      if (lacksQuorum) return `RPC_URLS: ${text}; ${remedy}`;
+      if (!options.despiteSilence)
+        printError(`warning: RPC_URLS: ${text}; the members will have one spare endpoint fewer`);
+      return [];
     });
   });
   return [...new Set((await Promise.all(problems)).flat())];
+}
+
+/** Nothing outside this machine is contacted for a development chain. */
+export function isDevelopmentChain({ rpc, unlocked }: Options): boolean {
+  return unlocked !== undefined || isLoopback(rpc);
 }
 
 async function findFault(
@@ -54,8 +63,7 @@ async function findFault(
   options: Options,
 ): Promise<Fault | null> {
   const entry = `entry ${position + 1}`;
-  // Nothing outside this machine is contacted for a development chain.
-  const isDevelopment = options.unlocked !== undefined || isLoopback(options.rpc);
+  const isDevelopment = isDevelopmentChain(options);
   if (isDevelopment && !isLoopback(url)) return null;
   if (!isDevelopment && isLoopback(url)) {
     const text = `${entry} is the node's own container; expected a URL that a CVM can reach`;

@@ -17,6 +17,7 @@ import { encodeRegisterApp } from "./kms.ts";
 import { planKmsRoots } from "./kmsRoots.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState, FutureStep, Step } from "./planTypes.ts";
+import { findStaleRecords } from "./staleFolder.ts";
 import { planHandover } from "./timelockHandover.ts";
 import {
   listDeferredSteps,
@@ -228,6 +229,7 @@ function findRefusals(desired: DesiredState, chainState: ChainState): readonly s
   const refusedNewImages = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
     ...refusedNewImages.map(imageRefusal),
+    ...findStaleRecords(desired, membership),
     ...findMembersAtRisk(
       applyToAllowlists(desired, membership),
       membership,

@@ -18,7 +18,7 @@ export type Variables = Readonly<Record<string, string>>;
 type Source = { readonly dir: string; readonly composeHash: string };
 
 /** Every other variable counts as a secret. */
-const publicNames = ["ENDPOINT", "PEER_ENDPOINT", "GATEWAY_DOMAIN", "TOKEN_ID", "LOG_LEVEL"];
+export const publicNames = ["ENDPOINT", "PEER_ENDPOINT", "GATEWAY_DOMAIN", "TOKEN_ID", "LOG_LEVEL"];
 /** A fingerprint lets anyone test guesses, so shorter secrets get none. */
 const unguessableLengthMin = 20;
 

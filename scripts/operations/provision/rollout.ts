@@ -155,6 +155,7 @@ export async function updateMembers(
     for (const member of members)
       if (member.cvm.state === "stopped" && !mustRestart(member))
         await rollout.provider.start(member.cvm);
+    const startedMs = performance.now();
     let next: Member | undefined;
     let isServing = true;
     await waitUntilSolved("the next member to restart", async () => {
@@ -171,8 +172,14 @@ export async function updateMembers(
         next.name,
         new Map(observed.map(({ member, state }) => [member.name, state])),
       );
-      if (obstacle !== null) for (const other of observed) requireStart(rollout, other);
-      return obstacle === null ? null : `${next.name} is next, but ${obstacle}`;
+      if (obstacle === null) return null;
+      for (const other of observed) requireStart(rollout, other);
+      const failed = observed.find(
+        ({ member }) => member.cvm.state !== "changing" && member.cvm.bootError !== null,
+      );
+      if (failed !== undefined && performance.now() - startedMs >= startMsMax)
+        throw createBootError(failed.member);
+      return `${next.name} is next, but ${obstacle}`;
     });
     if (next === undefined) return;
     const image = images.get(next.name);
@@ -292,14 +299,18 @@ async function awaitMember(
       startedMs = performance.now();
     } else if (cvm.bootError !== null || performance.now() - (startedMs ?? 0) >= startMsMax) {
       await requireReleaseFile(rollout, name, cvm);
-      const cause =
-        cvm.bootError ??
-        "the provider's boot log has the cause, such as a file, OS image or machine that the contract does not allow";
-      throw new HopelessError(`the CVM of ${name}, ${cvm.id}, does not boot: ${cause}`);
+      throw createBootError(member);
     }
     return "its CVM starts";
   });
   return last as NonNullable<typeof last>;
+}
+
+function createBootError({ name, cvm }: Member): HopelessError {
+  const cause =
+    cvm.bootError ??
+    "the provider's boot log has the cause, such as a file, OS image or machine that the contract does not allow";
+  return new HopelessError(`the CVM of ${name}, ${cvm.id}, does not boot: ${cause}`);
 }
 
 /** An outdated member may still start after its update. @throws HopelessError */
@@ -312,7 +323,7 @@ export function requireStart(
 ): void {
   if (!state.cannotStart || isOutdated) return;
   throw new HopelessError(
-    `${name}: ${state.problem}; \`dstack-cluster logs ${name} --dir ${shellWord(dir)}\` prints its log; fix the cause first`,
+    `${name}: ${state.problem}; \`dstack-cluster logs ${name} --dir ${shellWord(dir)}\` prints its log`,
   );
 }
 

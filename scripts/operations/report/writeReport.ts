@@ -2,11 +2,13 @@
 import { readdirSync, statSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
+import { schema } from "../../../node/src/config/schema.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readTextIfExists, splitLines } from "../../../node/src/lib/textFile.ts";
 import { describeError } from "../../lib/failure.ts";
 import { type Bytes32, fileNames } from "../deploy/deployment.ts";
+import { publicNames } from "../provision/bootRecords.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
 import { findProviderForm } from "../release/providerFile.ts";
 import { collectState, toNote } from "./collectState.ts";
@@ -25,8 +27,6 @@ type Run = {
 };
 
 const causesMax = 8;
-/** All other variables in a member's file count as secret. */
-const addressVariables = ["ENDPOINT", "PEER_ENDPOINT", "GATEWAY_DOMAIN"];
 
 /** @returns the file's path */
 export async function writeReport(
@@ -82,13 +82,17 @@ function addKnownSecrets(
   );
   for (const variables of [environment, flags, values, Object(deployment).values])
     secrets.addVariables(Object(variables));
+  // An unknown name may be a mistyped ROOT_PASSWORD.
+  for (const [name, secret] of Object.entries(Object(values)))
+    if (!Object.hasOwn(schema.shape, name) && name !== "NODE_MEMORY_LIMIT")
+      secrets.addVariables({ secret });
   const files = [join(dir, fileNames.rootPassword), join(dir, fileNames.backupKey)];
   if (typeof passwordFile === "string") files.push(passwordFile);
   for (const line of files.flatMap(readLines)) if (!line.startsWith("# ")) secrets.add(line.trim());
   const environmentFiles = readdirSync(dir).filter((name) => name.endsWith(".env"));
   for (const line of environmentFiles.flatMap((name) => readLines(join(dir, name)))) {
     const [, name = "", secret = ""] = /(\w+)\s*=\s*["']?(.*?)["']?$/.exec(line.trim()) ?? [];
-    if (!addressVariables.includes(name)) secrets.addVariables({ secret });
+    if (!publicNames.includes(name)) secrets.addVariables({ secret });
   }
 }
 

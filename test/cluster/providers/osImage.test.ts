@@ -1,4 +1,6 @@
 /** A cluster on the simulated Phala Cloud outlives its OS image. */
+import { cpSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
@@ -10,6 +12,7 @@ import { readAllowlists } from "../../../scripts/operations/deploy/membership.ts
 import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
 import { productionImages } from "../../../scripts/operations/release/osImages.ts";
 import { startConnect } from "../../support/connect.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { createOperator, type Operator } from "./operator.ts";
 
@@ -50,9 +53,11 @@ test("after its image is delisted, a lost member is replaced, and all move to th
   const created = await deploy("--json");
   expect(created.code, created.stderr).toBe(0);
   const { contract } = JSON.parse(created.stdout);
+  const oldCopy = join(temporaryFolder(), "deployment");
+  cpSync(dir, oldCopy, { recursive: true });
   const stopWriting = await startWriting(operator, contract);
 
-  conditions.listedImages.add(newerImage.name).delete(oldImage.name);
+  conditions.listedImages.delete(oldImage.name);
   const lost = cvms.all[1] ?? expect.fail();
   cvms.lose(lost);
   const survivors = cvms.all.map(({ instanceId, bootCount }) => ({
@@ -82,11 +87,14 @@ test("after its image is delisted, a lost member is replaced, and all move to th
   expect(await readDeployment(dir)).not.toHaveProperty("formerOsImages");
   const { plan } = JSON.parse((await deploy("--dry-run", "--json")).stdout);
   expect(plan).toMatchObject({ transactions: [], create: [], restart: [] });
+  expect((await deploy("--dir", oldCopy)).stderr).toMatch(
+    /node2 was removed from the cluster.*no longer allows this folder's OS image/s,
+  );
 }, 900_000);
 
 test("a dry run reports every mismatch, and spends nothing", async () => {
   const { deploy, conditions, dishonesty, cvms, countTransactions } = await createOperator();
-  conditions.listedImages.add(newerImage.name).delete(oldImage.name);
+  conditions.listedImages.delete(oldImage.name);
   conditions.cvmCountMax = 1;
   dishonesty.add("offers-root-script");
   const { code, stderr } = await deploy("--dry-run", "--fund", "999999");

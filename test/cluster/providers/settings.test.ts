@@ -1,9 +1,10 @@
 /** `deploy --phala` with settings that would harm a running cluster, or would have no effect. */
 import assert from "node:assert";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { createOperator } from "./operator.ts";
 
 const secret = "made-up-secret-of-some-length";
@@ -53,9 +54,21 @@ test("deploy refuses all such settings in one run, and a checkout restarts nobod
     expect.soft(stderr).toContain(problem);
   expect([cvm.bootCount, await countTransactions()]).toEqual(before);
 
+  const { PCCS_URL } = operator.values;
+  Object.assign(operator.values, { PCCS_URL: operator.rpc });
+  expect((await deploy()).stderr).toContain("error: PCCS_URL: ");
+  Object.assign(operator.values, { PCCS_URL });
+
   checkOut();
   expect(await deploy("--unset", "BACKUP_S3_CREDENTIALS")).toMatchObject({
     code: 0,
     stdout: expect.stringContaining("node1 restarts"),
   });
+
+  const oldCopy = join(temporaryFolder(), "deployment");
+  cpSync(dir, oldCopy, { recursive: true });
+  expect(await deploy("BACKUP_KEEP=9", "--unset", "BACKUP_S3_CREDENTIALS")).toMatchObject({
+    code: 0,
+  });
+  expect((await deploy("--dir", oldCopy)).stderr).toContain("this folder has never deployed");
 });

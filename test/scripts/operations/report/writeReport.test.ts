@@ -77,7 +77,7 @@ test("no secret is in the report, wherever it comes from and however an error re
     "node1.env",
     `RPC_KEYS=${plant()},${plant()}\nBACKUP_S3_CREDENTIALS=${plant()}:${plant()}\n`,
   );
-  save(".node2.booted.env", `DATABASE_PASSWORD=${plant()}\n`);
+  save(".node2.booted.env", `DATABASE_PASSWORD=${plant()}\nLOG_LEVEL=info\n`);
   const values = {
     RPC_URLS: `https://localhost/v2/${plant("")}`,
     ROOT_PASSWORD: "scrypt:abcd:abcd",
@@ -86,6 +86,7 @@ test("no secret is in the report, wherever it comes from and however an error re
   const options = {
     rpc: `https://me:${plant("")}@localhost/?k=${plant("")}`,
     passwordFile: join(recorder.dir, "keystore-password"),
+    values: { ROOT_PASWORD: plant() },
   };
   const reply = {
     token: plant(),
@@ -107,10 +108,11 @@ test("no secret is in the report, wherever it comes from and however an error re
   await exchange(recorder, "/echo", { echoes });
   const text = await write(
     recorder,
-    [new Error("failed", { cause: new Error(echoes.join(" ")) })],
+    [new Error("public_sysinfo", { cause: new Error(echoes.join(" ")) })],
     options,
   );
   expect(text).not.toMatch(/PLANTED|abcd:abcd/);
+  expect(text).toContain("public_sysinfo");
   const left = JSON.parse(text).requests[1].reply.echoes;
   expect(left).toEqual(echoes.map(() => expect.stringMatching(/^.{0,3}REDACTED.{0,3}$/)));
 });

@@ -1,0 +1,33 @@
+/** A run from an old copy of the folder would bring back what a newer copy has removed. This file does no I/O. */
+import type { Membership } from "./membership.ts";
+import type { DesiredState } from "./planTypes.ts";
+
+/** Without a provider, the operator may well change the contract by other means. */
+export function findStaleRecords(desired: DesiredState, membership: Membership): readonly string[] {
+  if (desired.deployment.hosting === undefined) return [];
+  return [...findRemovedMembers(desired, membership), ...findRemovedImages(desired, membership)];
+}
+
+function findRemovedMembers(
+  { deployment: { members, lost } }: DesiredState,
+  { nodes, remainingWallets }: Membership,
+): readonly string[] {
+  const known: readonly unknown[] = [...Object.values(members), ...lost];
+  const hasStranger = remainingWallets.some((wallet) => !known.includes(wallet));
+  return Object.entries(members).flatMap(([name, wallet]) => {
+    const node = nodes.get(wallet ?? "0x");
+    if (node?.standing !== "left" || (node.tokenId !== 0n && !hasStranger)) return [];
+    return `${name} was removed from the cluster, but this folder still lists it: expected the newest copy of the folder, or --remove ${name}`;
+  });
+}
+
+function findRemovedImages(
+  { deployment: { osImages, formerOsImages = [] } }: DesiredState,
+  { restrictsOsImages, osImages: allowed }: Membership,
+): readonly string[] {
+  const isAnyAllowed = [...osImages, ...formerOsImages].some((hash) => allowed.includes(hash));
+  if (isAnyAllowed || !restrictsOsImages) return [];
+  return [
+    "the contract no longer allows this folder's OS image: expected the newest copy of the folder, or --move-to-os-image with the members' image",
+  ];
+}
