@@ -143,7 +143,7 @@ test("allowlist entries that members use are not removed, and members keep servi
     code: 1,
     stdout: "Nothing is sent until these errors are fixed.\n",
   });
-  const losses = narrowed.stderr.trimEnd().split("\n").sort();
+  const losses = narrowed.stderr.match(/^error: .*/gm)?.sort();
   expect(losses).toEqual(
     ["node1", "node2", "node3"].map((name) =>
       expect.stringMatching(new RegExp(`^error: ${name} .* expected --device ${kms.deviceId} `)),

@@ -54,8 +54,6 @@ export type MembersOptions = AuditSources & {
   /** All hashes that the deployment has allowed. */
   readonly composeHashes: readonly Bytes32[];
   readonly anchorEveryMs: number | null;
-  /** The images that the operator has chosen. */
-  readonly osImage?: readonly Bytes32[] | undefined;
   readonly timeoutMs: number;
 };
 

@@ -16,7 +16,7 @@ export type VmmApi = {
   send(method: string, body: object): Promise<string>;
   /** @throws Error unless the response also has this form */
   query<Value>(method: string, schema: z.ZodType<Value>, body?: object): Promise<Value>;
-  /** The end of a VM's serial console. */
+  /** The end of a VM's serial log. */
   fetchConsole(id: string): Promise<string>;
 };
 

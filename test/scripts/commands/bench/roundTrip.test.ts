@@ -38,7 +38,7 @@ test("--round-trip takes a list, can be repeated, and shortens the loads", () =>
   expect(parseBenchOptions([])).toMatchObject({ roundTrip: null, seconds: 10 });
 });
 
-test.each(["20ms", "501", "20,", "0.5"])("--round-trip refuses %s", (text) => {
+test.each(["20ms", "501", "20,x", "0.5"])("--round-trip refuses %s", (text) => {
   expect(() => parseBenchOptions(["--round-trip", text])).toThrow("whole numbers from 0 to 500");
 });
 

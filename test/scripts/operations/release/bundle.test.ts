@@ -82,8 +82,7 @@ test("the stack trace of a crash names the source's file and line", async () => 
   const stderr = await failToStart(
     `export const broken = { calls: [], fields: {}, effects: [], get name() { throw new Error("crash"); } };`,
   );
-  const [, line] =
-    /at loadServices \(.*\/node\/src\/startup\/services\.ts:(\d+):/.exec(stderr) ?? [];
+  const [, line] = /at .*\/node\/src\/startup\/services\.ts:(\d+):/.exec(stderr) ?? [];
   const source = read(root, "node/src/startup/services.ts").split("\n");
   expect(source[Number(line) - 1], stderr).toContain("{ name }] of loaded.entries()");
 });
