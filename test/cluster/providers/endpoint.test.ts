@@ -14,14 +14,18 @@ async function startProxy(rpc: string, change: (response: string, method: string
   return url;
 }
 
-test("a plan is refused, whichever response has a foreign KMS root", async () => {
+test("a plan is refused, whichever response has a foreign KMS root and CA key", async () => {
   const { deploy, rpc } = await createOperator();
   const [rootKey, foreignKey] = [developmentRootKey(0).slice(2), developmentRootKey(7).slice(2)];
   let [count, lieAt] = [0, 0];
   const url = await startProxy(rpc, (response) => {
     if (!response.includes(rootKey)) return response;
     count += 1;
-    return count === lieAt ? response.replace(rootKey, foreignKey) : response;
+    if (count !== lieAt) return response;
+    // One view returns both keys, and some reads use only the CA key.
+    return response
+      .replace(rootKey, foreignKey)
+      .replace(/(?<=2a8648ce3d03010703420004)\w{8}/, "00000000");
   });
   expect(await deploy("--rpc", url, "--dry-run")).toMatchObject({ code: 0 });
   const readCount = count;
@@ -32,7 +36,7 @@ test("a plan is refused, whichever response has a foreign KMS root", async () =>
     expect({ lieAt, code, stderr }).toEqual({
       lieAt,
       code: 1,
-      stderr: expect.stringContaining("KMS root"),
+      stderr: expect.stringMatching(/KMS root|KMS's CA key/),
     });
   }
 });

@@ -41,6 +41,12 @@ test("a node without the chain reports its wallet, and joins once the chain is b
   expect(await node.status()).not.toHaveProperty("waitingFor");
 });
 
+test("a node that keeps exiting pauses before it calls the chain", async () => {
+  const node = await createTestBed(simulator).start({}, { exitCount: 20 });
+  await until(async () => expect((await node.status()).waitingFor).toContain("exited 20 times"));
+  expect(await node.status()).toMatchObject({ chain: { id: null } });
+});
+
 test("HEALTH_FILE: the gateway is told to send clients only while the node serves", async () => {
   const HEALTH_FILE = join(temporaryFolder(), "health");
   const readHealth = () => readFileSync(HEALTH_FILE, "utf8").split("\n")[0];

@@ -37,6 +37,8 @@ export type StartOptions = {
   /** Which instance of the simulator the node runs on. Starting an instance again is a restart on the same disk. */
   readonly instance?: number;
   readonly adapters?: Partial<Adapters>;
+  /** How often the node has just exited. */
+  readonly exitCount?: number;
 };
 
 /** Metrics watch the event loop for as long as the process lives, so all nodes share them. A gauge shows the newest node. */
@@ -82,7 +84,10 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
   };
 
   /** Resolves once the node listens for clients. */
-  async function start(variables: Variables = {}, { instance = 0, adapters }: StartOptions = {}) {
+  async function start(
+    variables: Variables = {},
+    { instance = 0, adapters, exitCount = 0 }: StartOptions = {},
+  ) {
     const [httpPort, peerPort] = ports.get(instance) ?? [await freePort(), await freePort()];
     ports.set(instance, [httpPort, peerPort]);
     const hasTls = variables.TLS === "attested" || variables.TLS_CERT !== undefined;
@@ -109,7 +114,7 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
       CALL_MS_MAX: "60000",
       ...variables,
     };
-    const node = await startTestNode(environment, { ...fakeAdapters, ...adapters });
+    const node = await startTestNode(environment, { ...fakeAdapters, ...adapters }, exitCount);
     started.push(node);
     return node;
   }
@@ -151,7 +156,7 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
   };
 }
 
-async function startTestNode(environment: Variables, adapters: Adapters) {
+async function startTestNode(environment: Variables, adapters: Adapters, exitCount: number) {
   const configResult = readConfig(environment);
   if (!configResult.ok) throw new Error(configResult.problems.join("\n"));
   const { config } = configResult;
@@ -168,7 +173,7 @@ async function startTestNode(environment: Variables, adapters: Adapters) {
     version: "0.0.0",
     log,
     recentLog: openRecentLog(null),
-    processRecord: openProcessRecord(null, environment),
+    processRecord: { ...openProcessRecord(null, environment), countChainStart: () => exitCount },
     metrics,
     onHalt: (exitCode, why) => void halts.push({ exitCode, why }),
   });
