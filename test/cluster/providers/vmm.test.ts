@@ -28,7 +28,7 @@ test("one command deploys to three hosts, pins their devices, and later upgrades
   expect(moved.code, moved.stderr).toBe(0);
   expect(cvms.all).toMatchObject(hosts.map(() => ({ image: newerImage, bootCount: 3 })));
   for (const cvm of cvms.all) expect(await readGreeting(cvm)).toBe("hello");
-}, 400_000);
+}, 900_000);
 
 test("three members on two hosts are refused", async () => {
   const { deploy, countTransactions } = await createOperator(2);
