@@ -84,9 +84,8 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
       json(catalog.describeQuotas(cvms.all.length)),
     )
     .get("/kms/:kms/pubkey/:appId", async ({ req, json }) => {
-      const { id, slug, kms_type } = catalog.kmsInfo;
-      if (![id, slug, kms_type].includes(req.param("kms")))
-        throw new Refusal(404, null, "KMS not found");
+      const { id, kms_type } = catalog.kmsInfo;
+      if (![id, kms_type].includes(req.param("kms"))) throw new Refusal(404, null, "KMS not found");
       const appId = appIdSchema.parse(req.param("appId"));
       const firstMs = firstRequestsMs.get(appId) ?? performance.now();
       firstRequestsMs.set(appId, firstMs);
@@ -208,7 +207,7 @@ function describeCvm(
     compose_hash: hashFile(cvm.appCompose),
     resource: resources.get(cvm) ?? {},
     os: { name: cvm.image.name, os_image_hash: cvm.image.hash.slice(2) },
-    node_info: { object_type: "node", name: cvm.machine },
+    node_info: { object_type: "node", name: `${cvm.machine}-vmm` },
     gateway: { base_domain: `${cvm.domain}:${gatewayPort}` },
     logs: { serial: new URL(`/logs/${cvm.id}/serial?signature=${logSignature}`, requestUrl).href },
   };

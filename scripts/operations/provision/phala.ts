@@ -52,7 +52,13 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
     );
   }
   const api = openPhalaApi(options.environment, options.fetch);
-  const context: Context = { ...options, api, kmsType, instanceIds: new Map() };
+  const context: Context = {
+    ...options,
+    api,
+    kmsType,
+    instanceIds: new Map(),
+    machineNames: new Map(),
+  };
   return {
     name: "Phala Cloud",
     listMachines: () => listMachines(context),
@@ -217,7 +223,7 @@ async function createFirst(context: Context, app: App, placement: Placement): Pr
     kms_id: kmsId,
     contract_address: app.contract,
     deployer_address: app.owner,
-    encrypted_env: await encryptEnvironment(context, app, member, kmsId),
+    encrypted_env: await encryptEnvironment(context, app, member),
   };
   await context.api.change({
     action: `create the CVM of ${member}`,
@@ -292,14 +298,9 @@ function buildPatch(current: Fields, next: Fields): object {
 }
 
 /** The environment holds API keys, so it is encrypted only to a key that the KMS's root has signed. */
-async function encryptEnvironment(
-  context: Context,
-  app: App,
-  member: string,
-  kmsId = context.kmsType,
-): Promise<string> {
+async function encryptEnvironment(context: Context, app: App, member: string): Promise<string> {
   const { contract, kmsRoot } = app;
-  const { public_key: key, signature } = await awaitEnvironmentKey(context, app, kmsId);
+  const { public_key: key, signature } = await awaitEnvironmentKey(context, app);
   const signer = verifyEnvEncryptPublicKeyLegacy(
     Hex.toBytes(key),
     Hex.toBytes(signature),
@@ -320,8 +321,8 @@ async function encryptEnvironment(
 const signedKeySchema = z.object({ public_key: hexSchema(32), signature: hexSchema(65) });
 
 /** The KMS has its own view of the chain. Until it sees the app, the error is transient, or has no code. */
-async function awaitEnvironmentKey({ api }: Context, { contract }: App, kmsId: string) {
-  const path = `/kms/${encodeURIComponent(kmsId)}/pubkey/${contract.slice(2)}`;
+async function awaitEnvironmentKey({ api, kmsType }: Context, { contract }: App) {
+  const path = `/kms/${kmsType}/pubkey/${contract.slice(2)}`;
   let signedKey: z.infer<typeof signedKeySchema> | undefined;
   await waitUntilSolved(
     "Phala Cloud's KMS",

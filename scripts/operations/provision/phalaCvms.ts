@@ -8,6 +8,8 @@ export type CvmReader = {
   readonly api: PhalaApi;
   /** By the CVM's id. An instance id lasts as long as the CVM's disk. */
   readonly instanceIds: Map<string, string>;
+  /** A CVM may name its VMM in place of its machine. `listMachines` records the machine for each such name. */
+  readonly machineNames: Map<string, string>;
 };
 
 export type NamedCvm = Cvm & { readonly name: string };
@@ -49,7 +51,7 @@ export async function listCvms(reader: CvmReader, contract: Address): Promise<re
 }
 
 async function toCvm(
-  { api, instanceIds }: CvmReader,
+  { api, instanceIds, machineNames }: CvmReader,
   info: z.infer<typeof infoSchema>,
 ): Promise<NamedCvm> {
   const { name, status, vm_uuid: id, compose_hash: composeHash, node_info: node, resource } = info;
@@ -69,7 +71,7 @@ async function toCvm(
   return {
     id,
     name,
-    machine: node.name,
+    machine: machineNames.get(node.name) ?? node.name,
     // Without its instance id a healthy member would seem to be down, and so safe to restart.
     state: isStopped ? "stopped" : isRunning && instanceId !== null ? "running" : "changing",
     composeHash,

@@ -3,6 +3,7 @@ import { z } from "zod";
 import type { Deployment } from "../deploy/deployment.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "../deploy/machineSize.ts";
 import { hexSchema, type PhalaApi } from "./phalaApi.ts";
+import type { CvmReader } from "./phalaCvms.ts";
 import type { Machine } from "./provider.ts";
 
 type Context = Pick<Deployment, "chainId" | "kms" | "values"> & { readonly api: PhalaApi };
@@ -13,6 +14,7 @@ const idSchema = z.union([z.string(), z.number()]);
 /** A teepod is a VMM. `node` is the name of its machine, and only that name places a CVM. */
 const teepodSchema = z.object({
   teepod_id: idSchema,
+  name: z.string().nullish(),
   node: z.string(),
   region_identifier: z.string().nullish(),
   device_id: hexSchema(32).nullable().catch(null),
@@ -59,12 +61,15 @@ const resourcesSchema = z.object({
 });
 
 /** Only the machines that can use the deployment's KMS are listed. */
-export async function listMachines(context: Context): Promise<readonly Machine[]> {
+export async function listMachines(
+  context: Context & Pick<CvmReader, "machineNames">,
+): Promise<readonly Machine[]> {
   const { api, chainId, kms } = context;
   const resources = await api.query(
     { action: "list its machines", path: "/teepods/cvm-create-resources" },
     resourcesSchema,
   );
+  for (const { name, node } of resources.nodes) context.machineNames.set(name ?? node, node);
   const servers = resources.kms_nodes.filter(
     (server) => server.chain_id === chainId && server.kms_contract_address === kms,
   );

@@ -118,7 +118,7 @@ function describeLackOfMachines(
 
 /**
  * A run may have been stopped after it created a CVM, and before it recorded that. So a member without a CVM takes one
- * of the app's that runs on its machine, and that no other member, present or former, has.
+ * of the app's that has its name or runs on its machine, and that no other member, present or former, has.
  */
 export function claimCvms(
   placed: Hosting["members"],
@@ -127,8 +127,10 @@ export function claimCvms(
 ): Hosting["members"] {
   const claimed = new Set(Object.values(placed).map(({ cvm }) => cvm));
   const entries = Object.entries(placed).map(([member, record]) => {
-    const isFree = ({ id, machine }: Cvm) =>
-      members.includes(member) && machine === record.machine && !claimed.has(id);
+    const isFree = ({ id, name = "", machine }: Cvm) =>
+      members.includes(member) &&
+      (machine === record.machine || name.endsWith(`-${member}`)) &&
+      !claimed.has(id);
     const cvm = cvms.find(record.cvm === null ? isFree : ({ id }) => id === record.cvm);
     if (cvm === undefined) return [member, record];
     claimed.add(cvm.id);

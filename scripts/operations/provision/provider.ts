@@ -21,6 +21,8 @@ export type Machine = {
 
 export type Cvm = {
   readonly id: string;
+  /** From `nameCvm`, if the provider reports it. */
+  readonly name?: string;
   readonly machine: string;
   readonly state: "running" | "stopped" | "changing";
   /** The hash of the file that it boots next. */

@@ -129,3 +129,9 @@ test("a member claims an unrecorded CVM on its machine, but never that of a form
   const claimed = claimCvms(placed, cvms, ["node2", "node3"]);
   expect(Object.values(claimed).map(({ cvm }) => cvm)).toEqual([null, "new", null, "old"]);
 });
+
+test("a member claims the CVM with its name, whatever the provider calls its machine", () => {
+  const cvms = [{ id: "new", name: "cluster-12345678-node1", machine: "other" } as Cvm];
+  const claimed = claimCvms({ node1: { machine: "m0", cvm: null } }, cvms, ["node1"]);
+  expect(claimed).toEqual({ node1: { machine: "other", cvm: "new" } });
+});
