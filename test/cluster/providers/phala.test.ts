@@ -61,7 +61,7 @@ test("a provider that offers something else than the release gets no transaction
     "--kms-root",
   );
   expect([cvms.all.length, await countTransactions()]).toEqual([0, 0]);
-  expect(readdirSync(dir)).toEqual([".gitignore", "report.json"]);
+  expect(readdirSync(dir)).toEqual([".gitignore", "lock", "report.json"]);
 
   dishonesty.add("own-environment-key");
   expect((await deploy()).stderr).toContain("is not signed by the KMS root");
