@@ -158,7 +158,8 @@ export function isTransient({ status, code }: Pick<Failure, "status" | "code">):
 }
 
 /** With 465 and 468, the service does not yet see that the contract allows the file. */
-function isRefusedForNow({ status, commitToken }: Failure): boolean {
+function isRefusedForNow({ status, code, commitToken }: Failure): boolean {
+  if (status === 409) return code === undefined;
   return status === 429 || status === 468 || (status === 465 && commitToken === undefined);
 }
 

@@ -118,7 +118,7 @@ function describeLackOfMachines(
 
 /**
  * A run may have been stopped after it created a CVM, and before it recorded that. So a member without a CVM takes one
- * of the app's that has its name or runs on its machine, and that no other member, present or former, has.
+ * of the app's that no other member, present or former, has: by its name, or by its machine if the provider chose the name.
  */
 export function claimCvms(
   placed: Hosting["members"],
@@ -129,7 +129,9 @@ export function claimCvms(
   const entries = Object.entries(placed).map(([member, record]) => {
     const isFree = ({ id, name = "", machine }: Cvm) =>
       members.includes(member) &&
-      (machine === record.machine || name.endsWith(`-${member}`)) &&
+      (/^cluster-\w+-node\d+$/.test(name)
+        ? name.endsWith(`-${member}`)
+        : machine === record.machine) &&
       !claimed.has(id);
     const cvm = cvms.find(record.cvm === null ? isFree : ({ id }) => id === record.cvm);
     if (cvm === undefined) return [member, record];

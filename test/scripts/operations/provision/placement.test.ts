@@ -131,7 +131,10 @@ test("a member claims an unrecorded CVM on its machine, but never that of a form
 });
 
 test("a member claims the CVM with its name, whatever the provider calls its machine", () => {
-  const cvms = [{ id: "new", name: "cluster-12345678-node1", machine: "other" } as Cvm];
+  const cvms = [
+    { id: "foreign", name: "cluster-12345678-node2", machine: "m0" } as Cvm,
+    { id: "new", name: "cluster-12345678-node1", machine: "other" } as Cvm,
+  ];
   const claimed = claimCvms({ node1: { machine: "m0", cvm: null } }, cvms, ["node1"]);
   expect(claimed).toEqual({ node1: { machine: "other", cvm: "new" } });
 });
