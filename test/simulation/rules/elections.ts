@@ -31,18 +31,6 @@ export const electionRules: readonly Rule[] = [
     threatens: "safety",
   },
   {
-    name: "elections wait for the chain without a normal quorum",
-    section: "13.2",
-    edits: [
-      {
-        file: "leadership/unrecordedElections.ts",
-        find: " || !hasNormalQuorum(replica, view)",
-        replace: "",
-      },
-    ],
-    threatens: "safety",
-  },
-  {
     name: "replicas accept the elections of their peers",
     section: "13.3",
     edits: [
@@ -140,8 +128,10 @@ export const electionRules: readonly Rule[] = [
   },
   {
     name: "a leader takes a higher term at once for a deposed leader that restarted",
-    section: "13.11",
-    edits: [{ file: "leadership/takeover.ts", find: "!wasDeposed", replace: "true" }],
+    section: "4.7",
+    edits: [
+      { file: "leadership/takeover.ts", find: "? termRaisedMs", replace: "? blockedBy.sinceMs" },
+    ],
     threatens: "liveness",
   },
   {

@@ -68,7 +68,7 @@ export const recoveryRules: readonly Rule[] = [
   },
   {
     name: "recovering nodes do not promise",
-    section: "7.2",
+    section: "3.8",
     edits: [
       {
         file: "leadership/promises.ts",
@@ -82,7 +82,7 @@ export const recoveryRules: readonly Rule[] = [
   },
   {
     name: "recovering nodes do not count as acks",
-    section: "7.2",
+    section: "3.8",
     edits: [
       {
         file: "replication/replicate.ts",

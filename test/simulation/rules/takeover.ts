@@ -40,7 +40,7 @@ export const takeoverRules: readonly Rule[] = [
   },
   {
     name: "an append binds like a promise",
-    section: "4.5",
+    section: "4.4",
     edits: [
       {
         file: "gate.ts",

@@ -211,11 +211,18 @@ function expectWaitsForChain(stage: Stage): void {
 
 const olderRelease: Schedule = (set) => expectWaitsForChain(set(3));
 
+/** B's next boot and C elect C, which needs a cold start. The certificate expires before the chain is back. */
 const tooFewNormal: Schedule = (set) => {
-  const stage = setElectingStage(set, 3);
-  stage.part([a], [b]);
+  const stage = setElectingStage(set, 3, { heartbeatMs: 400 });
+  stage.world.chain.halt(true);
+  const disk = stage.crash(a);
   stage.start(b, stage.crash(b));
-  expectWaitsForChain(stage);
+  stage.run(100);
+  stage.start(a, disk);
+  stage.run(expiryMs / 400);
+  assert.equal(listUnrecorded(stage.process(c).replica().elections).length, 1);
+  stage.world.chain.halt(false);
+  stage.untilActive(stage.process(c));
 };
 
 export const electionSchedules: Readonly<Record<string, Schedule>> = {

@@ -26,7 +26,6 @@ import {
   onPeerRead,
 } from "./borrowedView.ts";
 import { findVoteQuorum, resubmitMs } from "./noConfidence.ts";
-import { listNormal } from "./peers.ts";
 
 /** Peers that seem to know the unrecorded elections are sent them only once in this many suspicion times. */
 const repeatTimeouts = 10;
@@ -39,7 +38,7 @@ export function maybeAcceptCertificate(replica: Replica): Step {
   if (nowMs - suspicion.quorumMs < setup.chainWaitMs) return stay(replica);
   const votes = findVoteQuorum(suspicion, view) ?? [];
   const firstVote = votes[0]?.[1];
-  if (firstVote === undefined || !hasNormalQuorum(replica, view)) return stay(replica);
+  if (firstVote === undefined) return stay(replica);
   const election: Election = {
     mandate: view.mandate,
     leader: view.leader,
@@ -58,11 +57,6 @@ export function maybeAcceptCertificate(replica: Replica): Step {
     ? { mandate: view.mandate, dueMs: suspicion.submittedMs + resubmitMs }
     : elections.attempt;
   return accept({ ...replica, elections: { ...elections, attempt } }, unrecorded);
-}
-
-/** Without a quorum of normal members that have a log, the next leader would need the chain anyway. */
-function hasNormalQuorum(replica: Replica, { roster }: ContractView): boolean {
-  return listNormal(replica, roster).length >= quorumSize(roster.members.length);
 }
 
 /** True if the contract would accept these voters and this successor. */

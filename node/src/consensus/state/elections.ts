@@ -52,8 +52,6 @@ export type Elections = {
   readonly peerReads: ReadonlyMap<MemberId, PeerRead>;
   /** When the unrecorded elections were last sent to all peers, including those that seem to know them. */
   readonly repeatedMs: number;
-  /** When this replica last took a higher term at once, so that a deposed leader could follow it. */
-  readonly waitSkippedMs: number;
 };
 
 export const noElections: Elections = {
@@ -69,7 +67,6 @@ export const noElections: Elections = {
   unreadSinceMs: null,
   peerReads: new Map(),
   repeatedMs: Number.NEGATIVE_INFINITY,
-  waitSkippedMs: Number.NEGATIVE_INFINITY,
 };
 
 /** The leader that the contract names, as far as this replica knows; null before the genesis. */

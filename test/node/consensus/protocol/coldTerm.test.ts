@@ -1,4 +1,4 @@
-/** protocol.md, 10.4 to 10.7 and 10.10: the mandate of a cold start. */
+/** protocol.md, 3.8, 10.4 to 10.6 and 10.10: the mandate of a cold start. */
 import { expect, test } from "vitest";
 import { emptyFrontier, extend } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import type { Refusal } from "../../../../node/src/consensus/message.ts";
@@ -191,7 +191,7 @@ function restartedCluster() {
   return cluster;
 }
 
-test("10.7 the boots that a cold start lists finish recovering when its term-start entry is committed, not before", () => {
+test("3.8 the boots that a cold start lists finish recovering when its term-start entry is committed, not before", () => {
   const cluster = restartedCluster();
   const statuses = () => new Set([a2, b2, c2].map((one) => cluster.replica(one).status));
   cluster.show(second, a2, b2);
@@ -202,7 +202,7 @@ test("10.7 the boots that a cold start lists finish recovering when its term-sta
   expect(statuses()).toEqual(new Set(["normal"]));
 });
 
-test("10.7 a boot that has the term-start entry of a cold start stays recovering until the entry is committed", () => {
+test("3.8 a boot that has the term-start entry of a cold start stays recovering until the entry is committed", () => {
   const cluster = restartedCluster();
   cluster.show(second);
   const { last } = cluster.replica(a2).log;
@@ -216,7 +216,7 @@ test("10.7 a boot that has the term-start entry of a cold start stays recovering
   expect(cluster.replica(b2).status).toBe("normal");
 });
 
-test("10.7 a boot does not finish recovering just because the entry that listed its previous boot is committed", () => {
+test("3.8 a boot does not finish recovering just because the entry that listed its previous boot is committed", () => {
   const [first] = log;
   if (first === undefined) throw new Error("expected an entry");
   const membership = closedMembership(membershipAfter(noMembership, [first]));
@@ -235,7 +235,7 @@ test("10.7 a boot does not finish recovering just because the entry that listed 
   expect(statuses).toEqual(["recovering", "normal"]);
 });
 
-test("10.7 the next leader requests a new cold start after a cold start has failed midway", () => {
+test("10.6 the next leader requests a new cold start after a cold start has failed midway", () => {
   const cluster = restartedCluster();
   cluster.show(second);
   const getLeadership = () => cluster.replica(a2).leadership;

@@ -1,5 +1,5 @@
 /**
- * protocol.md, 3.8, 4.12 and 10.7: an uncommitted cold term-start may replace a member's boot by a former one, which
+ * protocol.md, 3.8 and 4.12: an uncommitted cold term-start may replace a member's boot by a former one, which
  * does not know what its successor promised or acknowledged. The former boot's promise does not count, whether or not it has received that
  * entry.
  *
@@ -51,7 +51,7 @@ function requestColdStartWithOldBoots() {
   return { cluster, second };
 }
 
-test("10.7 an uncommitted cold-start entry that only its leader and replaced boots have does not make those boots valid again", () => {
+test("3.8 an uncommitted cold-start entry that only its leader and replaced boots have does not make those boots valid again", () => {
   const { cluster, second } = requestColdStartWithOldBoots();
 
   cluster.cut(a2, b);

@@ -104,16 +104,21 @@ function createClusterWithHigherPromise(): Cluster {
   return cluster;
 }
 
-test("4.7 a leader with a quorum waits ten times SUSPECT_AFTER_MS before it moves to a higher term for one member", () => {
+test("4.7 a leader with a quorum moves to a higher term only once in ten times SUSPECT_AFTER_MS", () => {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.take(a, receive(c, refusal()));
+  cluster.pass(100);
+  cluster.take(a, receive(c, refusal({ term: term(8), promisedTerm: term(20) })));
+  cluster.pass(9_800);
+  expect(cluster.replica(a).leadership).toMatchObject({ term: 8, stage: "active" });
+  cluster.pass(300);
+  expect(cluster.replica(a).leadership).toMatchObject({ term: 21, stage: "active" });
+});
+
+test("4.7 a leader with a quorum moves to a higher term for one member at once", () => {
   const cluster = createClusterWithHigherPromise();
   const others: readonly Boot[] = [a, b, c];
-  cluster.pass(9_600);
-  expect(cluster.replica(a).leadership).toMatchObject({ term: 1, stage: "active" });
-  cluster.take(a, propose(1));
-  cluster.deliver();
-  expect(cluster.replica(a).commitIndex).toBe(cluster.replica(a).log.last.index);
-
-  // Then all follow A, without a transaction or a restart.
+  // All follow A, without a transaction or a restart.
   cluster.pass(1_000);
   expect(cluster.replica(a).leadership).toMatchObject({ term: 8, mandate: 1, stage: "active" });
   expect(cluster.replica(c)).toMatchObject({ status: "normal", following: { term: 8 } });
@@ -151,6 +156,13 @@ test.each([
     expect(leadership).toMatchObject({ term: 3, mandate: shown.mandate, roster: shown.roster });
   },
 );
+
+test("4.7 a refusal does not hurry a leader into the earlier mandate that its endpoint shows", () => {
+  const cluster = createClusterWithRevertedMandate(view);
+  cluster.take(a, receive(c, refusal({ term: term(2) })));
+  cluster.pass(5_000);
+  expect(cluster.replica(a).leadership).toMatchObject({ term: 2, mandate: 2, stage: "active" });
+});
 
 test("4.7 a leader keeps its term if the contract shows its mandate again", () => {
   const cluster = createClusterWithRevertedMandate(view);

@@ -175,7 +175,7 @@ test.each(createLeaderMessages(viewIn(5, a)))(
 test.each([
   { says: "append", message: makeAppend(viewIn(3, a), { entries }) },
   { says: "snapshot", message: createChunk(viewIn(3, a)) },
-])("4.5 accepting an $says durably records the leader's term, as a promise does", ({ message }) => {
+])("4.4 accepting an $says durably records the leader's term, as a promise does", ({ message }) => {
   const { replica, effects } = step(registered(b, viewIn(3, a), [a]), receive(a, message));
   const [first, second] = findEffects(effects, "persist").flatMap(({ writes }) => writes);
   const promised = { term: 3, leaderBootKey: a.bootKey };

@@ -32,14 +32,14 @@ const entries = makeEntries([
 const createRejoin = (one: typeof b2) => ({ kind: "rejoin", ...one }) as const;
 const request = { kind: "rejoin-request", term: term(1) } as const;
 
-test("7.1 a recovering boot accepts entries", () => {
+test("3.9 a recovering boot accepts entries", () => {
   const blank = restarted(b2, {}, view, [a]);
   const { replica, effects } = step(blank, receive(a, makeAppend(view, { entries })));
   expect(replica).toMatchObject({ status: "recovering", log: { last: lastPosition(entries) } });
   expect(findMessages(effects, "ack", a)).toMatchObject([{ status: "recovering", matchIndex: 2 }]);
 });
 
-test("7.1 a recovering boot accepts entries from any leader that the promised term on its disk allows", () => {
+test("3.9 a recovering boot accepts entries from any leader that the promised term on its disk allows", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
   for (const [inTerm, leader, isAccepted] of [
     [4, a, false],
@@ -54,7 +54,7 @@ test("7.1 a recovering boot accepts entries from any leader that the promised te
   }
 });
 
-test("7.2 a recovering boot makes no promise (Raft's vote)", () => {
+test("3.8 a recovering boot makes no promise (Raft's vote)", () => {
   const blank = restarted(b2, { entries }, view, [a]);
   const { replica, effects } = step(blank, receive(a, makePrepare(view)));
   expect(findMessages(effects, "promise")).toEqual([]);
@@ -62,7 +62,7 @@ test("7.2 a recovering boot makes no promise (Raft's vote)", () => {
   expect(replica.promised).toBeNull();
 });
 
-test("7.2 a recovering boot does not count towards a quorum", () => {
+test("3.8 a recovering boot does not count towards a quorum", () => {
   const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(b);
   cluster.cut(c);

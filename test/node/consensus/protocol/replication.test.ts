@@ -193,7 +193,7 @@ test("5.4 a leader counts itself towards a quorum only if its boot is valid and 
   expect(step(one, receive(c, makeAck(2, leader.log.last))).replica.commitIndex).toBe(4);
 });
 
-test("5.5 a follower never truncates entries that the leader also has", () => {
+test("5.6 a follower never truncates entries that the leader also has", () => {
   const { replica, effects } = step(
     createFollower(3),
     receive(a, makeAppend(view, { entries: upTo(2) })),
@@ -203,7 +203,7 @@ test("5.5 a follower never truncates entries that the leader also has", () => {
   expect(findMessages(effects, "ack")).toMatchObject([{ matchIndex: 2 }]);
 });
 
-test("5.5 a conflicting entry truncates the follower's log from its index on", () => {
+test("5.6 a conflicting entry truncates the follower's log from its index on", () => {
   const other = makeEntries([[1, command(9)]], lastPosition(upTo(1)));
   const append = { previous: lastPosition(upTo(1)), entries: other };
   const { replica, effects } = step(createFollower(3), receive(a, makeAppend(view, append)));

@@ -86,8 +86,8 @@ test("8.13 members do not vote for a successor that they cannot reach", () => {
 test("8.10 a leader that has served does not resign while it waits for promises in a higher term", () => {
   const cluster = createCluster([a, b, c]);
   const reason = "higher-term-promised";
-  cluster.take(a, receive(c, { kind: "refusal", term: term(1), reason, promisedTerm: term(2) }));
   cluster.run(9_900);
+  cluster.take(a, receive(c, { kind: "refusal", term: term(1), reason, promisedTerm: term(2) }));
   cluster.holdDisk(a);
   cluster.run(600);
   expect(cluster.replica(a).leadership).toMatchObject({ stage: "gathering", term: 3 });

@@ -468,7 +468,7 @@ test("6.4 a snapshot is not installed if its leader was replaced while the files
   expect(findEffects(report(true), "restore")).toEqual([]);
 });
 
-test("6.5 a snapshot replaces an earlier snapshot of the same index", () => {
+test("6.1 a snapshot replaces an earlier snapshot of the same index", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();

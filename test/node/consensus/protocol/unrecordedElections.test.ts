@@ -1,7 +1,7 @@
 /** protocol.md, section 13: elections that do not wait for the chain. */
 import { expect, test } from "vitest";
 import type { Election } from "../../../../node/src/consensus/message.ts";
-import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import { mandate } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, c, d, e } from "../boots.ts";
 import {
   findEffects,
@@ -71,19 +71,29 @@ test("13.2 with CHAIN_WAIT_MS=forever, a member accepts neither a certificate no
   expect(cluster.findActive([b, c])).toEqual([]);
 });
 
-test("13.2 a certificate waits for the chain if too few members are normal", () => {
+test("13.2 an unrecorded leader that needs a cold start keeps its place, and asks as soon as it is recorded", () => {
   const cluster = createElectingCluster([a, b, c]);
+  const run = (ms: number) => {
+    for (let passedMs = 0; passedMs < ms; passedMs += 100) {
+      cluster.run(100);
+      for (const restarted of [a2, b2]) cluster.signVotes(restarted);
+    }
+  };
   cluster.enable();
-  cluster.crash(a);
+  cluster.cut(a2);
+  cluster.start(a2, cluster.crash(a));
   cluster.start(b2, cluster.crash(b));
-  cluster.run(3_000);
-  const [signed] = findEffects(cluster.effects(c), "sign-vote");
-  if (signed === undefined) throw new Error("expected a vote");
-  const { leader: _, ...statement } = signed;
-  cluster.take(c, receive(b2, { ...statement, kind: "no-confidence", signature: "0x" }));
-  cluster.run(1_000);
-  expect(cluster.listSubmitted(c)).not.toEqual([]);
-  expect(cluster.unrecordedAt(c)).toEqual([]);
+  run(5_000);
+  expect(cluster.unrecordedAt(c)).toMatchObject([{ successor: c.member }]);
+  cluster.mend(a2);
+  run(30_000);
+  expect(cluster.unrecordedAt(c)).toHaveLength(1);
+  expect(findEffects(cluster.effects(c), "cold-start")).toEqual([]);
+
+  cluster.record(2, c);
+  cluster.show(cluster.chain.view);
+  run(100);
+  expect(findEffects(cluster.effects(c), "cold-start")).toMatchObject([{ mandate: 2 }]);
 });
 
 test("13.3 a member that missed the votes learns of the election from its peers", () => {
@@ -216,7 +226,7 @@ test("13.7 replicas prefer the longer sequence of elections, and then the lower 
   expect(viewAfter(forC, makeElection(2, c, a, [a, b]))).toMatchObject({ mandate: 3 });
 });
 
-test("13.9 checkpoints are signed under an unrecorded leader", () => {
+test("12.6 checkpoints are signed under an unrecorded leader", () => {
   const cluster = electWithoutChain([a, b, c]);
   const commands = [{ ticket: 1, payload: Uint8Array.of(1) }];
   cluster.take(b, { kind: "propose", wallMs: wallMsAt(0), commands });
@@ -276,7 +286,7 @@ test("13.10 a split vote goes to the lowest slot if a member of an older release
     cluster.take(c, receive(b, makeReport(1)), receive(b, { ...vote, successor: b.member }));
     cluster.run(100);
   }
-  expect(cluster.replica(c).suspicion.ownVote?.successor).toBe(b.member);
+  expect(cluster.unrecordedAt(c)).toMatchObject([{ successor: b.member }]);
 });
 
 test("8.11 a leader that was elected without the chain, and cannot fetch the log, is replaced without it", () => {
@@ -315,19 +325,26 @@ test("13.10 members that remember different failed leaders vote for the same suc
   expect(findEffects(cluster.effects(c), "sign-vote")).toMatchObject([{ successor: b.member }]);
 });
 
-test("13.11 a deposed leader that restarts rejoins at once, but cannot force a term change each time", () => {
-  const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
-  const disk = cluster.crash(a);
-  cluster.run(2_000);
-  cluster.start(a2, disk);
-  cluster.show(cluster.chain.view, a2);
-  cluster.run(1_000);
-  expect(cluster.replica(a2)).toMatchObject({ status: "normal", following: { term: 3 } });
-
-  const [refused, promisedTerm] = [term(3), term(4)];
-  const reason = "higher-term-promised";
-  cluster.take(b, receive(a2, { kind: "refusal", term: refused, reason, promisedTerm }));
-  cluster.run(1_000);
-  expect(cluster.replica(b).leadership).toMatchObject({ term: 3, stage: "active" });
-});
+test.each([
+  { when: "after", isRecordedFirst: false },
+  { when: "before", isRecordedFirst: true },
+])(
+  "4.7 a deposed leader that restarts rejoins at once if the election is recorded $when its channels open",
+  ({ isRecordedFirst }) => {
+    const cluster = createElectingCluster([a, b, c]);
+    cluster.enable();
+    const disk = cluster.crash(a);
+    cluster.run(2_000);
+    cluster.cut(a2);
+    cluster.start(a2, disk);
+    cluster.run(500);
+    expect(cluster.replica(a2).promised).toEqual({ term: 2, leaderBootKey: a2.bootKey });
+    if (isRecordedFirst) {
+      cluster.record(2, b);
+      cluster.show(cluster.chain.view);
+    }
+    cluster.mend(a2);
+    cluster.run(1_000);
+    expect(cluster.replica(a2)).toMatchObject({ status: "normal", following: { term: 3 } });
+  },
+);
