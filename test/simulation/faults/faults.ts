@@ -51,6 +51,7 @@ const chainFaults = [
   "transactions-lost",
   "reorganise",
   "endpoint-away",
+  "endpoint-flaps",
   "endpoint-lags",
   "endpoint-stuck",
   "endpoint-lies",
@@ -200,6 +201,13 @@ function injectChainFault(
       endpoint.away = true;
       later(fault.forMs, () => {
         endpoint.away = false;
+      });
+      return;
+    case "endpoint-flaps":
+      endpoint.away = false;
+      endpoint.flapping = { failure: fault.failure, downMs: fault.downMs, backAtMs: 0 };
+      later(fault.forMs, () => {
+        endpoint.flapping = null;
       });
       return;
     case "endpoint-lags":

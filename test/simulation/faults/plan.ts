@@ -60,6 +60,14 @@ export type Fault = { readonly atMs: number } & (
   /** The chain can be read, but no member's transaction reaches it, as if all wallets were empty. */
   | { readonly kind: "transactions-lost"; readonly forMs: number }
   | { readonly kind: "endpoint-away"; readonly target: Target; readonly forMs: number }
+  /** After each response, the endpoint fails for about `downMs` with the probability `failure`. */
+  | {
+      readonly kind: "endpoint-flaps";
+      readonly target: Target;
+      readonly failure: number;
+      readonly downMs: number;
+      readonly forMs: number;
+    }
   /** The endpoint keeps responding from one block. */
   | { readonly kind: "endpoint-stuck"; readonly target: Target; readonly forMs: number }
   | {
@@ -271,6 +279,7 @@ type ChainFaultKind = Extract<
   | "chain-halt"
   | "transactions-lost"
   | "endpoint-away"
+  | "endpoint-flaps"
   | "endpoint-lags"
   | "endpoint-stuck"
   | "endpoint-lies"
@@ -295,6 +304,10 @@ function drawChainFault(
     case "endpoint-away":
     case "endpoint-stuck":
       return { kind, atMs, target, forMs };
+    case "endpoint-flaps": {
+      const [failure, downMs] = [random.pick([1, 1, 0.3]), random.pick([1_000, 5_000, 600_000])];
+      return { kind, atMs, target, failure, downMs, forMs };
+    }
     case "endpoint-lags":
       return { kind, atMs, target, blocks: random.integer(1, 40), forMs };
     case "endpoint-lies": {

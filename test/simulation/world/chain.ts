@@ -8,6 +8,7 @@
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import type { Boot, Hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Roster } from "../../../node/src/consensus/state/roster.ts";
+import type { Block as Header } from "../../../node/src/runtime/ports.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { type Call, type Ledger, toContractView } from "../contract/ledger.ts";
 
@@ -25,14 +26,26 @@ export type Transaction = {
 export type Endpoint = {
   /** It does not respond. */
   away: boolean;
+  flapping: Flapping | null;
   /** How many blocks it is behind the head. */
   lagBlocks: number;
   /** What it keeps showing while it is stuck at one block. */
-  stuckAt: ContractView | null;
+  stuckAt: { readonly view: ContractView; readonly headers: readonly Header[] } | null;
   lie: Lie | null;
   /** The lie shows a made-up cluster: see madeUp.ts. */
   makesUp: boolean;
 };
+
+/** The endpoint responds to a few requests, and then to none for about `downMs`. */
+type Flapping = {
+  /** The probability that it fails after a response. */
+  readonly failure: number;
+  readonly downMs: number;
+  backAtMs: number;
+};
+
+/** The blocks that an endpoint shows. */
+export type ShownBlocks = { readonly head: Header; blockAt(number: bigint): Header | null };
 
 export type Caller = {
   readonly boot: Boot;
@@ -61,6 +74,10 @@ export type Chain = {
   send(site: number | null, transaction: Transaction): void;
   /** Returns what the endpoint at `site` shows; null if it is unreachable. */
   read(site: number, caller: Caller): ContractView | null;
+  /** Makes one request to the endpoint at `site`. False if it fails. */
+  request(site: number): boolean;
+  /** What that endpoint shows if it responds. */
+  showBlocks(site: number): ShownBlocks;
   mine(): void;
   /**
    * Drops up to `depth` blocks, but never the genesis or the last confirmed cold start. Each of their transactions is
@@ -99,6 +116,10 @@ export function createChain(options: {
   const endpoints = Array.from({ length: siteCount }, (): Endpoint => ({ ...workingEndpoint }));
   const first = { number: 0, termSince: 0, ledger: genesis, transactions: [] };
   let blocks: Block[] = [{ ...first, view: toContractView(genesis, confirmations === 1) }];
+  /** Those of all blocks, by number. */
+  const headers: Header[] = [{ number: 0n, hash: "0x0", timestampMs: 0 }];
+  let minedCount = 0;
+  const flaps = random.fork(1);
   let waiting: Transaction[] = [];
   let halted = false;
   let isLosing = false;
@@ -127,6 +148,8 @@ export function createChain(options: {
     }
     waiting = late;
     blocks.push(blockAfter(before, { ledger, transactions: mined, confirmations }));
+    minedCount += 1;
+    headers.push({ number: BigInt(headers.length), hash: `0x${minedCount}`, timestampMs: nowMs() });
     firmNumber = Math.max(firmNumber, firmAfter(blocks, confirmations));
     if (blocks.length > blocksKept) blocks = blocks.slice(-blocksKept);
     for (const { onMined } of mined) onMined?.();
@@ -140,6 +163,7 @@ export function createChain(options: {
     if (kept >= blocks.length || (again !== head().roster && !allows(again))) return;
     const dropped = blocks.slice(kept).flatMap(({ transactions }) => transactions);
     blocks = blocks.slice(0, kept);
+    headers.length = newest().number + 1;
     note(() => `chain: reorganised, ${dropped.length} transactions wait again or are lost`);
     for (const transaction of dropped) {
       if (random.chance(lost)) continue;
@@ -147,8 +171,12 @@ export function createChain(options: {
     }
   }
 
+  const request = (site: number) => responds(endpoints[site], nowMs(), flaps);
+
   return {
     endpoints,
+    request,
+    showBlocks: (site) => showBlocks(endpoints[site] ?? workingEndpoint, blocks, headers),
     halt(value) {
       halted = value;
     },
@@ -163,13 +191,15 @@ export function createChain(options: {
     },
     freezeEndpoint(site) {
       const endpoint = endpoints[site];
-      if (endpoint !== undefined) endpoint.stuckAt ??= newest().view;
+      if (endpoint !== undefined)
+        endpoint.stuckAt ??= { view: newest().view, headers: [...headers] };
     },
     send(site, transaction) {
-      if (site !== null && (isLosing || endpoints[site]?.away)) return;
+      if (site !== null && (isLosing || !request(site))) return;
       waiting.push(transaction);
     },
-    read: (site, caller) => readThroughEndpoint(endpoints[site], blocks, caller),
+    read: (site, caller) =>
+      request(site) ? showView(endpoints[site] ?? workingEndpoint, blocks, caller) : null,
     mine,
     reorganise,
     head,
@@ -178,6 +208,7 @@ export function createChain(options: {
 
 const workingEndpoint: Endpoint = {
   away: false,
+  flapping: null,
   lagBlocks: 0,
   stuckAt: null,
   lie: null,
@@ -188,18 +219,42 @@ export function repairEndpoint(endpoint: Endpoint): void {
   Object.assign(endpoint, workingEndpoint);
 }
 
-function isWorking({ away, lagBlocks, stuckAt, lie }: Endpoint): boolean {
-  return !away && lagBlocks === 0 && stuckAt === null && lie === null;
+function isWorking({ away, flapping, lagBlocks, stuckAt, lie }: Endpoint): boolean {
+  return !away && flapping === null && lagBlocks === 0 && stuckAt === null && lie === null;
 }
 
-function readThroughEndpoint(
-  endpoint: Endpoint | undefined,
+function responds(endpoint: Endpoint | undefined, nowMs: number, random: Random): boolean {
+  if (endpoint === undefined || endpoint.away) return false;
+  const { flapping } = endpoint;
+  if (flapping === null) return true;
+  if (nowMs < flapping.backAtMs) return false;
+  if (random.chance(flapping.failure))
+    flapping.backAtMs = nowMs + flapping.downMs * (0.5 + random.float());
+  return true;
+}
+
+function findShownBlock({ lagBlocks }: Endpoint, blocks: readonly Block[]): Block {
+  return blocks[Math.max(blocks.length - 1 - lagBlocks, 0)] as Block;
+}
+
+function showBlocks(
+  endpoint: Endpoint,
   blocks: readonly Block[],
-  caller: Caller,
-): ContractView | null {
-  if (endpoint === undefined || endpoint.away) return null;
-  const at = Math.max(blocks.length - 1 - endpoint.lagBlocks, 0);
-  const view = endpoint.stuckAt ?? (blocks[at] as Block).view;
+  current: readonly Header[],
+): ShownBlocks {
+  const { stuckAt } = endpoint;
+  const headers = stuckAt?.headers ?? current;
+  const head = headers.at(
+    stuckAt === null ? findShownBlock(endpoint, blocks).number : -1,
+  ) as Header;
+  return {
+    head,
+    blockAt: (number) => (number > head.number ? null : (headers[Number(number)] ?? null)),
+  };
+}
+
+function showView(endpoint: Endpoint, blocks: readonly Block[], caller: Caller): ContractView {
+  const { view } = endpoint.stuckAt ?? findShownBlock(endpoint, blocks);
   return endpoint.lie === null ? view : endpoint.lie(view, caller);
 }
 
