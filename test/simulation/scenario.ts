@@ -2,6 +2,7 @@
 
 import { unrecordedLeadersVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../scripts/lib/random.ts";
+import { drawAttestation } from "./attestation/settings.ts";
 import { chainOutages, drawChainOutages } from "./faults/chainOutages.ts";
 import { drawEmptyWallets } from "./faults/emptyWallets.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
@@ -26,7 +27,7 @@ export function drawScenario(seed: number): Scenario {
   const membership = { memberCount, siteCount, mayLoseOne };
   // Drawn from a separate stream, so that the other runs do not change.
   const storeClientCount = createRandom(seed).fork(23).pick([0, 0, 1, 2]);
-  return {
+  return drawAttestation({
     seed,
     memberCount,
     siteCount,
@@ -70,7 +71,7 @@ export function drawScenario(seed: number): Scenario {
       .pick(["none", "before-healing"] as const),
     minorityStaysAway: createRandom(seed).fork(29).chance(0.35),
     ...drawElectionRules(createRandom(seed).fork(31), heartbeatMs),
-  };
+  });
 }
 
 /** Most clusters elect without the chain from the start, some once all members have restarted, and a few never. */

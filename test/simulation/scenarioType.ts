@@ -36,6 +36,13 @@ export type Scenario = {
   readonly versions: { readonly first: number; readonly restarted: number };
   /** `CHAIN_WAIT_MS`; null for `forever`. */
   readonly chainWaitMs: number | null;
+  /** Without it, channels need no proofs, and stored views no witnesses. */
+  readonly attestation?: {
+    /** How much faster attestation's clock runs, so that its minutes and hours pass within a run. */
+    readonly clockRate: number;
+    /** The sites share this many devices, each of which has its own admission. */
+    readonly deviceCount: number;
+  };
   readonly faults: readonly Fault[];
   /** When a majority must serve while all other faults stay: see liveness/check.ts. `only`: the run ends after that. */
   readonly livenessCheck: "none" | "before-healing" | "only";

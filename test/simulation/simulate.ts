@@ -3,6 +3,7 @@
  *
  * - `scenario.ts`, `faults/plan.ts`: what a seed stands for.
  * - `world/`: what members live in. `process/`: one boot of a member.
+ * - `attestation/`: proofs, admissions and witnesses, on which channels depend.
  * - `oracle/`: what must hold after every step, and how a run must end.
  * - `liveness/`: a majority must serve while all other faults stay.
  * - `stage.ts`: a world that is played by hand. `schedules/`: schedules that seeds rarely hit.
@@ -90,6 +91,7 @@ const livenessInvariants: readonly string[] = [
   "a healthy leader is not deposed",
   "the cluster serves again",
   "a connected majority serves",
+  "a connected majority has its channels",
   "a majority serves without the others",
   "a majority serves without the chain",
   "the contract names the leader that serves",

@@ -205,7 +205,7 @@ function injectChainFault(
       return;
     case "endpoint-flaps":
       endpoint.away = false;
-      endpoint.flapping = { failure: fault.failure, downMs: fault.downMs, backAtMs: 0 };
+      endpoint.flapping = { ...fault, responsesLeft: fault.responsesMax, backAtMs: 0 };
       later(fault.forMs, () => {
         endpoint.flapping = null;
       });

@@ -60,11 +60,11 @@ export type Fault = { readonly atMs: number } & (
   /** The chain can be read, but no member's transaction reaches it, as if all wallets were empty. */
   | { readonly kind: "transactions-lost"; readonly forMs: number }
   | { readonly kind: "endpoint-away"; readonly target: Target; readonly forMs: number }
-  /** After each response, the endpoint fails for about `downMs` with the probability `failure`. */
+  /** Again and again, the endpoint responds to a few requests, and then fails for about `downMs`. */
   | {
       readonly kind: "endpoint-flaps";
       readonly target: Target;
-      readonly failure: number;
+      readonly responsesMax: number;
       readonly downMs: number;
       readonly forMs: number;
     }
@@ -305,8 +305,8 @@ function drawChainFault(
     case "endpoint-stuck":
       return { kind, atMs, target, forMs };
     case "endpoint-flaps": {
-      const [failure, downMs] = [random.pick([1, 1, 0.3]), random.pick([1_000, 5_000, 600_000])];
-      return { kind, atMs, target, failure, downMs, forMs };
+      const downMs = random.pick([1_000, 5_000, 600_000]);
+      return { kind, atMs, target, responsesMax: random.pick([1, 2, 2, 6]), downMs, forMs };
     }
     case "endpoint-lags":
       return { kind, atMs, target, blocks: random.integer(1, 40), forMs };

@@ -12,6 +12,7 @@ import { describeState, isStoppedToAvoidLoss } from "../oracle/health.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Host } from "../world/host.ts";
 import { every, runUntil, type World } from "../world/world.ts";
+import { listMissingChannels } from "./channels.ts";
 import { addToMajority, completeMajority } from "./majority.ts";
 import { applyRemedy, type Remedy } from "./remedies.ts";
 
@@ -55,10 +56,13 @@ export function checkLiveness(world: World, sites: readonly number[] = []): Live
       if (!completeMajority(world, majority, random)) return null;
       if (majority.length > length) sinceMs = queue.nowMs();
       const servedMs = waitForSteadyWrites(world, writes.lastMs);
-      if (servedMs !== null) {
+      // Writes can hide a missing channel until the next fault, and a remedy would hide it for good.
+      const owed = listMissingChannels(world, majority).find(({ isOwed }) => isOwed);
+      if (servedMs !== null && owed === undefined) {
         return { silence: Math.max(servedMs - sinceMs, 0) / suspectAfterMs, remedies };
       }
-      const remedy = remedies.length < remediesMax ? applyRemedy(world, majority, frozenMs) : null;
+      const mayHelp = owed === undefined && remedies.length < remediesMax;
+      const remedy = mayHelp ? applyRemedy(world, majority, frozenMs) : null;
       if (remedy !== null) {
         remedies.push(remedy);
         sinceMs = queue.nowMs();
@@ -66,6 +70,8 @@ export function checkLiveness(world: World, sites: readonly number[] = []): Live
       const chainMs = transactionsMax * (scenario.confirmations + 1) * scenario.blockMs;
       const boundMs = silenceMax * suspectAfterMs + (chain.isWorking() ? chainMs : 0);
       if (queue.nowMs() - sinceMs <= boundMs) continue;
+      if (owed !== undefined)
+        throw new Violation("a connected majority has its channels", owed.description);
       if (isStoppedToAvoidLoss(world)) return null;
       const letters = majority.map(({ site }) => letterAt(site)).join("");
       throw new Violation(

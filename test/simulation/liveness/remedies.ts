@@ -13,6 +13,7 @@ import { letterOf } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
 import { type Host, isTainted } from "../world/host.ts";
 import type { World } from "../world/world.ts";
+import { listMissingChannels } from "./channels.ts";
 import { addToMajority, canTakePart, listHosts } from "./majority.ts";
 
 export type Remedy = "repair the chain" | "fund the wallets" | "permit" | "bring members back";
@@ -23,6 +24,15 @@ export type Remedy = "repair the chain" | "fund the wallets" | "permit" | "bring
  */
 export function applyRemedy(world: World, majority: Host[], frozenMs: number): Remedy | null {
   const replicas = majority.flatMap(({ processes }) => processes.map(({ replica }) => replica()));
+  // Without the chain, a start or a new channel may lack its witnesses (14.3, 14.4).
+  if (
+    !world.chain.isWorking() &&
+    listMissingChannels(world, majority).some(({ isOwed }) => !isOwed)
+  ) {
+    world.trace.note(() => "remedy: repair the chain, because witnesses are missing");
+    world.chain.repair();
+    return "repair the chain";
+  }
   if (needsNoOperator(world, replicas)) return null;
   // A node that has never read the contract reports that it waits for the chain.
   const obstacles = replicas.flatMap((replica): readonly Obstacle[] =>

@@ -1,6 +1,7 @@
 /** Short runs with many faults close together, which end with the liveness check. A seed takes a fraction of a second. */
 import { unrecordedLeadersVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
+import { drawAttestation } from "../attestation/settings.ts";
 import { drawFault, type Fault, type FaultKind, type Weights } from "../faults/plan.ts";
 import { drawNetwork } from "../scenario.ts";
 import type { Scenario } from "../scenarioType.ts";
@@ -51,7 +52,7 @@ export function drawShortScenario(seed: number): Scenario {
   // By then the cluster has begun, and reached its version.
   const startMs = 10 * heartbeatMs + (confirmations + 1) * blockMs;
   const faultsMs = startMs + random.integer(20, 100) * heartbeatMs;
-  return {
+  return drawAttestation({
     seed,
     memberCount,
     siteCount,
@@ -80,7 +81,7 @@ export function drawShortScenario(seed: number): Scenario {
     livenessCheck: "only",
     minorityStaysAway: false,
     chainOutage: null,
-  };
+  });
 }
 
 /** Each run uses only some kinds of fault, so the mix differs between seeds. */

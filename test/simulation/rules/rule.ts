@@ -2,7 +2,7 @@
 
 /** A replacement in one source file of the core, or of the contract that the simulation runs. */
 export type Edit = {
-  /** Path under node/src/consensus. Paths of the contract begin with `contract/`. */
+  /** Path relative to node/src/consensus. Paths of the contract begin with `contract/`. */
   readonly file: string;
   /** Must occur exactly once, so that a rule that moved is noticed. */
   readonly find: string;

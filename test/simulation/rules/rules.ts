@@ -1,5 +1,6 @@
 /** Every rule that can be switched off. The sections are those of protocol.md. */
 import { beginningRules } from "./beginnings.ts";
+import { channelRules } from "./channels.ts";
 import { coldStartRules } from "./coldStarts.ts";
 import { electionRules } from "./elections.ts";
 import { memberRules } from "./members.ts";
@@ -17,6 +18,7 @@ export const rules: readonly Rule[] = [
   ...coldStartRules,
   ...memberRules,
   ...electionRules,
+  ...channelRules,
   ...standstillRules,
 ];
 

@@ -6,6 +6,7 @@
 import { Violation } from "../oracle/violation.ts";
 import { type Schedule, type Stage, setStage } from "../stage.ts";
 import { refusedMembers } from "./attestation.ts";
+import { channelSchedules } from "./channels.ts";
 import {
   coldStartDuringRemoval,
   damagedQuorum,
@@ -77,6 +78,7 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   "both disks that hold a write are damaged": damagedQuorum,
   "a host keeps the process from when its member was the only one": keptFirstProcess,
   ...electionSchedules,
+  ...channelSchedules,
   ...restartSchedules,
   ...standstillSchedules,
 };

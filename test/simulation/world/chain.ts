@@ -38,8 +38,8 @@ export type Endpoint = {
 
 /** The endpoint responds to a few requests, and then to none for about `downMs`. */
 type Flapping = {
-  /** The probability that it fails after a response. */
-  readonly failure: number;
+  readonly responsesMax: number;
+  responsesLeft: number;
   readonly downMs: number;
   backAtMs: number;
 };
@@ -103,6 +103,8 @@ export function createChain(options: {
   readonly genesis: Ledger;
   readonly random: Random;
   readonly nowMs: () => number;
+  /** How much faster than `nowMs` the timestamps of blocks advance. Only attestation reads them. */
+  readonly clockRate: number;
   readonly note: (line: () => string) => void;
   readonly siteCount: number;
   /** Number of blocks after which a term counts as confirmed, including the one that began it. */
@@ -149,7 +151,11 @@ export function createChain(options: {
     waiting = late;
     blocks.push(blockAfter(before, { ledger, transactions: mined, confirmations }));
     minedCount += 1;
-    headers.push({ number: BigInt(headers.length), hash: `0x${minedCount}`, timestampMs: nowMs() });
+    headers.push({
+      number: BigInt(headers.length),
+      hash: `0x${minedCount}`,
+      timestampMs: nowMs() * options.clockRate,
+    });
     firmNumber = Math.max(firmNumber, firmAfter(blocks, confirmations));
     if (blocks.length > blocksKept) blocks = blocks.slice(-blocksKept);
     for (const { onMined } of mined) onMined?.();
@@ -228,8 +234,10 @@ function responds(endpoint: Endpoint | undefined, nowMs: number, random: Random)
   const { flapping } = endpoint;
   if (flapping === null) return true;
   if (nowMs < flapping.backAtMs) return false;
-  if (random.chance(flapping.failure))
-    flapping.backAtMs = nowMs + flapping.downMs * (0.5 + random.float());
+  flapping.responsesLeft -= 1;
+  if (flapping.responsesLeft > 0) return true;
+  flapping.responsesLeft = random.integer(1, flapping.responsesMax);
+  flapping.backAtMs = nowMs + flapping.downMs * (0.5 + random.float());
   return true;
 }
 

@@ -10,6 +10,7 @@ import type { Digest, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
 import type { DamageMark, PersistedState } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
+import type { ContractKnowledge } from "../../../node/src/runtime/contract/witnesses.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { Violation } from "../oracle/violation.ts";
 
@@ -22,13 +23,15 @@ export type Disk = {
   damage: DamageMark | null;
   /** What a process on this disk last read of the contract, and whether its endpoint misled it. */
   storedView: { readonly view: ContractView; readonly isMisleading: boolean } | null;
+  /** That view with its block, and the admissions. Null in a run without attestation. */
+  knowledge: ContractKnowledge | null;
   /** A process on this disk was shown a made-up cluster of its own: see madeUp.ts. */
   madeUp: boolean;
 };
 
 export function blankDisk(): Disk {
   const empty = { promised: null, snapshot: null, beforeIndex: 0, damage: null };
-  return { ...empty, entries: [], storedView: null, madeUp: false };
+  return { ...empty, entries: [], storedView: null, knowledge: null, madeUp: false };
 }
 
 export function copyDisk(disk: Disk): Disk {
