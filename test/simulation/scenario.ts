@@ -3,6 +3,7 @@
 import { unrecordedLeadersVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../scripts/lib/random.ts";
 import { drawAttestation } from "./attestation/settings.ts";
+import { withSuspensions } from "./faults/absences.ts";
 import { chainOutages, drawChainOutages } from "./faults/chainOutages.ts";
 import { drawEmptyWallets } from "./faults/emptyWallets.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
@@ -15,6 +16,11 @@ import type { NetworkSettings } from "./world/network.ts";
 export const slowBlockMs = 12_000;
 
 export function drawScenario(seed: number): Scenario {
+  const scenario = drawWithoutSuspensions(seed);
+  return withSuspensions(scenario, (scenario.confirmations + 2) * scenario.blockMs);
+}
+
+function drawWithoutSuspensions(seed: number): Scenario {
   const random = createRandom(seed).fork(1);
   const memberCount = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7]);
   const isSlowChain = random.chance(0.08);
@@ -48,6 +54,7 @@ export function drawScenario(seed: number): Scenario {
     batchesInFlightMax: random.pick([1, 2, 64]),
     ...drawCheckpoints(random, heartbeatMs),
     removeAfterMs: random.pick([null, null, null, 400]) && 400 * heartbeatMs,
+    suspendAfterMs: 450 * heartbeatMs,
     confirmations: random.integer(1, isSlowChain ? 6 : 4),
     faults: [
       ...drawFaults({ random: random.fork(2), ...membership, heartbeatMs, faultsMs }),

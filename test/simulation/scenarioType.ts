@@ -30,6 +30,8 @@ export type Scenario = {
   readonly checkpointMs: number;
   readonly anchorEveryMs: number | null;
   readonly removeAfterMs: number | null;
+  /** It applies once the cluster version allows suspensions. */
+  readonly suspendAfterMs: number;
   /** Number of blocks that a term must have before members may change in it. */
   readonly confirmations: number;
   /** The cluster versions that the members' first boots support, and all later boots. */

@@ -66,6 +66,7 @@ const calmScenario: Omit<Scenario, "memberCount" | "siteCount"> = {
   checkpointMs: 1_000_000,
   anchorEveryMs: null,
   removeAfterMs: null,
+  suspendAfterMs: 5_000,
   confirmations: 1,
   versions: { first: 1, restarted: 2 },
   chainWaitMs: 500,

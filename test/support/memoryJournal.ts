@@ -117,6 +117,7 @@ function apply(durable: Durable, write: Write): void {
       durable.snapshot = validateSnapshot(write.snapshot);
       durable.entries = [];
       return;
+    case "omissions":
     case "clear-damage":
       return;
     default:

@@ -114,6 +114,8 @@ export type StepDown = { readonly kind: "step-down"; readonly successor: MemberI
 
 /** The cluster version now shows that every member can follow a leader that the contract has not recorded. */
 export type ElectionsEnabled = { readonly kind: "elections-enabled" };
+/** The cluster version now shows that every member knows of suspensions. */
+export type SuspensionsEnabled = { readonly kind: "suspensions-enabled"; readonly afterMs: number };
 
 export type Input =
   | Tick
@@ -140,4 +142,5 @@ export type Input =
   | RemovalSigned
   | TimeoutChanged
   | ElectionsEnabled
+  | SuspensionsEnabled
   | StepDown;

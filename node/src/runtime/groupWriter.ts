@@ -121,5 +121,10 @@ export function createGroupWriter(
 function replaceLog(queuedWrites: readonly Write[], replacement: readonly Write[]): Write[] {
   const findLast = (writeKind: Write["kind"]) =>
     queuedWrites.filter(({ kind }) => kind === writeKind).slice(-1);
-  return [...findLast("promise"), ...replacement, ...findLast("clear-damage")];
+  return [
+    ...findLast("promise"),
+    ...findLast("omissions"),
+    ...replacement,
+    ...findLast("clear-damage"),
+  ];
 }

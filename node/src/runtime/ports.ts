@@ -6,6 +6,7 @@ import type { Message } from "../consensus/message.ts";
 import type { ContractView } from "../consensus/state/contractView.ts";
 import type { Entry } from "../consensus/state/entry.ts";
 import type { Boot, BootKey, Hash, Mandate, MemberId, Term } from "../consensus/state/ids.ts";
+import type { Omission } from "../consensus/state/omissions.ts";
 import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { CommandFault } from "../stateMachine/outcome.ts";
@@ -44,6 +45,7 @@ export type Recovered = {
   readonly entries: readonly Entry[];
   /** Set while the disk is marked as having lost data. The write `clear-damage` removes the mark. */
   readonly damage?: DamageMark;
+  readonly omissions?: readonly Omission[];
 };
 
 export type JournalHealth = { readonly ok: true } | { readonly ok: false; readonly reason: string };

@@ -7,7 +7,7 @@
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
  * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
  * 6: one entry may switch to the files that a restore has built, and keys may be private. 7: every stored row has
- * an owner, and the state records how it is protected.
+ * an owner, the state records how it is protected, and silent members are suspended.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -42,6 +42,8 @@ export const stagedRestoreVersion = 6;
 export const privateStateVersion = 6;
 /** From this version on, every leader enforces the owners' shares, and goes by the stored records of protection. */
 export const ownersVersion = 7;
+/** From this version on, every member can read a log that suspends a member. */
+export const suspensionsVersion = 7;
 
 export const versionKey = toBytes("clusterVersion");
 

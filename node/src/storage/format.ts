@@ -7,6 +7,7 @@
  *   00000001.segment …  the log; `spare.segment` is prepared for the next one
  *   *.values, *.index   the store, if the snapshot's state is a manifest: see storeFiles/
  *   lost-data.*         empty files that mark the disk as having lost data: see damageMark.ts
+ *   omissions.json      the members that cold starts went on without: see omissionsFile.ts
  *   *.damaged           data that recovery could not use, kept for analysis
  *
  * Preamble, at the start of every slot, snapshot and segment, in every version:

@@ -8,10 +8,11 @@
  * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
  * `confirmedTerm` in a request for a read index. Revision 3 adds `cannotPay` in a report, and the message
  * `elections`. Revision 4 adds `rosterHash`, `changingSlots` and `excused` in a report, and `isOutvoted` in `elections`.
+ * Revision 5 adds `silent` and `suspended` in a report, and `stillAbsent` in a promise.
  */
 import type { Message } from "../consensus/message.ts";
 
-export const newestRevision = 4;
+export const newestRevision = 5;
 export const compactRevision = 2;
 const space = 0x20;
 
@@ -31,11 +32,23 @@ export function isKnownInRevision({ kind }: Message, revision: number): boolean 
 
 /** The message without the fields that a peer of this revision would refuse. */
 export function forRevision(message: Message, revision: number): Message {
-  if (revision >= 4) return message;
-  const upToThird = withoutRevision4(message);
+  if (revision >= 5) return message;
+  const upToFourth = withoutRevision5(message);
+  if (revision >= 4) return upToFourth;
+  const upToThird = withoutRevision4(upToFourth);
   if (revision >= 3) return upToThird;
   const upToSecond = withoutRevision3(upToThird);
   return revision >= 1 ? upToSecond : withoutRevision1(upToSecond);
+}
+
+function withoutRevision5(message: Message): Message {
+  if (message.kind === "promise") {
+    const { stillAbsent: _, ...supportedFields } = message;
+    return supportedFields;
+  }
+  if (message.kind !== "report") return message;
+  const { silent: _, suspended: __, ...supportedFields } = message;
+  return supportedFields;
 }
 
 function withoutRevision4(message: Message): Message {

@@ -13,7 +13,11 @@ import type { Journal, Recovered } from "../../../node/src/runtime/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { copyAsAfterCrash, entriesAfter, openTestJournal, promised, snapshotAt } from "./sample.ts";
 
-type Plan = { readonly kind: Write["kind"]; readonly back: number; readonly count: number };
+type Plan = {
+  readonly kind: Exclude<Write["kind"], "omissions">;
+  readonly back: number;
+  readonly count: number;
+};
 /** `file` and `place` choose what is damaged: a file, and how far into it. */
 type Damage = {
   readonly kind: "cut" | "flip";

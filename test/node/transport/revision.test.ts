@@ -32,9 +32,11 @@ const messages: readonly Message[] = [
     rosterHash: beginning,
     changingSlots: [0, 255],
     excused: [bob],
+    silent: [bob],
+    suspended: [bob],
     ...log,
   },
-  { kind: "promise", term: term(2), ...log },
+  { kind: "promise", term: term(2), stillAbsent: [bob], ...log },
   {
     kind: "snapshot-chunk",
     term: term(2),
@@ -50,6 +52,7 @@ const messages: readonly Message[] = [
 ];
 
 const fourthFields = ["rosterHash", "changingSlots", "excused"];
+const fifthFields = ["silent", "suspended", "stillAbsent"];
 
 /** The header of a hello, as revision 0 writes it. */
 const formerHeader = `{"kind":"hello","version":6,"chainId":${cluster.chainId},"contract":"${cluster.contract}"}`;
@@ -74,6 +77,7 @@ test.each([
   { revision: 2, fields: ["damageId", "superseded"] },
   { revision: 3, fields: ["damageId", "superseded", "cannotPay"] },
   { revision: 4, fields: ["damageId", "superseded", "cannotPay", ...fourthFields] },
+  { revision: 5, fields: ["damageId", "superseded", "cannotPay", ...fourthFields, ...fifthFields] },
 ])(
   "a member of protocol revision $revision gets only the fields that it knows",
   async ({ revision, fields }) => {
@@ -105,7 +109,7 @@ test.each([
     const received = frames
       .map((frame) => (frame.includes("snapshot-chunk") ? frame.replace("rosterHash", "") : frame))
       .join();
-    const addedFields = ["damageId", "superseded", "cannotPay", ...fourthFields];
+    const addedFields = ["damageId", "superseded", "cannotPay", ...fourthFields, ...fifthFields];
     expect(addedFields.filter((field) => received.includes(field))).toEqual(fields);
   },
 );

@@ -2,6 +2,7 @@
 import { unrecordedLeadersVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { drawAttestation } from "../attestation/settings.ts";
+import { withSuspensions } from "../faults/absences.ts";
 import { drawFault, type Fault, type FaultKind, type Weights } from "../faults/plan.ts";
 import { drawNetwork } from "../scenario.ts";
 import type { Scenario } from "../scenarioType.ts";
@@ -52,7 +53,7 @@ export function drawShortScenario(seed: number): Scenario {
   // By then the cluster has begun, and reached its version.
   const startMs = 10 * heartbeatMs + (confirmations + 1) * blockMs;
   const faultsMs = startMs + random.integer(20, 100) * heartbeatMs;
-  return drawAttestation({
+  const scenario = drawAttestation({
     seed,
     memberCount,
     siteCount,
@@ -74,6 +75,7 @@ export function drawShortScenario(seed: number): Scenario {
     checkpointMs: 1_000 * heartbeatMs,
     anchorEveryMs: null,
     removeAfterMs: null,
+    suspendAfterMs: 450 * heartbeatMs,
     confirmations,
     versions: { first: unrecordedLeadersVersion, restarted: unrecordedLeadersVersion },
     chainWaitMs: random.chance(0.9) ? 5 * heartbeatMs : random.pick([0, null]),
@@ -82,6 +84,7 @@ export function drawShortScenario(seed: number): Scenario {
     minorityStaysAway: false,
     chainOutage: null,
   });
+  return withSuspensions(scenario, startMs);
 }
 
 /** Each run uses only some kinds of fault, so the mix differs between seeds. */

@@ -83,10 +83,11 @@ export function createQuorumChecker(lineage: Lineage): QuorumChecker {
       ? coldHolders(commit, cold.roster, rosters)
       : holders(commit, entries);
     const needsAll = isColdStart && setup.coldStart === "all";
+    const isNeeded = (id: MemberId) => !permitted.has(id) && !validBoots.isWithoutBoot(id);
     const short = rosters.find(
       ({ members }) =>
         members.filter(({ id }) => counted.has(id)).length < quorumSize(members.length) ||
-        (needsAll && members.some(({ id }) => !counted.has(id) && !permitted.has(id))),
+        (needsAll && members.some(({ id }) => !counted.has(id) && isNeeded(id))),
     );
     if (short === undefined) return null;
     const of = short.members.map(({ id }) => letterOf(id)).join("");

@@ -4,12 +4,19 @@
  * so it can detect when the core misreads a log.
  */
 import type { Entry, TermStart } from "../../../node/src/consensus/state/entry.ts";
-import { type BootKey, type MemberId, noBoot } from "../../../node/src/consensus/state/ids.ts";
+import {
+  type BootKey,
+  isPlaceholder,
+  type MemberId,
+  noBoot,
+} from "../../../node/src/consensus/state/ids.ts";
 
 export type ValidBoots = {
   /** This boot registered with the contract, so it has nothing to forget. */
   registered(bootKey: BootKey): void;
   committed(entry: Entry): void;
+  /** True if the committed entries leave this member without any boot. */
+  isWithoutBoot(member: MemberId): boolean;
   /** The boots that can vouch for these entries, which follow the committed ones. */
   vouchingFor(entries: readonly Entry[]): ReadonlyMap<MemberId, BootKey>;
 };
@@ -34,6 +41,7 @@ export function createValidBoots(): ValidBoots {
 
   return {
     registered: (bootKey) => registered.add(bootKey),
+    isWithoutBoot: (member) => isPlaceholder(validBoots.get(member) ?? noBoot),
     committed({ body }) {
       if (body.kind === "rejoin") validBoots = new Map(validBoots).set(body.member, body.bootKey);
       if (body.kind !== "term-start") return;

@@ -54,6 +54,7 @@ export type ProcessOptions = {
   readonly replica: Replica;
   readonly disk: Disk;
   readonly snapshotEvery: number;
+  readonly suspendAfterMs: number;
   readonly writeMs: () => number;
   /** For leases. */
   readonly nowMs: () => number;
@@ -119,6 +120,7 @@ export function createProcess(options: ProcessOptions): Process {
     replica: () => running.replica,
     replicated: () => applied,
     input: (enabled) => process.input(enabled),
+    suspendAfterMs: options.suspendAfterMs,
   });
   const applied = createApplied(replica, leaseClock);
   const running: Running = {

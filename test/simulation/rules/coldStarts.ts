@@ -90,7 +90,7 @@ export const coldStartRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "cold && !isInEveryQuorum(jointRosters, withIntactDisks(valid))",
+        find: "cold && !isInEveryQuorum(jointRosters, intact)",
         replace: "false",
       },
       {

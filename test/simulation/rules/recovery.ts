@@ -98,7 +98,7 @@ export const recoveryRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/replicate.ts",
-        find: "if (named.has(from.bootKey)) return stay(replica);",
+        find: "if (!mayRejoin(replica.membership, from)) return stay(replica);",
         replace: "",
       },
     ],

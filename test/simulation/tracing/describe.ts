@@ -4,7 +4,11 @@ import type { Input } from "../../../node/src/consensus/input.ts";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import type { Body, Entry } from "../../../node/src/consensus/state/entry.ts";
-import type { BootKey } from "../../../node/src/consensus/state/ids.ts";
+import {
+  type BootKey,
+  suspendedBoot,
+  suspendingBoot,
+} from "../../../node/src/consensus/state/ids.ts";
 import type { Member } from "../../../node/src/consensus/state/roster.ts";
 import { letterOf } from "../names.ts";
 
@@ -57,6 +61,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     case "files-fetched":
     case "registered":
     case "step-down":
+    case "suspensions-enabled":
     case "write-committed":
       return () => input.kind;
     default:
@@ -176,6 +181,8 @@ function describeWrite(write: Write, nameOf: NameOf): string {
     case "snapshot":
     case "install":
       return `${write.kind} at ${write.snapshot.at.index}`;
+    case "omissions":
+      return "whom the cold start omits";
     case "clear-damage":
       return "that the disk is intact again";
     default:
@@ -199,6 +206,8 @@ export function describeEntry({ index, term, body }: Entry, nameOf: NameOf): str
 function describeBody(body: Body, nameOf: NameOf): string {
   switch (body.kind) {
     case "rejoin":
+      if (body.bootKey === suspendingBoot) return `suspension of ${letterOf(body.member)}`;
+      if (body.bootKey === suspendedBoot) return `proof that ${letterOf(body.member)} is suspended`;
       return `rejoin of ${nameOf(body.bootKey)}`;
     case "term-start":
       return `${body.cold ? "cold " : ""}term-start of ${formatMembers(body.roster.members)}`;

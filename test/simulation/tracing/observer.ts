@@ -1,5 +1,6 @@
 /** Reports the inputs and effects of processes to the trace and the oracle. */
 import type { Input } from "../../../node/src/consensus/input.ts";
+import { listSuspended } from "../../../node/src/consensus/state/membership.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
 import type { Process, ProcessObserver } from "../process/process.ts";
 import { type Host, hasMadeUpLog, noteColdStart } from "../world/host.ts";
@@ -28,11 +29,16 @@ export function createObserver(world: World, host: Host): ProcessObserver {
 }
 
 /** Notifies the hosts of the cold starts that this step is the first to commit. */
-function noteColdStarts({ hosts, processOf }: World, { effects }: Step, afterIndex: number): void {
+function noteColdStarts(
+  { hosts, processOf, tally }: World,
+  { replica, effects }: Step,
+  afterIndex: number,
+): void {
   const entries = effects.flatMap((effect) => (effect.kind === "commit" ? effect.entries : []));
   for (const entry of entries) {
     const { index, body } = entry;
     if (index <= afterIndex || body.kind !== "term-start" || !body.cold) continue;
+    if (listSuspended(replica.membership).length > 0) tally.withoutSuspended += 1;
     for (const { bootKey } of body.roster.members) {
       const named = processOf.get(bootKey);
       const host = named && hosts[named.site];

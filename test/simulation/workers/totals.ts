@@ -36,6 +36,7 @@ export function sumRuns(runs: readonly Run[], seconds: number): Totals {
     terms: sum(({ terms }) => terms),
     operations: sum(({ operations }) => operations),
     coldStarts: sum(({ tally }) => tally.coldStarts),
+    withoutSuspended: sum(({ tally }) => tally.withoutSuspended),
     admitted: sum(({ tally }) => tally.admitted),
     removed: sum(({ tally }) => tally.removed),
     anchored: sum(({ tally }) => tally.anchored),
@@ -44,13 +45,13 @@ export function sumRuns(runs: readonly Run[], seconds: number): Totals {
 
 export function describeTotals(totals: Totals): string {
   const { runs, failed, seconds, simulatedHours, terms, operations } = totals;
-  const { coldStarts, admitted, removed, anchored, liveness } = totals;
+  const { coldStarts, withoutSuspended, admitted, removed, anchored, liveness } = totals;
   const which = failed.length === 0 ? "" : ` (${failed.join(", ")})`;
   return (
     `${runs} seeds, ${failed.length} failed${which}: ` +
     `${(runs / seconds).toFixed(1)} seeds/s, ` +
     `${(simulatedHours / seconds).toFixed(2)} simulated hours/s; ${terms} terms, ` +
-    `${coldStarts} cold starts, ${admitted} admitted, ${removed} removed, ` +
+    `${coldStarts} cold starts (${withoutSuspended} without a suspended member), ${admitted} admitted, ${removed} removed, ` +
     `${anchored} anchors, ${operations} client calls; ` +
     `${liveness.checks} majorities served, ${liveness.remedied} of them after a remedy, ` +
     `each within ${Math.ceil(liveness.silence)} suspicion times`

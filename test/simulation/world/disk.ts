@@ -8,6 +8,7 @@ import type { ContractView } from "../../../node/src/consensus/state/contractVie
 import { type Entry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import type { Digest, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
+import type { Omission } from "../../../node/src/consensus/state/omissions.ts";
 import type { DamageMark, PersistedState } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import type { ContractKnowledge } from "../../../node/src/runtime/contract/witnesses.ts";
@@ -21,6 +22,7 @@ export type Disk = {
   beforeIndex: number;
   entries: Entry[];
   damage: DamageMark | null;
+  omissions: readonly Omission[];
   /** What a process on this disk last read of the contract, and whether its endpoint misled it. */
   storedView: { readonly view: ContractView; readonly isMisleading: boolean } | null;
   /** That view with its block, and the admissions. Null in a run without attestation. */
@@ -31,7 +33,7 @@ export type Disk = {
 
 export function blankDisk(): Disk {
   const empty = { promised: null, snapshot: null, beforeIndex: 0, damage: null };
-  return { ...empty, entries: [], storedView: null, knowledge: null, madeUp: false };
+  return { ...empty, entries: [], omissions: [], storedView: null, knowledge: null, madeUp: false };
 }
 
 export function copyDisk(disk: Disk): Disk {
@@ -56,6 +58,9 @@ export function applyWrite(disk: Disk, write: Write): void {
       disk.snapshot = write.snapshot;
       disk.entries = [];
       disk.beforeIndex = write.snapshot.at.index;
+      return;
+    case "omissions":
+      disk.omissions = write.omissions;
       return;
     case "clear-damage":
       disk.damage = null;
@@ -113,7 +118,7 @@ export function hashAt({ beforeIndex, entries, snapshot }: Disk, index: number):
 
 /** Reads the disk like the journal after a restart. */
 export function readDisk(disk: Disk, digest: Digest): PersistedState {
-  const { promised, snapshot, beforeIndex, damage } = disk;
+  const { promised, snapshot, beforeIndex, damage, omissions } = disk;
   let { hash } = snapshot?.at ?? origin;
   const entries: Entry[] = [];
   for (const stored of disk.entries.slice((snapshot?.at.index ?? 0) - beforeIndex)) {
@@ -127,5 +132,5 @@ export function readDisk(disk: Disk, digest: Digest): PersistedState {
     hash = entry.hash;
     entries.push(entry);
   }
-  return { promised, snapshot, entries, ...(damage === null ? {} : { damage }) };
+  return { promised, snapshot, entries, omissions, ...(damage === null ? {} : { damage }) };
 }

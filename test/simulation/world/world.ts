@@ -51,8 +51,15 @@ export type World = {
   readonly lastChange: { atMs: number; member: MemberId | null };
 };
 
-/** What happened to the cluster, counted as blocks are mined. */
-export type Tally = { coldStarts: number; admitted: number; removed: number; anchored: number };
+/** What happened to the cluster, mostly counted as blocks are mined. */
+export type Tally = {
+  coldStarts: number;
+  /** The committed cold starts that went on without a suspended member. */
+  withoutSuspended: number;
+  admitted: number;
+  removed: number;
+  anchored: number;
+};
 
 /** @param allows whether the fault model allows the roster that the contract would show next */
 export function createWorld(
@@ -83,7 +90,7 @@ export function createWorld(
     nameOf: (key) => processOf.get(key)?.name ?? key.slice(0, 8),
     calm: { isFrozen: false, now: false, clientsSlowed: false },
     lastChange: { atMs: 0, member: null },
-    tally: { coldStarts: 0, admitted: 0, removed: 0, anchored: 0 },
+    tally: { coldStarts: 0, withoutSuspended: 0, admitted: 0, removed: 0, anchored: 0 },
     network: createNetwork({
       settings: scenario.network,
       random: random.fork(4),

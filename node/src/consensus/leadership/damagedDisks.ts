@@ -10,6 +10,7 @@ import { asCandidate, emit, type Replica, type Step, stay } from "../state/repli
 import type { Roster } from "../state/roster.ts";
 import { listOmissible } from "./omittedMembers.ts";
 import { listResponding } from "./peers.ts";
+import { listDispensable } from "./suspensions.ts";
 
 export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
 
@@ -27,9 +28,13 @@ function findBlockingDisksIn(replica: Replica, roster: Roster): readonly Damaged
   const damaged = responding.flatMap(({ boot, damageId }) =>
     damageId === undefined ? [] : [{ member: boot.member, damageId }],
   );
+  if (damaged.length === 0) return [];
   const quorum = quorumSize(roster.members.length);
   // The cold start waits for the other silent members anyway, and their disks may be intact.
-  const abandonedCount = listOmissible(replica, roster, responding).length;
+  const suspended = listDispensable(replica);
+  const abandonedCount = listOmissible(replica, roster, responding).filter(
+    (id) => !suspended.includes(id),
+  ).length;
   return responding.length >= quorum && damaged.length + abandonedCount >= quorum ? damaged : [];
 }
 

@@ -6,12 +6,14 @@
 import type { ContractView } from "../state/contractView.ts";
 import { listUnrecorded, unrecordedMax } from "../state/elections.ts";
 import type { MemberId } from "../state/ids.ts";
+import { hasSuspension } from "../state/membership.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember, type Roster } from "../state/roster.ts";
 import { listExcused, listSilent } from "./omittedMembers.ts";
 import { listResponding } from "./peers.ts";
 import { isReplaced, listAbleToPromise, listRostersInPlay } from "./stepDown.ts";
+import { listDispensable } from "./suspensions.ts";
 
 export type Obstacle =
   /** Without these members, a roster in play has no quorum. */
@@ -51,11 +53,13 @@ function findMissingMembers(
   if (roster !== undefined) return { kind: "no-quorum", roster, missing: listMissing(roster) };
   if (!needsColdStart(replica, view, rosters)) return null;
   const excused = isColdStartRecorded(replica, view) ? listExcused(view.roster) : [];
-  const missing = [...new Set(rosters.flatMap(listMissing))].filter((id) => !excused.includes(id));
+  const omitted = [...excused, ...listDispensable(replica)];
+  const missing = [...new Set(rosters.flatMap(listMissing))].filter((id) => !omitted.includes(id));
   if (missing.length === 0) return null;
-  const canRejoin = rosters.every((one) =>
-    isQuorum(one, countNormal(replica, view, one) + listMissing(one).length),
-  );
+  const canRejoin = rosters.every((one) => {
+    const mayBeNormal = listMissing(one).filter((id) => !hasSuspension(replica.membership, id));
+    return isQuorum(one, countNormal(replica, view, one) + mayBeNormal.length);
+  });
   return { kind: "restarts", missing, canRejoin };
 }
 

@@ -1,27 +1,48 @@
 /**
- * The members that a cold start goes on without (protocol.md, 10.3 and 10.13).
+ * The members that a cold start goes on without (protocol.md, 10.3, 10.13 and 15.3).
  *
- * `COLD_START=majority` omits any member that is silent. Otherwise only the contract's owner can permit that. A leader's
+ * A suspended member is omitted without any risk (suspensions.ts), and `COLD_START=majority` omits any member that is
+ * silent. Otherwise only the contract's owner can permit that. A leader's
  * endpoint may lie about the permit, so the leader relies on it only to request the cold start. It then omits just the
  * members that all who promise have read as excused: in the new roster, or in the permit if they have left the roster.
  */
-import { type Boot, excusedBoot, type MemberId } from "../state/ids.ts";
+import { isKnownBeginning } from "../state/beginning.ts";
+import {
+  type Boot,
+  type BootKey,
+  excusedBoot,
+  type MemberId,
+  noBoot,
+  noHash,
+} from "../state/ids.ts";
 import { indexHeldByAll, indexHeldByQuorum } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember, type Roster } from "../state/roster.ts";
+import { listDispensable } from "./suspensions.ts";
 
 type Responding = readonly { readonly boot: Boot }[];
 
-/** The members of `roster` that do not respond, and that a new cold start may omit. */
+/**
+ * The members of `roster` that do not respond, and that a new cold start may omit.
+ *
+ * @param hasWaited false while they may only be slow to connect. Until then only suspended members are omitted.
+ */
 export function listOmissible(
-  { setup, permittedAbsent }: Replica,
+  replica: Replica,
   roster: Roster,
   responding: Responding,
+  hasWaited = true,
 ): readonly MemberId[] {
+  const { setup, permittedAbsent } = replica;
   const silent = listSilent(roster, responding);
-  return setup.coldStart === "majority"
-    ? silent
-    : silent.filter((id) => permittedAbsent.includes(id));
+  if (silent.length === 0 || (hasWaited && setup.coldStart === "majority")) return silent;
+  const omissible = [...listDispensable(replica), ...(hasWaited ? permittedAbsent : [])];
+  return silent.filter((id) => omissible.includes(id));
+}
+
+/** The key that a cold start names for a member that it omits. A permit also helps if a suspension cannot be proved. */
+export function choosePlaceholder({ setup, permittedAbsent }: Replica, member: MemberId): BootKey {
+  return setup.coldStart === "all" && permittedAbsent.includes(member) ? excusedBoot : noBoot;
 }
 
 export function listSilent({ members }: Roster, responding: Responding): readonly MemberId[] {
@@ -63,10 +84,14 @@ export function listOmitted(
   return [...listExcused(coldRoster), ...former];
 }
 
-function responds({ peers, awakeMs, setup }: Replica, member: MemberId): boolean {
+/** A boot with a made-up log counts as silent, because its promise would not count. */
+function responds({ peers, awakeMs, setup, view }: Replica, member: MemberId): boolean {
   return [...peers.values()].some(
-    ({ boot, connected, heardAwakeMs }) =>
-      boot.member === member && connected && awakeMs - heardAwakeMs <= setup.suspectAfterMs * 2,
+    ({ boot, connected, heardAwakeMs, report }) =>
+      boot.member === member &&
+      connected &&
+      awakeMs - heardAwakeMs <= setup.suspectAfterMs * 2 &&
+      isKnownBeginning(view, report?.beginning ?? noHash),
   );
 }
 

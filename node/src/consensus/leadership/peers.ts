@@ -18,6 +18,7 @@ import {
   term,
 } from "../state/ids.ts";
 import { isGreater, origin, type Position } from "../state/log.ts";
+import { listSuspended } from "../state/membership.ts";
 import { dropProgress, initialProgress } from "../state/progress.ts";
 import {
   andThen,
@@ -34,6 +35,7 @@ import { onFirstChannel } from "./attestationGrace.ts";
 import { listChangingSlots, needsReadForChange } from "./expectedChanges.ts";
 import { excludeLog } from "./fetch.ts";
 import { listPermittedFormer } from "./omittedMembers.ts";
+import { listUnheard } from "./suspensions.ts";
 import { buildPrepare, maybeAdoptLog } from "./takeover.ts";
 
 /** A peer is forgotten after this many suspicion times without a connection or a message. */
@@ -139,6 +141,7 @@ function sendReport(replica: Replica, to: Boot) {
 function buildReport(replica: Replica): Report {
   const { status, view, promised, log, membership, commitIndex, setup } = replica;
   const [changingSlots, excused] = [listChangingSlots(replica), listPermittedFormer(replica)];
+  const [silent, suspended] = [listUnheard(replica), listSuspended(membership)];
   return {
     kind: "report",
     status,
@@ -153,6 +156,8 @@ function buildReport(replica: Replica): Report {
     rosterHash: view?.roster.hash ?? noHash,
     ...(changingSlots.length === 0 ? {} : { changingSlots }),
     ...(excused.length === 0 ? {} : { excused }),
+    ...(silent.length === 0 ? {} : { silent }),
+    ...(suspended.length === 0 ? {} : { suspended }),
   };
 }
 
@@ -195,6 +200,9 @@ export type Candidate = LogHistory & {
   readonly hasKnownBeginning: boolean;
   /** It reports that its wallet holds too little for a cold start. */
   readonly cannotPay: boolean;
+  /** As in its report. */
+  readonly silent: readonly MemberId[];
+  readonly suspended: readonly MemberId[];
 };
 
 /**
@@ -278,6 +286,8 @@ function toCandidate(
     rosterHash: report.rosterHash ?? null,
     hasKnownBeginning,
     cannotPay: report.cannotPay === true,
+    silent: report.silent ?? [],
+    suspended: report.suspended ?? [],
     ...(damageId === undefined ? {} : { damageId }),
   };
   return hasKnownBeginning

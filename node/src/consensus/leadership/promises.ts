@@ -16,6 +16,7 @@ import type {
 import { isKnownBeginning } from "../state/beginning.ts";
 import { type Boot, type Hash, type Mandate, type Term, term } from "../state/ids.ts";
 import { batchAfter, positionAt } from "../state/log.ts";
+import { listStillAbsent } from "../state/omissions.ts";
 import {
   andThen,
   becomeFollower,
@@ -115,20 +116,24 @@ export function promiseTo(replica: Replica, leader: Boot, inTerm: Term): Step {
   );
 }
 
-export function onPrepare(replica: Replica, from: Boot, { term: inTerm }: Prepare): Step {
-  const { status, log, membership, commitIndex } = replica;
+export function onPrepare(replica: Replica, from: Boot, prepare: Prepare): Step {
+  const { status, log, membership, commitIndex, view } = replica;
+  // A promise is repeated even after the view has moved on, perhaps to another cold start.
+  const isInView = view?.mandate === prepare.mandate && view.roster.hash === prepare.rosterHash;
+  const stillAbsent = isInView ? listStillAbsent(replica) : [];
   return emit(replica, {
     kind: "send",
     to: from,
     after: "durable",
     message: {
       kind: "promise",
-      term: inTerm,
+      term: prepare.term,
       status,
       last: log.last,
       beginning: membership.beginning,
       commitIndex,
       ...buildLogHistory(replica),
+      ...(stillAbsent.length === 0 ? {} : { stillAbsent }),
     },
   });
 }

@@ -6,7 +6,7 @@
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
 import type { WriteCommitted } from "../input.ts";
 import { positionAt, sliceEntries } from "../state/log.ts";
-import { dropReplacedRosters } from "../state/membership.ts";
+import { dropReplacedRosters, mayRejoin } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
 
 /** Moves the commit index up to `index`, never down or past the log, and emits the entries to apply. */
@@ -60,19 +60,19 @@ export function updateStatus(replica: Replica): Replica {
 
 /**
  * True if, according to the log, no other boot has counted for the member since the member was last admitted. Also true
- * if a committed entry makes this boot count again.
+ * if a committed entry makes this boot count again. False while the member is suspended.
  */
 export function mayBeAdmitted({ membership, setup, commitIndex }: Replica): boolean {
   const { member, bootKey } = setup.self;
   const valid = membership.valid.get(member);
   if (valid === bootKey) return (membership.succeededAt.get(member) ?? 0) <= commitIndex;
-  return valid === undefined || membership.named.has(bootKey);
+  return valid === undefined || !mayRejoin(membership, setup.self);
 }
 
 /** True when the log once named this boot, and a committed entry now names another boot for its member. */
 function isReplaced({ membership, setup, commitIndex }: Replica): boolean {
   const { member, bootKey } = setup.self;
   const valid = membership.valid.get(member);
-  if (valid === undefined || valid === bootKey || !membership.named.has(bootKey)) return false;
+  if (valid === undefined || valid === bootKey || mayRejoin(membership, setup.self)) return false;
   return (membership.namedAt.get(member) ?? 0) <= commitIndex;
 }

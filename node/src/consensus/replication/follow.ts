@@ -5,6 +5,7 @@ import type { Effect } from "../effect.ts";
 import type { Append } from "../message.ts";
 import type { Boot } from "../state/ids.ts";
 import { positionAt } from "../state/log.ts";
+import { mayRejoin } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
 import { commitTo, updateStatus } from "./commit.ts";
@@ -47,9 +48,8 @@ export function recordLeaderContact(
 }
 
 function needsRejoin({ membership, setup, status, view }: Replica): boolean {
-  const { member, bootKey } = setup.self;
-  const isMember = view !== null && findMember(view.roster, member) !== undefined;
-  return isMember && status === "recovering" && !membership.named.has(bootKey);
+  const isMember = view !== null && findMember(view.roster, setup.self.member) !== undefined;
+  return isMember && status === "recovering" && mayRejoin(membership, setup.self);
 }
 
 function handleAppend(replica: Replica, from: Boot, message: Append): Step {

@@ -218,6 +218,8 @@ function applyWrite(disk: PersistedState, write: Write): PersistedState {
     }
     case "install":
       return { ...disk, snapshot: write.snapshot, entries: [] };
+    case "omissions":
+      return { ...disk, omissions: write.omissions };
     case "clear-damage": {
       const { damage: _, ...intact } = disk;
       return intact;

@@ -3,7 +3,14 @@ import { expect, test } from "vitest";
 import { listObstacles } from "../../../../node/src/consensus/leadership/obstacles.ts";
 import { type Boot, excusedBoot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, c, c2, d, d2, e } from "../boots.ts";
-import { makeRoster, makeView, propose, withColdStart } from "../support.ts";
+import {
+  makeEntries,
+  makeRoster,
+  makeView,
+  propose,
+  termStart,
+  withColdStart,
+} from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
 import { runUntilServing, runWithContract } from "./fakeContract.ts";
 
@@ -128,4 +135,14 @@ test("10.13 a member that sends reports, but cannot be reached, is left out", ()
   for (const one of [a, b2]) cluster.take(one, { kind: "disconnected", boot: c2 });
   permit(cluster, [a, b2], [c]);
   expect(runUntilServing(cluster, view, [a, b2])).toBeDefined();
+});
+
+test("10.13 a permit omits a removed member that responds with a made-up log", () => {
+  const { cluster } = createStoppedCluster();
+  const entries = makeEntries([[1, termStart([c])]]);
+  cluster.start(c2, { promised: null, snapshot: null, entries });
+  const removed = makeView(makeRoster([a, b]), 2, a, view.roster);
+  cluster.show(removed);
+  permit(cluster, [a, b2], [c]);
+  expect(runUntilServing(cluster, removed, [a, b2])).toBeDefined();
 });

@@ -1,0 +1,134 @@
+/**
+ * A member that stays silent stops counting until it has rejoined, so that a cold start need not wait for it
+ * (protocol.md, "Suspending a silent member").
+ *
+ * A `rejoin` entry without a boot takes the member's vote away. Once that is committed, a second one proves so to whoever
+ * reads the log, because a commit index does not survive a restart.
+ */
+import type { PromiseMessage } from "../message.ts";
+import { appendEntries } from "../replication/replicate.ts";
+import { greatestLog } from "../state/greatestLog.ts";
+import {
+  type Boot,
+  type BootKey,
+  isPlaceholder,
+  type MemberId,
+  noBoot,
+  suspendedBoot,
+  suspendingBoot,
+} from "../state/ids.ts";
+import { listSuspended, type Membership } from "../state/membership.ts";
+import { isAbsentSince } from "../state/omissions.ts";
+import { isQuorumOfEach } from "../state/quorum.ts";
+import { andThen, asCandidate, emit, type Replica, type Step, stay } from "../state/replica.ts";
+import type { Roster } from "../state/roster.ts";
+import { listResponding } from "./peers.ts";
+import { isSilentFor } from "./removals.ts";
+
+/** After the leader was cut off itself, a silent member gets this part of the whole time to connect again. */
+const reconnectFraction = 1 / 4;
+
+/** @param responsiveMembers members that count towards a quorum and responded recently, including this leader */
+export function suspendSilent(replica: Replica, responsiveMembers: ReadonlySet<MemberId>): Step {
+  const { leadership, setup } = replica;
+  if (leadership?.stage !== "active" || setup.coldStart !== "all") return stay(replica);
+  const { roster } = leadership;
+  for (const { id: member } of roster.members) {
+    if (responsiveMembers.has(member) || member === setup.self.member) continue;
+    const bootKey = findNextKey(replica, roster, member);
+    if (bootKey === null || !isQuorumOfEach([roster], responsiveMembers)) continue;
+    const appended = appendEntries(replica, [{ kind: "rejoin", member, bootKey }]);
+    if (bootKey === suspendingBoot) return appended;
+    return andThen(appended, (proved) =>
+      emit(proved, {
+        kind: "note",
+        severity: "info",
+        event: "member-suspended",
+        detail: { member },
+      }),
+    );
+  }
+  return stay(replica);
+}
+
+/** @returns the key for the next entry of the member's suspension; null if none is due */
+function findNextKey(replica: Replica, roster: Roster, member: MemberId): BootKey | null {
+  const { membership, commitIndex, suspendAfterMs, refusedBoots } = replica;
+  const valid = membership.valid.get(member);
+  if (suspendAfterMs === null || valid === undefined || valid === suspendedBoot) return null;
+  if ((membership.namedAt.get(member) ?? 0) > commitIndex) return null;
+  // A cold start that went on without the member has taken its vote away too.
+  if (isPlaceholder(valid)) return suspendedBoot;
+  // The members agree to a removal only while the refused boot is the valid one (11.11).
+  if (refusedBoots.has(valid)) return null;
+  const isDue =
+    isOverdue(replica, member, suspendAfterMs) && isSilentForAll(replica, roster, member);
+  return isDue ? suspendingBoot : null;
+}
+
+function isOverdue(replica: Replica, member: MemberId, afterMs: number): boolean {
+  const { awakeMs, isolatedAwakeMs, setup } = replica;
+  // A silence is noticed only after one suspicion time.
+  const noticedForMs = Math.max(afterMs - setup.suspectAfterMs, setup.heartbeatMs);
+  const hasTimeToConnect = awakeMs - isolatedAwakeMs >= afterMs * reconnectFraction;
+  return hasTimeToConnect && isSilentFor(replica, member, noticedForMs);
+}
+
+/** A member that only the leader cannot hear may be needed to replace that leader. */
+function isSilentForAll(replica: Replica, roster: Roster, member: MemberId): boolean {
+  return listResponding(replica, roster).every(({ silent }) => silent.includes(member));
+}
+
+/** For this replica's reports: the other members and pending nodes that it does not hear. */
+export function listUnheard({ silentSince, setup }: Replica): readonly MemberId[] {
+  return [...silentSince.keys()].filter((id) => id !== setup.self.member);
+}
+
+/**
+ * The members of the contract's roster that a cold start is expected not to need, by the greatest log that this replica
+ * has heard of. Only `listProvedAbsent` is safe to act on.
+ */
+export function listDispensable(replica: Replica): readonly MemberId[] {
+  const { view } = replica;
+  if (view === null) return [];
+  const promised = asCandidate(replica)?.provisionalLog ?? null;
+  const logs = [
+    ...listResponding(replica, view.roster),
+    ...(promised === null
+      ? []
+      : [
+          {
+            ...promised.membership,
+            last: promised.last,
+            suspended: listSuspended(promised.membership),
+          },
+        ]),
+  ];
+  if (logs.length === 0) return [];
+  const { suspended, beginning } = greatestLog(logs);
+  return view.roster.members
+    .map(({ id }) => id)
+    .filter((id) => suspended.includes(id) && isAbsentSince(replica, id, beginning));
+}
+
+/**
+ * The suspended members that the cold start with this roster goes on without. A quorum includes a member whose endpoint
+ * hides no cold start.
+ *
+ * @param adopted the membership of the greatest log; null while that is not known, so that anyone may be suspended
+ */
+export function listProvedAbsent(
+  coldRoster: Roster,
+  promises: readonly (Pick<PromiseMessage, "stillAbsent"> & { readonly from: Boot })[],
+  adopted: Membership | null,
+): readonly MemberId[] {
+  const isStillAbsent = (id: MemberId) => {
+    const agreeing = promises.filter(({ stillAbsent }) => stillAbsent?.includes(id));
+    return isQuorumOfEach([coldRoster], new Set(agreeing.map(({ from }) => from.member)));
+  };
+  return coldRoster.members
+    .filter(({ bootKey }) => bootKey === noBoot)
+    .map(({ id }) => id)
+    .filter((id) => adopted === null || listSuspended(adopted).includes(id))
+    .filter(isStillAbsent);
+}
