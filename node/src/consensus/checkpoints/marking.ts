@@ -32,8 +32,10 @@ export function nextMarkOrCheckpoint(replica: Replica): {
   if (awaitsCheckpoint && lastIndex > log.before.index)
     return nextCheckpoint(replica, leadership) ?? noEntry;
   const ageMs = nowMs - sinceMs;
-  const hasEnoughEntries = unmarkedCount >= setup.checkpointEvery && ageMs >= spacingMs;
-  const isDue = hasEnoughEntries || ageMs >= setup.checkpointMs;
+  // Clients verify a restarted member by a checkpoint, and after a cold start they may have no other member to use.
+  const isAwaited = leadership.cold && lastIndex < leadership.startIndex;
+  const isUrgent = isAwaited || unmarkedCount >= setup.checkpointEvery;
+  const isDue = (isUrgent && ageMs >= spacingMs) || ageMs >= setup.checkpointMs;
   return isDue && (unmarkedCount > 0 || awaitsCheckpoint)
     ? { replica, bodies: [{ kind: "mark" }] }
     : noEntry;
