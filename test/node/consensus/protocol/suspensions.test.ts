@@ -5,7 +5,7 @@ import { confirmedReadIndex } from "../../../../node/src/consensus/replication/r
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { type Boot, noBoot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { hasSuspension, listSuspended } from "../../../../node/src/consensus/state/membership.ts";
-import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
+import { asLeader, type Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { a, a2, b, b2, c, c2, d, e } from "../boots.ts";
 import {
   findEffects,
@@ -261,5 +261,15 @@ test("15.4 the boot rejoins only once it holds its suspension, and counts only o
   );
   cluster.take(a, propose(7));
   expect(cluster.replica(a).commitIndex).toBe(commitIndex);
+  expect(asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.status).toBe("recovering");
   expect(confirmedReadIndex(cluster.replica(a), c, term(1))).toBeNull();
+});
+
+test("12.1 a mark follows a cold start at once, so that clients can verify the restarted members", () => {
+  const { cluster } = suspendC();
+  cluster.start(b2, cluster.crash(b));
+  runUntilNormal(cluster, view, [a, b2]);
+  cluster.pass(400);
+  const kinds = cluster.replica(a).log.sharedEntries.map(({ body }) => body.kind);
+  expect(kinds.slice(-2)).toEqual(["term-start", "mark"]);
 });
