@@ -8,6 +8,7 @@ import { recoveryRules } from "./recovery.ts";
 import { replicationRules } from "./replication.ts";
 import type { Rule } from "./rule.ts";
 import { standstillRules } from "./standstills.ts";
+import { suspensionRules } from "./suspensions.ts";
 import { takeoverRules } from "./takeover.ts";
 
 export const rules: readonly Rule[] = [
@@ -16,6 +17,7 @@ export const rules: readonly Rule[] = [
   ...replicationRules,
   ...recoveryRules,
   ...coldStartRules,
+  ...suspensionRules,
   ...memberRules,
   ...electionRules,
   ...channelRules,

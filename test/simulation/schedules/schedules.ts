@@ -42,6 +42,7 @@ import {
   unnamedBootsInColdStart,
 } from "./stale.ts";
 import { standstillSchedules } from "./standstills.ts";
+import { suspensionSchedules } from "./suspensions.ts";
 import { genesisOnSlowChain, leaderInMinority } from "./timeouts.ts";
 
 export const schedules: Readonly<Record<string, Schedule>> = {
@@ -81,6 +82,7 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   ...channelSchedules,
   ...restartSchedules,
   ...standstillSchedules,
+  ...suspensionSchedules,
 };
 
 /**

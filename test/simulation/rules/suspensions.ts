@@ -1,0 +1,38 @@
+/** Rules about suspensions (protocol.md, section 15). */
+import type { Rule } from "./rule.ts";
+
+export const suspensionRules: readonly Rule[] = [
+  {
+    name: "a suspension counts only with its proof",
+    section: "15.2",
+    edits: [
+      {
+        file: "state/membership.ts",
+        find: "(id) => valid.get(id) === suspendedBoot",
+        replace: "(id) => hasSuspension({ valid }, id)",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "only the greatest log says who is suspended",
+    section: "15.3",
+    edits: [
+      { file: "leadership/suspensions.ts", find: "adopted === null ||", replace: "true ||" },
+      {
+        file: "leadership/suspensions.ts",
+        find: "suspended.includes(id) &&",
+        replace: "logs.some((log) => log.suspended.includes(id)) &&",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start that names a member ends its suspension",
+    section: "15.3",
+    edits: [
+      { file: "state/omissions.ts", find: ".every(isOmittedBy)", replace: ".every(() => true)" },
+    ],
+    threatens: "safety",
+  },
+];
