@@ -23,6 +23,7 @@ import type { AtMember } from "./hosting/memberServices.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { SignedStateProof } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
+import type { ChannelsHealth } from "./report/channelsHealth.ts";
 import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
 import type { FilesHealth } from "./report/filesHealth.ts";
@@ -376,6 +377,7 @@ export type NodeApi = {
   clock(): ClockStatus | null;
   /** Damaged and unchecked values on this member's disk; null until the member has started. */
   filesHealth(): FilesHealth | null;
+  channelsHealth(): ChannelsHealth | null;
   /** The external dependencies that the node has used, such as the chain. */
   dependencyStatuses(): Promise<readonly DependencyStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */

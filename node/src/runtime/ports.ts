@@ -319,6 +319,18 @@ export type PeerTraffic = {
   readonly refusals: Readonly<Record<string, number>>;
 };
 
+/** Why the last attempt to open a channel to a member has failed. */
+export type ChannelProblem = {
+  /**
+   * - `unreachable`: there is no connection, or no response on it.
+   * - `refused`: this node has refused the member's hello, which carries its proof.
+   * - `refusedByPeer`: the member has closed the connection after this node's hello.
+   * - `noProof`: this node could not make its own proof.
+   */
+  readonly cause: "unreachable" | "refused" | "refusedByPeer" | "noProof";
+  readonly reason: string;
+};
+
 export type Peers = {
   /**
    * Keeps a channel to each of these addresses, and closes all other channels. Members that are not listed are refused.
@@ -341,6 +353,8 @@ export type Peers = {
   request(to: Boot, request: PeerRequest, timeoutMs: number): Promise<PeerResponse>;
   /** @param member a current or former member of the roster */
   traffic(member: MemberId): PeerTraffic;
+  /** null while this boot has a channel to the member, or does not dial it. */
+  findChannelProblem(member: MemberId): ChannelProblem | null;
   /**
    * The peer protocol version that a node of another release recently used, together with this node's version; null if
    * there was no such node.

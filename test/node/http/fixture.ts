@@ -210,6 +210,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     health: () => ({ ok: true }),
     timeMs: () => Date.now(),
     clock: () => null,
+    channelsHealth: () => null,
     filesHealth: () => null,
     dependencyStatuses: async () => [],
     async handOver(to) {

@@ -288,6 +288,22 @@ test("a member whose proof is refused as stale reconnects with a new one", async
   expect(a.rejected("proof")).toBe(1);
 });
 
+test("both sides report why they have no channel, until they have one", async () => {
+  const [a, b] = [await startPeer(alice), await startPeer(bob)];
+  a.verify.mockRejectedValue(new ClusterError({ code: "quote.stale" }, "it is too old"));
+  a.peers.setRoster([b.address, unreachableAddress(carol)]);
+  b.peers.setRoster([a.address]);
+  await expect
+    .poll(() => a.peers.findChannelProblem(bob))
+    .toEqual({ cause: "refused", reason: "this node refuses its proof: it is too old" });
+  await expect.poll(() => b.peers.findChannelProblem(alice)?.cause).toBe("refusedByPeer");
+  await expect
+    .poll(() => a.peers.findChannelProblem(carol))
+    .toEqual({ cause: "unreachable", reason: expect.stringContaining("ECONNREFUSED") });
+  a.verify.mockResolvedValue(appraisal);
+  await expect.poll(() => a.peers.findChannelProblem(bob)).toBeNull();
+});
+
 test("close ends all channels without waiting for a peer that does not read", async () => {
   const a = await startPeer(alice);
   const nonReading = await startFakePeer(bob, (socket) => socket.pause());

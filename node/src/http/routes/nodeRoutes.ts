@@ -131,7 +131,7 @@ export const nodeRoutes: readonly Endpoint[] = [
       "A node is healthy if it has recently confirmed that it has a leader, and no daemon keeps failing. Otherwise it returns 503 with the reason, and with `ready: true` if it serves requests all the same.",
     query: {
       verbose:
-        "adds the services, their failing effects, the clock, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
+        "adds the services, their failing effects, the clock, missing channels to other members, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
     },
     handle: health,
   },
@@ -375,6 +375,7 @@ async function health(
   const verboseFields = isVerbose && {
     parts: await service.dependencyStatuses(),
     clock: service.clock(),
+    channels: service.channelsHealth(),
     files: service.filesHealth(),
     space: getSpaceHealth(service.store),
     failingEffects: service.failingEffects(),

@@ -21,6 +21,7 @@ import type { Member } from "../memberTypes.ts";
 import type { Attestation, CommandResult, Consistency, NodeApi, Query } from "../nodeApi.ts";
 import { getClusterTime, type NodeState, requireMemberServices } from "../nodeState.ts";
 import type { CallFault, Count, PeerFault, PeerRequest, PeerResponse } from "../ports.ts";
+import { getChannelsHealth } from "../report/channelsHealth.ts";
 import { getFilesHealth } from "../report/filesHealth.ts";
 import { createLiveReporter } from "../report/live.ts";
 import { leaderHeardAgoMs, memberStatuses, peerStatuses } from "../report/memberReport.ts";
@@ -177,10 +178,11 @@ function createWriter(options: NodeApiOptions) {
 
 function createMachineReports(
   nodeState: NodeState,
-): Pick<NodeApi, "timeMs" | "clock" | "filesHealth"> {
+): Pick<NodeApi, "timeMs" | "clock" | "filesHealth" | "channelsHealth"> {
   return {
     timeMs: () => getClusterTime(nodeState),
     clock: () => nodeState.member?.clock.status() ?? null,
+    channelsHealth: () => getChannelsHealth(nodeState),
     filesHealth: () => nodeState.member && getFilesHealth(nodeState.member.files.integrity()),
   };
 }

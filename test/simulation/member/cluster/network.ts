@@ -196,6 +196,7 @@ function createPeers(endpoint: Endpoint, send: (channel: Channel, frame: Frame) 
     }),
     drop: () => undefined,
     markAlive: () => undefined,
+    findChannelProblem: () => null,
     otherVersion: () => null,
     close: async () => undefined,
   };
