@@ -91,6 +91,7 @@ export async function startMeteredMember(rpcUrls: readonly string[]) {
     bootKey: registration.bootKey,
     tlsKey: "00".repeat(32),
     cluster: chain,
+    progress: () => chain.progress(Date.now()),
     fetchFallbackBlock: async () => firstBlock,
     log,
   });

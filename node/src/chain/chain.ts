@@ -74,6 +74,7 @@ export type ChainOptions = {
 
 export type ClusterChain = Chain &
   RecentReads &
+  Pick<Views, "progress"> &
   PermitReader & {
     /** The contract's `VERSION` (contract/version.ts). */
     readonly contractVersion: number;
@@ -144,6 +145,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
       readWithQuorum(endpoints, rpcQuorum, {
         query: (endpoint) => readBlock(endpoint, number),
         toKey: (block) => block?.hash ?? "none",
+        isPreferred: (block) => block !== null,
       }),
   });
   options.onFirstAttempt?.(recentReads.readAdmission);
@@ -190,6 +192,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     contract,
     contractVersion,
     read,
+    progress: views.progress,
     readRegistrationStatus: createStatusReader(identification, wallet.address),
     ...createContractCalls(pauseFailingCalls(send, views, funds), keyProof),
     ...createPermitReader(failover(plainEndpoints), callContract, contract),

@@ -23,7 +23,7 @@ export function startAttestation(
   enclave: Enclave,
   chain: ClusterChain,
   member: Member,
-  { confirmed, admissions, fetchStatements }: Knowledge,
+  { timeMsMin, admissions, fetchStatements }: Knowledge,
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
   let ownProblem: string | null = null;
@@ -39,10 +39,8 @@ export function startAttestation(
     bootKey: identity.bootKey,
     tlsKey,
     chain,
-    dateMs() {
-      const timeMsMin = member.chainView()?.isStored ? confirmed?.timeMsMin : undefined;
-      return Math.max(member.clock.nowMs(), timeMsMin ?? 0);
-    },
+    progress: chain.progress,
+    dateMs: () => Math.max(member.clock.nowMs(), timeMsMin()),
     latestView: member.chainView,
     admissions,
     fetchStatements,

@@ -1,6 +1,8 @@
 import type { ClusterChain } from "../chain/chain.ts";
+import { stateAgeMsMax } from "../chain/contract/recentReads.ts";
 import { createRegistration } from "../chain/contract/registration.ts";
 import { type Watch, watchChain } from "../chain/contract/watch.ts";
+import { ChainError } from "../chain/errors.ts";
 import { fillPlaceholders } from "../config/placeholders.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
 import type { Admission, ProveBoot, Verdicts } from "../runtime/attestation.ts";
@@ -10,6 +12,7 @@ import { createNameLookup } from "../runtime/contract/nameLookup.ts";
 import { registerWithNft } from "../runtime/contract/nftRegistration.ts";
 import { startReattestation } from "../runtime/contract/reattest.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
+import { retry } from "../runtime/lib/retry.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { MemberParts } from "../runtime/nodeState.ts";
 import type { ChainView } from "../runtime/ports.ts";
@@ -20,7 +23,13 @@ import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import { noMachine } from "./secrets.ts";
-import { type ConfirmedView, confirmViewOnDisk, type Knowledge } from "./storedView.ts";
+import {
+  type ConfirmedView,
+  confirmViewOnDisk,
+  type Knowledge,
+  readViewOnDisk,
+  type ViewOnDisk,
+} from "./storedView.ts";
 
 const weiPerGwei = 1_000_000_000n;
 
@@ -38,16 +47,14 @@ function trackChainDependency({
   return nodeState.dependencies.add("chain", affects);
 }
 
-export type FoundContract = {
+export type FoundContract = ViewOnDisk & {
   readonly chain: ClusterChain;
-  /** null if the endpoints have responded. */
-  readonly confirmed: ConfirmedView | null;
-  /** The contract's response about `noMachine`, if it could be read at once. */
+  /** The contract's response about `noMachine`; null after a start from the stored view. */
   readonly firstAdmission: Admission | null;
 };
 
 /**
- * Resolves once the endpoints agree that the contract exists, or the members have confirmed the view on this disk.
+ * Resolves once the endpoints agree on the contract and its KMS roots, or the members have confirmed the view on this disk.
  *
  * @throws ChainError chain.wrongContract
  */
@@ -59,6 +66,35 @@ export async function findContract(context: NodeContext, enclave: Enclave): Prom
   let storedViewProblem = "";
   onWaiting("the chain");
   const reportProblem = trackChainDependency({ config, nodeState });
+  const stored = await readViewOnDisk(context, enclave);
+
+  function onFailure(reason: string): void {
+    firstAdmission = null;
+    reportProblem(reason);
+    onWaiting(`the chain: ${reason}; it cannot start from a stored view: ${storedViewProblem}`);
+  }
+
+  async function confirm(): Promise<ConfirmedView | null> {
+    const outcome = await confirmViewOnDisk(context, enclave, stored);
+    if (!("problem" in outcome)) confirmed = outcome;
+    else if (outcome.problem !== storedViewProblem) {
+      storedViewProblem = outcome.problem;
+      log.info({ part: "chain" }, `this node cannot start from a stored view: ${outcome.problem}`);
+    }
+    return confirmed;
+  }
+
+  /** The endpoints may fail again right after they have identified the contract. */
+  async function readFirstAdmission(): Promise<Admission | null> {
+    if (confirmed !== null) return null;
+    try {
+      return (await firstAdmission) ?? (await chain.readAdmission(noMachine));
+    } catch (error) {
+      if (error instanceof ChainError && (await confirm()) !== null) return null;
+      throw error;
+    }
+  }
+
   const chain = await context.adapters.openChain({
     rpcUrls: config.rpcUrls,
     rpcQuorum: config.rpcQuorum,
@@ -73,43 +109,28 @@ export async function findContract(context: NodeContext, enclave: Enclave): Prom
     onFirstAttempt(readAdmission) {
       firstAdmission = readAdmission(noMachine).catch(() => null);
     },
-    onWaiting(reason) {
-      firstAdmission = null;
-      reportProblem(reason);
-      onWaiting(`the chain: ${reason}; it cannot start from a stored view: ${storedViewProblem}`);
-    },
-    async identifyWithoutChain() {
-      const outcome = await confirmViewOnDisk(context, enclave);
-      if (!("problem" in outcome)) confirmed = outcome;
-      else if (outcome.problem !== storedViewProblem) {
-        storedViewProblem = outcome.problem;
-        log.info(
-          { part: "chain" },
-          `this node cannot start from a stored view: ${outcome.problem}`,
-        );
-      }
-      return confirmed;
-    },
+    onWaiting: onFailure,
+    identifyWithoutChain: confirm,
     signal,
   });
+  const admission = await retry(readFirstAdmission, {
+    signal,
+    isMetered: true,
+    onFailure(error) {
+      if (!(error instanceof ChainError)) throw error;
+      onFailure(error.message);
+    },
+  });
   if (confirmed === null) reportProblem(null);
-  return { chain, confirmed, firstAdmission: confirmed === null ? await firstAdmission : null };
+  return { chain, stored, confirmed, firstAdmission: admission };
 }
 
-/** Gives the member the view from the disk. Call this before attestation starts. */
-export function startFromStoredView(
-  { log }: NodeContext,
-  member: Member,
-  { view, readAtMs, ageMs }: ConfirmedView,
-): void {
-  member.onView(view, { readAtMs });
-  log.warn(
-    { part: "chain", block: Number(view.block.number), ageMs },
-    `the chain cannot be read, so this node starts from its stored view, which the members confirm and last read ${Math.round(ageMs / 1_000)} s ago`,
-  );
-}
-
-export type ContractWatch = Watch & MemberParts["watch"] & { readonly firstRead: Promise<void> };
+export type ContractWatch = Watch &
+  MemberParts["watch"] & {
+    readonly firstRead: Promise<void>;
+    /** Resolves once a read fails while the node has a view that lists it as a member of a cluster that has started. */
+    readonly firstOutage: Promise<void>;
+  };
 
 /** Passes the contract's state to the member, and verifies boots again when the contract's allowlists change. */
 export function watchContract(
@@ -121,13 +142,13 @@ export function watchContract(
 ): ContractWatch {
   const { config, log, nodeState, signal } = context;
   const { promise: firstRead, resolve: onRead } = Promise.withResolvers<void>();
+  const { promise: firstOutage, resolve: onOutage } = Promise.withResolvers<void>();
+  const { admissions } = knowledge;
   const reattest = startReattestation({
     verdicts,
     everyMs: config.reattestEveryMs,
     inUse: member.bootsInUse,
-    policyVersion: chain.policyVersion,
-    onPolicyChange: knowledge.admissions.clear,
-    startsWithoutChain: knowledge.confirmed !== null,
+    policyVersion: () => chain.policyVersion() + admissions.version(),
     onRefused: member.onRefused,
     log: log.child({ part: "attestation" }),
     signal,
@@ -139,6 +160,17 @@ export function watchContract(
   let wasBehind = false;
   const stored = member.chainView();
   if (stored !== null) reportView(stored.view);
+
+  async function goOnWithoutChain(): Promise<void> {
+    const hadView = member.chainView() !== null;
+    if (!hadView) await knowledge.fallBackToDisk();
+    const view = member.chainView()?.view;
+    if (view === undefined) return;
+    if (!hadView) reportView(view);
+    const isMember = view.members.some(({ id }) => id === nodeState.identity?.wallet);
+    if (isMember && view.view.mandate > 0) onOutage();
+  }
+
   const watch = watchChain({
     chain,
     // Writes are refused when the view is too old, so read often enough.
@@ -161,18 +193,21 @@ export function watchContract(
       if (behind !== null && !wasBehind) log.warn({ event: "endpoint-behind" }, behind);
       wasBehind = behind !== null;
       reportProblem(behind);
-      reattest.onView();
-      knowledge.save();
+      // The view's read has included all machines that this process has asked about, so only the others cost a call.
+      void admissions
+        .refresh((machine) => chain.readAdmission(machine, stateAgeMsMax))
+        .then(reattest.onView);
       onRead();
     },
     onError: ({ fault, message }) => {
       problem = message;
       reportProblem(message);
       log[failures.chooseLevel(fault.code)]({ fault }, "the contract could not be read");
+      void goOnWithoutChain();
     },
     signal,
   });
-  return { ...watch, firstRead, mandates, nameLookup, findProblem: () => problem };
+  return { ...watch, firstRead, firstOutage, mandates, nameLookup, findProblem: () => problem };
 }
 
 /**

@@ -12,7 +12,7 @@ import { toReadiness } from "../runtime/report/readiness.ts";
 import { getHealth } from "../runtime/report/report.ts";
 import { secretsService } from "../runtime/secrets/secretExchange.ts";
 import { startAttestation } from "./attestation.ts";
-import { findContract, register, startFromStoredView, watchContract } from "./chain.ts";
+import { findContract, register, watchContract } from "./chain.ts";
 import type { Clients } from "./clients.ts";
 import { monitorClock } from "./clock.ts";
 import { connectToGuestAgent, describeMeasuredMismatch, isControlledByHost } from "./enclave.ts";
@@ -45,7 +45,7 @@ export async function join(
   if (isControlledByHost(context, enclave)) return;
 
   await slowDownRestartLoop(context);
-  const { chain, confirmed, firstAdmission } = await findContract(context, enclave);
+  const { chain, stored, confirmed, firstAdmission } = await findContract(context, enclave);
   nodeState.chain = chain;
 
   const secrets = await openSecrets(context, enclave, chain, confirmed, firstAdmission);
@@ -54,8 +54,7 @@ export async function join(
   nodeState.hasOpenedSnapshot = true;
   const member = await createMember(context, enclave, chain, secrets);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
-  if (confirmed !== null) startFromStoredView(context, member, confirmed);
-  const knowledge = trackKnowledge(context, enclave, chain, member, confirmed);
+  const knowledge = trackKnowledge(context, enclave, chain, member, { stored, confirmed });
   const chainWithRoots = { ...chain, readAdmission: secrets.readAdmission };
   const attestation = startAttestation(context, enclave, chainWithRoots, member, knowledge);
   const { peers, streams } = await connectToPeers(
@@ -90,8 +89,9 @@ export async function join(
     if (registered === "this-boot") member.onRegistered();
     watch.refresh();
   }
-  if (confirmed === null) await registerBoot();
-  else watch.firstRead.then(registerBoot).catch((error: unknown) => haltStart(context, error));
+  const registering = confirmed === null ? registerBoot() : watch.firstRead.then(registerBoot);
+  if (confirmed === null) await Promise.race([registering, watch.firstOutage]);
+  registering.catch((error: unknown) => haltStart(context, error));
 
   startServiceDaemons(context, services);
   monitorEndpoints(context, member);

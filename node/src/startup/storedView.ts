@@ -2,7 +2,11 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { recoverSigner, signHash } from "../chain/signed/signatures.ts";
 import { fillPlaceholders } from "../config/placeholders.ts";
-import { type AdmissionCache, createAdmissionCache } from "../runtime/contract/admissionCache.ts";
+import {
+  type AdmissionCache,
+  admissionsMax,
+  createAdmissionCache,
+} from "../runtime/contract/admissionCache.ts";
 import type { Signer } from "../runtime/contract/signedJson.ts";
 import { findStoredViewMismatch, type StoredView } from "../runtime/contract/storedView.ts";
 import {
@@ -28,13 +32,19 @@ import type { NodeContext } from "./nodeContext.ts";
 /** A stored view that the members have confirmed. `readAtMs` is by `performance.now()`, and may be negative. */
 export type ConfirmedView = StoredView & ConfirmedKnowledge & { readonly readAtMs: number };
 
+export type ViewOnDisk = {
+  readonly stored: StoredView | Unconfirmed;
+  /** null if the endpoints have responded. */
+  readonly confirmed: ConfirmedView | null;
+};
+
 /** What this node knows of the contract, for its disk, for other members, and for attestation without the chain. */
 export type Knowledge = {
-  /** null if the node has started with the chain. */
-  readonly confirmed: ConfirmedView | null;
   readonly admissions: AdmissionCache;
-  /** Call this after each read of the contract. */
-  save(): void;
+  /** While the node runs on a stored view, the time is at least this. Otherwise it is 0. */
+  timeMsMin(): number;
+  /** Starts from the stored view after all, if the node still has no view and the members confirm it. */
+  fallBackToDisk(): Promise<void>;
   readonly respond: RespondWithView;
   /** The statements of the other members, and this node's own. */
   fetchStatements(view: ChainView): Promise<ViewStatements>;
@@ -43,11 +53,11 @@ export type Knowledge = {
 /** A member that hangs delays each request for this long. It must leave time within the transport's `verifyMs`. */
 const queryMsMax = 3_000;
 
-/** Asks the members to confirm the view on this disk. Call this before the journal's recovered state is released. */
-export async function confirmViewOnDisk(
+/** The view on this disk, if it fits this node. Call this before the journal's recovered state is released. */
+export async function readViewOnDisk(
   context: NodeContext,
   enclave: Enclave,
-): Promise<ConfirmedView | Unconfirmed> {
+): Promise<StoredView | Unconfirmed> {
   const { config, journal } = context;
   const stored = await openFile(context, enclave).read();
   if ("problem" in stored) return stored;
@@ -60,30 +70,55 @@ export async function confirmViewOnDisk(
     peerEndpoint: fillPlaceholders(config.peerEndpoint, enclave),
     recovered: journal.recovered,
   });
-  if (mismatch !== null) return mismatch;
+  return mismatch ?? stored;
+}
+
+export async function confirmViewOnDisk(
+  context: NodeContext,
+  enclave: Enclave,
+  stored: StoredView | Unconfirmed,
+): Promise<ConfirmedView | Unconfirmed> {
+  if ("problem" in stored) return stored;
   const askedMs = performance.now();
   const options = { cluster: stored, signer: createSigner(enclave) };
   const statements = await askMembers(context, options, stored.view);
-  const confirmed = confirmStoredView(wallet, stored, statements);
+  const confirmed = confirmStoredView(enclave.wallet.address, stored, statements);
   if ("problem" in confirmed) return confirmed;
   return { ...stored, ...confirmed, readAtMs: askedMs - confirmed.ageMs };
 }
 
+/** Gives the member the view from the disk, if that is confirmed. Call this before attestation starts. */
 export function trackKnowledge(
   context: NodeContext,
   enclave: Enclave,
   { chainId, contract, contractVersion }: ClusterChain,
-  { chainView }: Pick<Member, "chainView">,
-  confirmed: ConfirmedView | null,
+  { chainView, onView }: Pick<Member, "chainView" | "onView">,
+  { stored, confirmed }: ViewOnDisk,
 ): Knowledge {
-  const { signal } = context;
+  const { log, signal } = context;
   const file = openFile(context, enclave);
   const options = { cluster: { chainId, contract }, signer: createSigner(enclave) };
-  const admissions = createAdmissionCache(confirmed?.admissions, save);
+  const admissions = createAdmissionCache(save);
+  const onDisk = "problem" in stored ? [] : stored.admissions;
+  /** These stay on the disk until they are read again. They count only once the members confirm them. */
+  const listUnread = () => onDisk.filter(({ machine }) => admissions.get(machine) === null);
+  let timeMsMin = 0;
+  if (confirmed !== null) startFrom(confirmed);
+
+  function startFrom(start: ConfirmedView): void {
+    const { view, readAtMs, ageMs } = start;
+    timeMsMin = start.timeMsMin;
+    admissions.adopt(start.admissions, readAtMs);
+    onView(view, { readAtMs });
+    log.warn(
+      { part: "chain", block: Number(view.block.number), ageMs },
+      `the chain cannot be read, so this node starts from its stored view, which the members confirm and last read ${Math.round(ageMs / 1_000)} s ago`,
+    );
+  }
 
   function save(): void {
     const latest = chainView();
-    const entries = admissions.list();
+    const entries = [...admissions.list(), ...listUnread()].slice(0, admissionsMax);
     if (latest === null || latest.isStored || entries.length === 0 || signal.aborted) return;
     const { composeHash } = enclave;
     const identity = { chainId, contract, contractVersion, composeHash };
@@ -94,19 +129,27 @@ export function trackKnowledge(
     const latest = chainView();
     if (latest === null) return null;
     const ageMs = Math.ceil(performance.now() - latest.readAtMs);
-    return createViewStatement({ view: latest.view, admissions: admissions.list() }, ageMs);
+    const own = createViewStatement({ view: latest.view, admissions: admissions.list() }, ageMs);
+    return { ...own, admissionsAgeMs: Math.ceil(admissions.ageMs()) };
   }
 
   return {
-    confirmed,
     admissions,
-    save,
+    timeMsMin: () => (chainView()?.isStored ? timeMsMin : 0),
+    async fallBackToDisk() {
+      const outcome = await confirmViewOnDisk(context, enclave, stored);
+      if (!("problem" in outcome) && chainView() === null && !signal.aborted) startFrom(outcome);
+    },
     respond(nonce) {
       const own = createOwnStatement();
       return own === null ? null : signViewStatement(options, nonce, own);
     },
     async fetchStatements(view) {
+      const askedMs = performance.now();
       const statements = new Map(await askMembers(context, options, view));
+      const unread = { view, admissions: listUnread() };
+      const outcome = confirmStoredView(enclave.wallet.address, unread, statements);
+      if (!("problem" in outcome)) admissions.adopt(outcome.admissions, askedMs - outcome.ageMs);
       const own = createOwnStatement();
       return own === null ? statements : statements.set(enclave.wallet.address, own);
     },

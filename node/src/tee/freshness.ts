@@ -10,12 +10,18 @@
  * While the chain is unreachable, the last results read from it are used. A host could then present a quote that is too
  * old (though never for another key), or a quote whose image has since been removed from the contract's allowlists.
  * `graceMs` limits for how long. After that, a node accepts only the boots that other members confirm (withoutChain.ts).
+ * The same holds for the blocks that endpoints lack because they are behind (runtime/contract/chainProgress.ts).
  */
 
 import { ClusterError } from "../errors.ts";
 import { findBlockByAge } from "../lib/blockSearch.ts";
 import type { Admission, BootProof, Machine, ReadAdmission } from "../runtime/attestation.ts";
 import type { AdmissionCache } from "../runtime/contract/admissionCache.ts";
+import {
+  type ChainProgress,
+  chooseProofCheck,
+  type ProofCheck,
+} from "../runtime/contract/chainProgress.ts";
 import type { Block, Log } from "../runtime/ports.ts";
 import { QuoteError } from "./quote/quote.ts";
 
@@ -28,7 +34,7 @@ export type Blocks = {
 
 export type Freshness = {
   /** @throws QuoteError quote.blockUnknown, quote.stale; ChainError after `graceMs` without a response */
-  expectFresh(proof: BootProof): Promise<void>;
+  expectFresh(proof: BootProof): Promise<ProofCheck | "unreachable">;
   /** @throws ChainError when there is no earlier result, or the chain is unreachable for too long */
   readonly admission: ReadAdmission;
   /**
@@ -41,6 +47,7 @@ export type Freshness = {
 };
 
 export type FreshnessOptions = Blocks & {
+  readonly progress: () => ChainProgress | null;
   readonly readAdmission: ReadAdmission;
   readonly admissions: Pick<AdmissionCache, "get" | "readThrough">;
   /** The time since the view of the contract was read; infinite while there is none. */
@@ -48,7 +55,7 @@ export type FreshnessOptions = Blocks & {
   readonly log: Log;
   /** Maximum age of a proof, counted from when it could have named a later block. */
   readonly ageMsMax: number;
-  /** How long earlier results are used after the view was read. */
+  /** How long earlier results are used after they and the view were read. */
   readonly graceMs: number;
   /** Milliseconds of a monotonic clock. */
   readonly clockMs?: (() => number) | undefined;
@@ -72,7 +79,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     }
   }
 
-  async function expectFresh(proof: BootProof): Promise<void> {
+  async function expectFresh(proof: BootProof): Promise<ProofCheck | "unreachable"> {
     const proofBlockNumber = BigInt(proof.blockNumber);
     const earlyRead = blockAt(proofBlockNumber).catch(() => null);
     const headBlock = await tryRead(head);
@@ -81,9 +88,17 @@ export function createFreshness(options: FreshnessOptions): Freshness {
         { boot: proof.bootKey },
         "the chain is unreachable: a proof's block was not checked",
       );
-      return;
+      return "unreachable";
     }
     recordHead(headBlock);
+    const check = chooseProofCheck(proofBlockNumber, options.progress());
+    if (check !== "by-chain") {
+      log.warn(
+        { boot: proof.bootKey },
+        "the RPC endpoints are behind: a proof's block was not checked",
+      );
+      return check;
+    }
     // This does not use `tryRead`: an endpoint that returns the newest block is reachable. If it cannot or will not
     // return this block, as with very old ones, the proof cannot be verified.
     const earlyBlock = await earlyRead;
@@ -98,7 +113,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
       byChainMs,
       Math.round(heights.knownForMs(getOutdatingHeight(proofBlockNumber))),
     );
-    if (ageMs <= ageMsMax) return;
+    if (ageMs <= ageMsMax) return check;
     throw new QuoteError(
       { code: "quote.stale", ageMs, ageMsMax },
       `the quote's block has been out of date for ${ageMs} ms, at most ${ageMsMax} ms are accepted`,
@@ -111,9 +126,14 @@ export function createFreshness(options: FreshnessOptions): Freshness {
   }
 
   async function admission(machine: Machine, readAgeMsMax?: number): Promise<Admission> {
-    const read = () => admissions.readThrough(machine, () => readAdmission(machine, readAgeMsMax));
-    // Without a cached result, read again, in order to throw an error that has the reason.
-    return (await tryRead(read)) ?? admissions.get(machine) ?? (await read());
+    try {
+      return await admissions.readThrough(machine, () => readAdmission(machine, readAgeMsMax));
+    } catch (error) {
+      const known = admissions.get(machine);
+      if (!(error instanceof ClusterError) || known === null) throw error;
+      if (Math.max(viewAgeMs(), clockMs() - known.readAtMs) > graceMs) throw error;
+      return known.admission;
+    }
   }
 
   return {

@@ -2,6 +2,7 @@
 import type { MemberId } from "../consensus/state/ids.ts";
 import type { Admission, Machine } from "../runtime/attestation.ts";
 import type { AdmissionCache } from "../runtime/contract/admissionCache.ts";
+import { needsWitnesses } from "../runtime/contract/chainProgress.ts";
 import type { LatestView } from "../runtime/contract/contractStatus.ts";
 import {
   findNewestBlock,
@@ -16,14 +17,12 @@ export type WitnessOptions = {
   readonly admissions: Pick<AdmissionCache, "get">;
   /** Resolves with the other members' statements, and this node's own. */
   readonly fetchStatements: (view: ChainView) => Promise<ViewStatements>;
-  /** How long a node judges boots alone after it has read the chain. */
-  readonly graceMs: number;
   readonly clockMs: () => number;
 };
 
 export type Witnesses = {
-  /** Whether this node must ask the members before it accepts a new boot. */
-  areNeeded(): boolean;
+  /** Whether this node must ask the members before it accepts any new boot, or one on this machine. */
+  areNeeded(machine?: Machine): boolean;
   /** @throws QuoteError quote.unverifiable */
   confirmAdmission(member: MemberId, machine: Machine): Promise<Admission>;
   /** The newest block that this node or another member has read; null while this node has no view. */
@@ -31,18 +30,24 @@ export type Witnesses = {
 };
 
 export function createWitnesses(options: WitnessOptions): Witnesses {
-  const { latestView, admissions, fetchStatements, graceMs, clockMs } = options;
+  const { latestView, admissions, fetchStatements, clockMs } = options;
   return {
-    areNeeded() {
+    areNeeded(machine) {
       const latest = latestView();
-      return latest !== null && (latest.isStored || clockMs() - latest.readAtMs > graceMs);
+      if (latest === null) return false;
+      const known = machine === undefined ? latest : admissions.get(machine);
+      return known === null || needsWitnesses(known, clockMs());
     },
     async confirmAdmission(member, machine) {
-      const [view, admission] = [latestView()?.view, admissions.get(machine)];
-      if (view === undefined || admission === null)
+      const view = latestView()?.view;
+      if (view === undefined) throw unconfirmed("it has no view of the contract");
+      // This comes first, because the statements may confirm admissions on this node's disk.
+      const statements = await fetchStatements(view);
+      const admission = admissions.get(machine)?.admission;
+      if (admission === undefined)
         throw unconfirmed("it does not know whether the contract allows this image and machine");
       const boot = { member, entry: { machine, admission } };
-      const refusal = findUnconfirmedBoot(view, boot, await fetchStatements(view));
+      const refusal = findUnconfirmedBoot(view, boot, statements);
       if (refusal !== null) throw unconfirmed(refusal.problem);
       return admission;
     },

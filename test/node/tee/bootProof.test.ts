@@ -132,6 +132,34 @@ test("a proof whose block is not on the chain is refused", async () => {
   expect(fault).toMatchObject({ code: "quote.blockUnknown", blockNumber: "7" });
 });
 
+/** Verifies a proof for block 7 with endpoints whose newest block is 3, and without any witness. */
+async function verifyAhead(lagMs: number, admission = permissiveAdmission(simulator)) {
+  const { verify } = createTestVerification(simulator, createTestChain(4, admission), enclave, {
+    progress: () => ({ height: 3n, lagMs }),
+    witnesses: {
+      areNeeded: () => false,
+      confirmAdmission: () => Promise.reject(new Error("no witness")),
+    },
+  });
+  return await verify(await prover()());
+}
+
+test("14.4 a future block is refused by a node whose chain is live", async () => {
+  expect(await catchFault(verifyAhead(30_000))).toMatchObject({ code: "quote.blockUnknown" });
+});
+
+test("14.4 a node whose endpoints are behind accepts a later block for an hour, and then needs witnesses", async () => {
+  await expect(verifyAhead(3_600_000)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
+  await expect(verifyAhead(3_600_001)).rejects.toThrow("no witness");
+});
+
+test("an allow-list from endpoints that are behind keeps a later boot out, but is no verdict on it", async () => {
+  const admission = { ...permissiveAdmission(simulator), composeHashAllowed: false };
+  expect(await catchFault(verifyAhead(60_000, admission))).toMatchObject({
+    code: "quote.unverifiable",
+  });
+});
+
 test("a proof is stale once the chain has advanced past its block by more than the allowed age", async () => {
   const proof = await prover()();
   // From block 10 on a boot would have named block 8.
@@ -267,10 +295,10 @@ test("a proof that a peer refused is renewed immediately, but not again for ever
   const present = () => prove(true);
   await expect.poll(present).not.toBe(first);
   const second = await present();
-  nowMs = 10_000;
+  nowMs = 30_000;
   expect(await present()).toBe(second);
   expect(quotes).toBe(2);
-  nowMs = 10_001;
+  nowMs = 30_001;
   await expect.poll(present).not.toBe(second);
   expect(quotes).toBe(3);
 });

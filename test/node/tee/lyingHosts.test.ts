@@ -180,16 +180,16 @@ async function presentBoot(world: World): Promise<void> {
 /** The admission by which verifyBoot.ts would judge the boot while the chain is unreachable. */
 async function judgeBoot(world: World, verifier: Process, member: MemberId, image: number) {
   const { view, readAtMs, isStored } = verifier;
-  const admissions = createAdmissionCache(verifier.admissions);
+  const admissions = createAdmissionCache();
+  admissions.adopt(verifier.admissions, readAtMs);
   const witnesses = createWitnesses({
     latestView: () => ({ view, readAtMs, ...(isStored && { isStored }) }),
     admissions,
     fetchStatements: async () =>
       collectStatements(world, verifier).set(verifier.member, toStatement(world, verifier)),
-    graceMs: hourMs,
     clockMs: () => world.nowMs,
   });
-  if (!witnesses.areNeeded()) return admissions.get(createMachine(image));
+  if (!witnesses.areNeeded()) return admissions.get(createMachine(image))?.admission ?? null;
   return await witnesses.confirmAdmission(member, createMachine(image)).catch(() => null);
 }
 

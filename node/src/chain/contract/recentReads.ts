@@ -44,6 +44,8 @@ export const stateAgeMsMax = 65_000;
 /** A boot's proof names the same block for this long. */
 const blockAgeMsMax = 300_000;
 const blocksMax = 256;
+/** The node asks about all machines that it remembers after each read, so those alone must not fill the list. */
+const watchedMax = admissionsMax + 32;
 
 export function createRecentReads(reads: ChainReads): RecentReads {
   const machines = watchMachines(reads);
@@ -86,7 +88,7 @@ function watchMachines({ readAdmission }: ChainReads) {
     const key = toMachineKey(machine);
     const known = watched.get(key);
     if (text !== null && text !== (known?.text ?? text)) version += 1;
-    if (known === undefined && watched.size >= admissionsMax) {
+    if (known === undefined && watched.size >= watchedMax) {
       // The new version makes the node ask again about the machines that still matter.
       watched.clear();
       version += 1;

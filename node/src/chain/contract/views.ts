@@ -1,6 +1,13 @@
 /** The contract's state, as a quorum of endpoints reports it. */
+import {
+  type ChainProgress,
+  type EndpointHead,
+  measureProgress,
+  recordHead,
+} from "../../runtime/contract/chainProgress.ts";
 import type { ChainView } from "../../runtime/ports.ts";
 import { readWithQuorum, type Settled } from "../endpoints/quorumRead.ts";
+import type { Endpoint } from "../endpoints/rpc.ts";
 import { type ConfirmationOptions, createConfirmationCheck } from "./confirmation.ts";
 import { mandateKey, type Snapshot } from "./contractReader.ts";
 
@@ -14,7 +21,9 @@ export type Views = {
   changeCount(): number;
   /** Whether the last read has failed. */
   isFailing(): boolean;
-  /** Number of the last block read; 0 if none. */
+  /** As of each endpoint's last read; null if too many of those have failed. It makes no call. */
+  progress(dateMs: number): ChainProgress | null;
+  /** Number of the last block read, or of a later one that a quorum of the endpoints has; 0 if none. */
   newestBlockNumber(): bigint;
 };
 
@@ -27,10 +36,22 @@ export function createViews(
 
   let changeCount = 0;
   let hasFailed = false;
+  const heads = new Map<Endpoint, EndpointHead>();
+
+  async function query(endpoint: Endpoint): Promise<Snapshot> {
+    try {
+      const snapshot = await getReader(endpoint).snapshot();
+      heads.set(endpoint, recordHead(heads.get(endpoint), snapshot.state.block, performance.now()));
+      return snapshot;
+    } catch (error) {
+      heads.delete(endpoint);
+      throw error;
+    }
+  }
 
   async function read(turn?: number): Promise<ChainView> {
     const { state, text } = await readWithQuorum(endpoints, quorum, {
-      query: (endpoint) => getReader(endpoint).snapshot(),
+      query,
       toKey: ({ text }) => text,
       // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
       isPreferred: ({ state }) => state.block.number >= newestBlockNumber(),
@@ -51,6 +72,22 @@ export function createViews(
     return newest.chainView;
   }
 
-  const newestBlockNumber = () => newest?.chainView.block.number ?? 0n;
-  return { read, newestBlockNumber, changeCount: () => changeCount, isFailing: () => hasFailed };
+  function progress(dateMs: number): ChainProgress | null {
+    return measureProgress([...heads.values()], quorum, { nowMs: performance.now(), dateMs });
+  }
+
+  /** If only the last view counted, a stuck endpoint that always responds at the right moment would hold it for ever. */
+  function newestBlockNumber(): bigint {
+    const last = newest?.chainView.block.number ?? 0n;
+    const height = progress(Date.now())?.height ?? 0n;
+    return height > last ? height : last;
+  }
+
+  return {
+    read,
+    progress,
+    newestBlockNumber,
+    changeCount: () => changeCount,
+    isFailing: () => hasFailed,
+  };
 }

@@ -2,46 +2,85 @@
  * What the contract last said about each machine. Its allow-lists cannot be enumerated, so these responses are all that
  * a node knows of them while it cannot read the chain.
  */
+
+import { ClusterError } from "../../errors.ts";
 import type { Admission, Machine, ReadAdmission } from "../attestation.ts";
+import {
+  contradicts,
+  isSameMachine,
+  type KnownAdmission,
+  recordAdmission,
+} from "./knownAdmissions.ts";
 
 export type MachineAdmission = { readonly machine: Machine; readonly admission: Admission };
 
 export type AdmissionCache = {
   /** Calls `read`, and remembers its result. */
   readThrough(machine: Machine, read: ReadAdmission): Promise<Admission>;
-  get(machine: Machine): Admission | null;
+  /** Reads all known machines again. A machine whose read fails keeps its admission, and the age of that. */
+  refresh(read: ReadAdmission): Promise<void>;
+  /** Adds admissions from the disk that the members have confirmed, for machines that are not known yet. */
+  adopt(confirmed: readonly MachineAdmission[], readAtMs: number): void;
+  get(machine: Machine): KnownAdmission | null;
   list(): readonly MachineAdmission[];
-  /** Call this when the allow-lists may have changed. */
-  clear(): void;
+  /** The age of the oldest admission in `list`. */
+  ageMs(): number;
+  /** Grows whenever a read contradicts a remembered admission. */
+  version(): number;
 };
 
 export const admissionsMax = 256;
 
-/** @param onRead called after each result that is remembered */
+/** @param onRead called after results were remembered */
 export function createAdmissionCache(
-  initial: readonly MachineAdmission[] = [],
   onRead: () => void = () => undefined,
+  clockMs: () => number = () => performance.now(),
 ): AdmissionCache {
-  /** In the order in which they were read. */
-  let entries = new Map(initial.map((entry) => [toMachineKey(entry.machine), entry]));
+  let known: readonly KnownAdmission[] = [];
+  let version = 0;
+  const listUsable = () => known.filter(({ isOutdated }) => !isOutdated);
+
+  function record(entry: KnownAdmission): void {
+    known = recordAdmission(known, entry).slice(-admissionsMax);
+  }
+
+  async function readAndRecord(machine: Machine, read: ReadAdmission): Promise<Admission> {
+    const readAtMs = clockMs();
+    const entry = { machine, admission: await read(machine), readAtMs };
+    const isChange = (other: KnownAdmission) =>
+      (!other.isOutdated || isSameMachine(other.machine, machine)) && contradicts(entry, other);
+    if (known.some(isChange)) version += 1;
+    record(entry);
+    return entry.admission;
+  }
+
   return {
     async readThrough(machine, read) {
-      // If the cache is cleared during the read, the result may be out of date, and goes into the discarded map.
-      const target = entries;
-      const admission = await read(machine);
-      target.delete(toMachineKey(machine));
-      target.set(toMachineKey(machine), { machine, admission });
-      const [oldest] = target.keys();
-      if (target.size > admissionsMax && oldest !== undefined) target.delete(oldest);
+      const admission = await readAndRecord(machine, read);
       onRead();
       return admission;
     },
-    get: (machine) => entries.get(toMachineKey(machine))?.admission ?? null,
-    list: () => [...entries].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, entry]) => entry),
-    clear() {
-      entries = new Map();
+    async refresh(read) {
+      await Promise.all(
+        known.map(({ machine }) => readAndRecord(machine, read).catch(ignoreOutage)),
+      );
+      onRead();
     },
+    adopt(confirmed, readAtMs) {
+      for (const entry of confirmed) record({ ...entry, readAtMs, isStored: true });
+    },
+    get: (machine) => listUsable().find((entry) => isSameMachine(entry.machine, machine)) ?? null,
+    list: () =>
+      listUsable()
+        .map(({ machine, admission }) => ({ machine, admission }))
+        .sort((a, b) => (toMachineKey(a.machine) < toMachineKey(b.machine) ? -1 : 1)),
+    ageMs: () => Math.max(0, ...listUsable().map(({ readAtMs }) => clockMs() - readAtMs)),
+    version: () => version,
   };
+}
+
+function ignoreOutage(error: unknown): void {
+  if (!(error instanceof ClusterError)) throw error;
 }
 
 export function toMachineKey({ composeHash, deviceId, osImageHash }: Machine): string {

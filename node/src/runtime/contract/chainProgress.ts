@@ -63,15 +63,14 @@ export function isBehind(progress: ChainProgress | null): progress is ChainProgr
 }
 
 /**
- * How a node whose endpoints respond judges a proof that names this block.
+ * How a node whose endpoints respond judges the block of a proof.
  *
  * - `by-chain`: the block must be on its chain, and recent.
  * - `alone`, `by-witnesses`: the block is not checked, as if the chain had been unreachable since its newest block.
  */
-export function chooseProofCheck(
-  blockNumber: bigint,
-  progress: ChainProgress | null,
-): "by-chain" | "alone" | "by-witnesses" {
+export type ProofCheck = "by-chain" | "alone" | "by-witnesses";
+
+export function chooseProofCheck(blockNumber: bigint, progress: ChainProgress | null): ProofCheck {
   if (!isBehind(progress) || blockNumber <= progress.height) return "by-chain";
   return progress.lagMs > aloneMsMax ? "by-witnesses" : "alone";
 }

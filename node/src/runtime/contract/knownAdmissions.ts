@@ -2,7 +2,6 @@
  * Decides which admissions a node keeps (protocol.md, section 14). An admission stays, with its age, until a later read
  * replaces or contradicts it. A read that fails changes nothing. These functions are pure.
  */
-import { isDeepStrictEqual } from "node:util";
 import type { Admission, Machine } from "../attestation.ts";
 import type { ReadTime } from "./chainProgress.ts";
 
@@ -18,13 +17,13 @@ export function recordAdmission(
   known: readonly KnownAdmission[],
   read: KnownAdmission,
 ): readonly KnownAdmission[] {
-  const isSameMachine = ({ machine }: KnownAdmission) => isDeepStrictEqual(machine, read.machine);
+  const isReplaced = ({ machine }: KnownAdmission) => isSameMachine(machine, read.machine);
   // What the members confirm never overrules what this node has read itself.
   const isLater = ({ readAtMs }: KnownAdmission) => read.isStored || readAtMs > read.readAtMs;
   const later = known.filter(isLater);
-  if (later.some(isSameMachine)) return known;
+  if (later.some(isReplaced)) return known;
   const others = known
-    .filter((entry) => !isSameMachine(entry))
+    .filter((entry) => !isReplaced(entry))
     .map((entry) => (!isLater(entry) && contradicts(read, entry) ? markOutdated(entry) : entry));
   return [...others, later.some((entry) => contradicts(entry, read)) ? markOutdated(read) : read];
 }
@@ -37,13 +36,28 @@ export function contradicts(a: KnownAdmission, b: KnownAdmission): boolean {
     differs("composeHash", "composeHashAllowed") ||
     differs("deviceId", "deviceAllowed") ||
     differs("osImageHash", "osImageAllowed") ||
-    !isDeepStrictEqual(toCommonRules(a.admission), toCommonRules(b.admission))
+    !haveSameRules(a.admission, b.admission)
   );
 }
 
-/** The part that is the same for all machines. */
-function toCommonRules(admission: Admission): Admission {
-  return { ...admission, composeHashAllowed: true, deviceAllowed: true, osImageAllowed: true };
+export function isSameMachine(a: Machine, b: Machine): boolean {
+  return (
+    a.deviceId === b.deviceId && a.composeHash === b.composeHash && a.osImageHash === b.osImageHash
+  );
+}
+
+/** Compares the parts that are the same for all machines. */
+function haveSameRules(a: Admission, b: Admission): boolean {
+  return (
+    a.appId === b.appId &&
+    a.kmsRoot === b.kmsRoot &&
+    a.laterKmsRoots.join() === b.laterKmsRoots.join() &&
+    a.kmsGeneration === b.kmsGeneration &&
+    a.appEpochs?.oldest === b.appEpochs?.oldest &&
+    a.appEpochs?.current === b.appEpochs?.current &&
+    a.osImagesRestricted === b.osImagesRestricted &&
+    a.tcbUpToDateRequired === b.tcbUpToDateRequired
+  );
 }
 
 function markOutdated(entry: KnownAdmission): KnownAdmission {

@@ -25,6 +25,7 @@ const statementSchema = z.object({
   viewHash: hashSchema,
   admissionHashes: z.array(hashSchema).max(admissionsMax),
   ageMs: z.number().nonnegative(),
+  admissionsAgeMs: z.number().nonnegative().optional(),
   block: blockSchema,
 });
 

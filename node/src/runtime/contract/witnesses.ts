@@ -25,7 +25,9 @@ export type ViewStatement = {
   readonly admissionHashes: readonly string[];
   /** The time since the view was read from the chain. */
   readonly ageMs: number;
-  /** The block at which it was read. */
+  /** The age of the oldest admission, which may exceed the view's. Members of release 0.4 do not state it. */
+  readonly admissionsAgeMs?: number | undefined;
+  /** The block at which the view was read. */
   readonly block: Block;
 };
 
@@ -62,11 +64,19 @@ export function confirmStoredView(
     return { problem: `${quorum} other members must confirm it, and ${responses}` };
   }
   const confirmed = admissions.filter((entry) => countHolders(witnesses, entry) >= quorum);
-  if (confirmed.length === 0) return { problem: "the other members have read other allow-lists" };
+  if (confirmed.length === 0) {
+    const informed = witnesses.filter(({ admissionHashes }) => admissionHashes.length > 0).length;
+    if (informed >= quorum) return { problem: "the other members have read other allow-lists" };
+    return {
+      problem: `${quorum} other members must know the allow-lists, and ${informed} could read them`,
+    };
+  }
   return {
     view,
     admissions: confirmed,
-    ageMs: Math.max(...witnesses.map(({ ageMs }) => ageMs)),
+    ageMs: Math.max(
+      ...witnesses.flatMap(({ ageMs, admissionsAgeMs = 0 }) => [ageMs, admissionsAgeMs]),
+    ),
     timeMsMin: Math.max(...witnesses.map(({ block, ageMs }) => block.timestampMs + ageMs)),
   };
 }

@@ -3,6 +3,13 @@ import { bytesToHex } from "@noble/hashes/utils";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
+import {
+  type ChainProgress,
+  chooseProofBlock,
+  chooseProofCheck,
+  isBehind,
+  lagMsMax,
+} from "../../runtime/contract/chainProgress.ts";
 import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
 import type { Block, Log } from "../../runtime/ports.ts";
 import { type Blocks, selectProofBlock } from "../freshness.ts";
@@ -15,7 +22,8 @@ export type BootProver = Blocks & {
   readonly bootKey: BootKey;
   readonly tlsKey: string;
   readonly cluster: { readonly chainId: number; readonly contract: string };
-  /** The block to name while the chain is unreachable; null if none is known. */
+  readonly progress?: () => ChainProgress | null;
+  /** The block to name while the endpoints are unreachable or behind; null if none is known. */
   readonly fetchFallbackBlock?: () => Promise<Block | null>;
   readonly log: Log;
   /**
@@ -33,8 +41,11 @@ export const proofAgeMsMax = 300_000;
  * the connection, and a new proof is made at once.
  */
 const recheckAfterMs = 60_000;
-/** A peer that always refuses this boot must not cause many quotes and RPC calls. The pause grows while it does. */
-const renewOnRefusalEveryMs = 10_000;
+/**
+ * A peer that always refuses this boot must not cause many quotes and RPC calls. The pause grows while it does. With a
+ * shorter pause, each new proof could stay ahead of a peer whose endpoints lag too little to count as behind.
+ */
+const renewOnRefusalEveryMs = lagMsMax;
 
 type CachedProof = { readonly proof: BootProof; readonly createdMs: number; isChecked: boolean };
 
@@ -93,6 +104,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
   function recheck(current: CachedProof): void {
     current.isChecked = true;
     const { blockNumber, blockHash } = current.proof;
+    if (chooseProofCheck(BigInt(blockNumber), prover.progress?.() ?? null) !== "by-chain") return;
     prover
       .blockAt(BigInt(blockNumber))
       .then((block) => (block?.hash === blockHash ? current.proof : renew()))
@@ -146,7 +158,10 @@ export async function proveStatement(
 
 async function findBlock(prover: BootProver): Promise<Block> {
   try {
-    return await selectProofBlock(prover, Date.now());
+    const own = await selectProofBlock(prover, Date.now());
+    const progress = prover.progress?.() ?? null;
+    const stated = isBehind(progress) ? await prover.fetchFallbackBlock?.() : null;
+    return chooseProofBlock(own, stated ?? null, progress);
   } catch (error) {
     const block = error instanceof ClusterError ? await prover.fetchFallbackBlock?.() : null;
     if (block == null) throw error;

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import {
   admissionsMax,
@@ -8,19 +9,63 @@ import { createEntry, createMachine } from "./knowledge.ts";
 
 const { admission } = createEntry(0);
 
+const changed = { ...admission, tcbUpToDateRequired: true };
+
+/** Its clock advances whenever it is read. */
+function createCache(images: readonly number[]) {
+  let nowMs = 0;
+  const cache = createAdmissionCache(undefined, () => ++nowMs);
+  cache.adopt(
+    images.map((image) => createEntry(image)),
+    -1_000,
+  );
+  return cache;
+}
+
+test("an admission keeps its age until a read of it succeeds", async () => {
+  const cache = createCache([1]);
+  await cache.refresh(() => Promise.reject(unreachable("it is down")));
+  expect(cache.get(createMachine(1))).toEqual({
+    ...createEntry(1),
+    readAtMs: -1_000,
+    isStored: true,
+  });
+  expect(cache.ageMs()).toBeGreaterThan(1_000);
+  await cache.refresh(async () => admission);
+  expect(cache.get(createMachine(1))).not.toHaveProperty("isStored");
+  expect(cache.ageMs()).toBeLessThan(1_000);
+  expect(cache.version()).toBe(0);
+});
+
+test("a revoked image is dropped for all devices, and other images stay", async () => {
+  const cache = createCache([1, 2]);
+  const elsewhere = { ...createMachine(1), deviceId: "0d".repeat(32) };
+  await cache.readThrough(elsewhere, async () => createEntry(1, false).admission);
+  expect(cache.list().map(({ machine }) => machine)).toEqual([elsewhere, createMachine(2)]);
+  expect(cache.version()).toBe(1);
+});
+
+test("an admission that a read contradicts comes back by a read, and not from the disk", async () => {
+  const cache = createCache([1]);
+  await cache.readThrough(createMachine(2), async () => changed);
+  cache.adopt([createEntry(1), createEntry(3)], 0);
+  expect(cache.list()).toEqual([{ machine: createMachine(2), admission: changed }]);
+  await cache.refresh(async () => changed);
+  expect(cache.get(createMachine(1))?.admission).toEqual(changed);
+});
+
 test("the cache forgets a read that began before the allow-lists changed", async () => {
-  const cache = createAdmissionCache([createEntry(1)]);
+  const cache = createCache([]);
   const { promise, resolve } = Promise.withResolvers<Admission>();
-  const reading = cache.readThrough(createMachine(2), () => promise);
-  cache.clear();
+  const readings = [1, 2].map((image) => cache.readThrough(createMachine(image), () => promise));
+  await cache.readThrough(createMachine(1), async () => changed);
   resolve(admission);
-  expect([await reading, cache.list()]).toEqual([admission, []]);
+  await Promise.all(readings);
+  expect(cache.list()).toEqual([{ machine: createMachine(1), admission: changed }]);
 });
 
 test("a full cache forgets the machine that was read longest ago", async () => {
-  const cache = createAdmissionCache(
-    Array.from({ length: admissionsMax }, (_, at) => createEntry(at)),
-  );
+  const cache = createCache(Array.from({ length: admissionsMax }, (_, at) => at));
   for (const image of [0, admissionsMax])
     await cache.readThrough(createMachine(image), async () => admission);
   const kept = [0, 1, 2, admissionsMax].map((image) => cache.get(createMachine(image)) !== null);
@@ -28,7 +73,7 @@ test("a full cache forgets the machine that was read longest ago", async () => {
 });
 
 test("reading a machine again does not change the list, so nothing has to be stored", async () => {
-  const cache = createAdmissionCache([createEntry(1), createEntry(2)]);
+  const cache = createCache([1, 2]);
   const before = cache.list();
   await cache.readThrough(createMachine(1), async () => admission);
   expect(cache.list()).toEqual(before);

@@ -1,4 +1,4 @@
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { type BootKey, bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import {
@@ -47,8 +47,6 @@ function start(changes: Partial<ReattestOptions> = {}) {
     everyMs: never,
     inUse: () => new Set([first, second]),
     policyVersion: () => state.policyVersion,
-    onPolicyChange: () => undefined,
-    startsWithoutChain: false,
     onRefused: (refused) => told.push(refused),
     log,
     signal: controller.signal,
@@ -91,24 +89,6 @@ test("a change of the contract's admission rules triggers re-attestation immedia
   reattest.onView();
   await expect.poll(() => told).toEqual([[first]]);
 });
-
-test.each([
-  [false, [0, 0, 1]],
-  [true, [1, 1, 2]],
-])(
-  "admissions are forgotten when the rules change, and at the first view if startsWithoutChain is %s",
-  (startsWithoutChain, expected) => {
-    const onPolicyChange = vi.fn();
-    const { state, reattest } = start({ startsWithoutChain, onPolicyChange });
-    const counts = [];
-    for (const version of [0, 0, 1]) {
-      state.policyVersion = version;
-      reattest.onView();
-      counts.push(onPolicyChange.mock.calls.length);
-    }
-    expect(counts).toEqual(expected);
-  },
-);
 
 test("a boot that is rejected when it connects, between two re-attestation rounds, is reported too", async () => {
   const { state, told } = start();

@@ -123,3 +123,20 @@ test("14.5 a proof names the newest block that this node or another member has r
   expect(findNewestBlock(known.view, state({ 2: at(300n), 3: at(200n) })).number).toBe(300n);
   expect(findNewestBlock(known.view, state({ 2: at(50n) })).number).toBe(100n);
 });
+
+function confirmWith(change: object) {
+  const [self = expect.unreachable(), ...others] = known.view.members.map(({ id }) => id);
+  const statement = { ...createViewStatement(known, 5), ...change };
+  return confirmStoredView(self, known, new Map(others.map((id) => [id, statement])));
+}
+
+test("14.3 a restart makes no admission younger, even if the witnesses have read the view since", () => {
+  const timeMsMin = known.view.block.timestampMs + 5;
+  expect(confirmWith({ admissionsAgeMs: 9_000 })).toMatchObject({ ageMs: 9_000, timeMsMin });
+});
+
+test("14.3 witnesses without admissions are not said to have other allow-lists", () => {
+  expect(confirmWith({ admissionHashes: [] })).toEqual({
+    problem: "2 other members must know the allow-lists, and 0 could read them",
+  });
+});

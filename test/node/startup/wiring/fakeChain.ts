@@ -1,6 +1,8 @@
 /** A chain in memory, on the simulation's model of the contract. It checks no signatures, and each transaction is a block. */
+
 import { hash } from "node:crypto";
 import type { ChainOptions, ClusterChain } from "../../../../node/src/chain/chain.ts";
+import { stateAgeMsMax } from "../../../../node/src/chain/contract/recentReads.ts";
 import { reverted, unreachable } from "../../../../node/src/chain/errors.ts";
 import { type MemberId, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Member } from "../../../../node/src/consensus/state/roster.ts";
@@ -72,6 +74,7 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     kmsRoot: memberId(app.kmsRoot.toLowerCase()),
     ...allowingAll,
   };
+  let lastRead = admission;
   let policyVersion = 0;
   const listings = new Map<MemberId, Listing>();
   const blocks: Block[] = [];
@@ -89,7 +92,9 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     changeAdmission(change: Partial<Admission>, { isLogged = true } = {}): void {
       admission = { ...admission, ...change };
       mine();
-      if (isLogged) policyVersion += 1;
+      if (!isLogged) return;
+      lastRead = admission;
+      policyVersion += 1;
     },
     open,
   };
@@ -140,7 +145,12 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
       read: () => call(readView),
       head: () => call(() => readView().block),
       blockAt: (number) => call(() => blocks[Number(number)] ?? null),
-      readAdmission: () => call(() => admission),
+      readAdmission: (_, ageMsMax = 0) =>
+        call(() => {
+          if (ageMsMax < stateAgeMsMax) lastRead = admission;
+          return lastRead;
+        }),
+      progress: () => ({ height: readView().block.number, lagMs: 0 }),
       policyVersion: () => policyVersion,
       readRegistrationStatus: () =>
         call(() => {
