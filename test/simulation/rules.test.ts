@@ -22,6 +22,26 @@ describe.concurrent("an invariant breaks without this rule, as findings.tsv reco
   });
 });
 
+describe.concurrent("the core's own assertions stop a replica before it does harm", () => {
+  const attempt = createAttempt();
+  test.each([
+    ["a promise refuses lower terms", "promiseRises"],
+    ["a promise names the leader's boot", "keepsPromise"],
+    ["promises come from a quorum", "promiseQuorum"],
+    ["followers match by hash", "followsLeader"],
+    ["entries are durable before the ack leaves", "durableFirst"],
+    ["the leader's own count waits for its disk", "commitQuorum"],
+    ["stale boots are not counted as acks", "commitQuorum"],
+    ["an installed snapshot keeps the entries that continue it", "cutOnConflict"],
+    ["reads confirm leadership", "readQuorum"],
+    ["the rejoin quorum leaves the member out", "rejoined"],
+  ])("without the rule '%s', the assertion %s fails", async (name, invariant) => {
+    const known = runs.get(name) ?? null;
+    const finding = await attempt({ without: name, known, isSearch: false, keepsAssertions: true });
+    expect(finding?.invariant).toBe(`the assertion ${invariant} holds`);
+  });
+});
+
 test("the same seeds break no invariant with all rules in place", () => {
   const seeds = new Set([...runs.values()].filter((run) => typeof run === "number"));
   for (const seed of seeds) expect(simulate(drawScenario(seed)).violation, `${seed}`).toBeNull();

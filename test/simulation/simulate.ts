@@ -27,7 +27,7 @@ import {
   isNeeded,
   isStoppedToAvoidLoss,
 } from "./oracle/health.ts";
-import { Violation } from "./oracle/violation.ts";
+import { asViolation, Violation } from "./oracle/violation.ts";
 import { clientsOutrunLinks, slowBlockMs } from "./scenario.ts";
 import type { Scenario } from "./scenarioType.ts";
 import { tryWithoutChain } from "./withoutChain.ts";
@@ -102,7 +102,8 @@ export const isLiveness = (invariant: string): boolean => livenessInvariants.inc
 
 /** Any other error comes from the core, which must never throw. */
 function toViolation(error: unknown): NonNullable<Outcome["violation"]> {
-  if (error instanceof Violation) return { invariant: error.invariant, detail: error.message };
+  const violation = asViolation(error);
+  if (violation !== null) return { invariant: violation.invariant, detail: violation.message };
   const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return { invariant: "the core does not throw", detail };
 }

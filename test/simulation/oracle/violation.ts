@@ -1,3 +1,5 @@
+import { BrokenInvariant } from "../../../node/src/consensus/assertions/brokenInvariant.ts";
+
 /** Something that a replica or the cluster must never do. Ends the run that found it. */
 export class Violation extends Error {
   override readonly name = "Violation";
@@ -8,4 +10,11 @@ export class Violation extends Error {
     super(`${invariant}: ${detail}`);
     this.invariant = invariant;
   }
+}
+
+/** @returns null unless the error is a violation, or one of the core's own assertions has failed */
+export function asViolation(error: unknown): Violation | null {
+  if (error instanceof BrokenInvariant)
+    return new Violation(`the assertion ${error.invariant} holds`, error.message);
+  return error instanceof Violation ? error : null;
 }

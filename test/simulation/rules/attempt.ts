@@ -16,6 +16,8 @@ export type AttemptTask = {
   readonly known: Run | null;
   /** Whether to continue with all other runs if that one breaks nothing. */
   readonly isSearch: boolean;
+  /** Whether the core still checks its own steps. */
+  readonly keepsAssertions?: boolean;
 };
 
 /** The broken invariant and the run that broke it; null if none did. */
@@ -23,8 +25,11 @@ export type Finding = { readonly caughtBy: Run; readonly invariant: string } | n
 
 const seedCount = 500;
 
-async function find(rule: Rule, { known, isSearch }: AttemptTask): Promise<Finding> {
-  switchOff(rule);
+async function find(
+  rule: Rule,
+  { known, isSearch, keepsAssertions }: AttemptTask,
+): Promise<Finding> {
+  switchOff(rule, keepsAssertions);
   // Only now: these modules import the core, so the rule must be off before.
   const [
     { isLiveness, simulate },

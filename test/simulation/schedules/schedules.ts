@@ -3,7 +3,7 @@
  * if it did not play out as described.
  */
 
-import { Violation } from "../oracle/violation.ts";
+import { asViolation, type Violation } from "../oracle/violation.ts";
 import { type Schedule, type Stage, setStage } from "../stage.ts";
 import { refusedMembers } from "./attestation.ts";
 import { channelSchedules } from "./channels.ts";
@@ -105,7 +105,8 @@ export function play(
     });
     return { violation: null, trace: trace() };
   } catch (error) {
-    if (error instanceof Violation) return { violation: error, trace: trace() };
+    const violation = asViolation(error);
+    if (violation !== null) return { violation, trace: trace() };
     if (recording) console.log(trace().join("\n"));
     throw error;
   }

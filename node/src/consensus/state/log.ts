@@ -63,6 +63,17 @@ export function positionAt(log: Log, index: number): Position | null {
   return entry === undefined ? null : toPosition(entry);
 }
 
+/** @returns undefined when `index` was compacted away or is past the end of the log */
+export function hashAt(log: Log, index: number): Hash | undefined {
+  if (index === log.last.index) return log.last.hash;
+  return index === log.before.index ? log.before.hash : entryAt(log, index)?.hash;
+}
+
+/** True if the log ends before `index`, or has another hash there. A compacted entry cannot be compared. */
+export function conflictsWith(log: Log, index: number, hash: Hash | undefined): boolean {
+  return index >= log.before.index && hashAt(log, index) !== hash;
+}
+
 /** Entries after `from`, up to and including `to`. */
 export function sliceEntries(log: Log, from: number, to: number): Entry[] {
   const end = Math.min(to, log.last.index);

@@ -160,3 +160,31 @@ test("a leader that stops hands over, and after losing its disk serves no read b
   await nextTurn();
   expect((await restarted.status()).role).toBe("recovering");
 });
+
+test("a member whose step breaks an invariant stops before it writes, and rejoins from its disk", async () => {
+  let hasBug = false;
+  // The codec refuses a gap between entries, so this makes one behind it.
+  const openPeers: Adapters["openPeers"] = ({ events, ...options }) => {
+    const message: typeof events.message = (from, received) => {
+      if (!hasBug || received.kind !== "append") return events.message(from, received);
+      const entries = received.entries.map((entry) => ({ ...entry, index: entry.index + 1 }));
+      events.message(from, { ...received, entries });
+    };
+    return realAdapters.openPeers({ ...options, events: { ...events, message } });
+  };
+  const { serve, serveAll } = createTestBed(simulator, 3);
+  const [leader, other, faulty] = (await serveAll({}, (nth) =>
+    nth === 2 ? { openPeers } : {},
+  )) as Three;
+  hasBug = true;
+  expect((await leader.request("POST /v3/kv/put", toPut("k", "v"))).status).toBe(200);
+  const why = expect.stringMatching(/^a consensus invariant is broken: the writes .* restart it/);
+  await until(() => expect(faulty.halts).toEqual([{ exitCode: 70, why }]));
+  expect([...leader.halts, ...other.halts]).toEqual([]);
+
+  await faulty.stop();
+  const restarted = await serve({}, { instance: 2 });
+  const { body } = await restarted.request("POST /v3/kv/range", { key: btoa("k") });
+  expect(body).toMatchObject({ kvs: [{ value: btoa("v") }] });
+  expect(restarted.lines.filter(({ sentence }) => /damage/i.test(sentence))).toEqual([]);
+});
