@@ -91,21 +91,19 @@ export function createFreshness(options: FreshnessOptions): Freshness {
       return "unreachable";
     }
     recordHead(headBlock);
-    const check = chooseProofCheck(proofBlockNumber, options.progress());
-    if (check !== "by-chain") {
-      log.warn(
-        { boot: proof.bootKey },
-        "the RPC endpoints are behind: a proof's block was not checked",
-      );
-      return check;
-    }
+    const check = chooseCheck(proof, false);
+    if (check !== "by-chain") return check;
     // This does not use `tryRead`: an endpoint that returns the newest block is reachable. If it cannot or will not
     // return this block, as with very old ones, the proof cannot be verified.
     const earlyBlock = await earlyRead;
     // The block may have arrived between the two reads.
     const block =
       earlyBlock?.hash === proof.blockHash ? earlyBlock : await blockAt(proofBlockNumber);
-    if (block?.hash !== proof.blockHash) throw blockUnknown(proof);
+    if (block?.hash !== proof.blockHash) {
+      const otherCheck = chooseCheck(proof, block !== null);
+      if (otherCheck === "by-chain") throw blockUnknown(proof);
+      return otherCheck;
+    }
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
     const isRecentBlock = headBlock.timestampMs - block.timestampMs <= ageMsMax;
     const byChainMs = isRecentBlock ? 0 : await ageByChain(proofBlockNumber, headBlock, blockAt);
@@ -118,6 +116,13 @@ export function createFreshness(options: FreshnessOptions): Freshness {
       { code: "quote.stale", ageMs, ageMsMax },
       `the quote's block has been out of date for ${ageMs} ms, at most ${ageMsMax} ms are accepted`,
     );
+  }
+
+  function chooseCheck({ blockNumber, bootKey }: BootProof, isOnOtherBranch: boolean): ProofCheck {
+    const check = chooseProofCheck(BigInt(blockNumber), options.progress(), isOnOtherBranch);
+    if (check !== "by-chain")
+      log.warn({ boot: bootKey }, "the RPC endpoints are behind: a proof's block was not checked");
+    return check;
   }
 
   function recordHead(headBlock: Block): void {

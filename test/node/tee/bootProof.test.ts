@@ -153,6 +153,21 @@ test("14.4 a node whose endpoints are behind accepts a later block for an hour, 
   await expect(verifyAhead(3_600_001)).rejects.toThrow("no witness");
 });
 
+test("14.4 only a node whose endpoints are behind accepts a block of another branch", async () => {
+  const proof = await prover()();
+  const blockAt = async (number: bigint) => ({
+    number,
+    hash: `0x${"e".repeat(64)}`,
+    timestampMs: 0,
+  });
+  const verifyWithLag = (lagMs: number) =>
+    createTestVerification(simulator, { ...chain, blockAt }, enclave, {
+      progress: () => ({ height: 9n, lagMs }),
+    }).verify(proof);
+  expect(await catchFault(verifyWithLag(30_000))).toMatchObject({ code: "quote.blockUnknown" });
+  await expect(verifyWithLag(30_001)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
+});
+
 test("an allow-list from endpoints that are behind keeps a later boot out, but is no verdict on it", async () => {
   const admission = { ...permissiveAdmission(simulator), composeHashAllowed: false };
   expect(await catchFault(verifyAhead(60_000, admission))).toMatchObject({

@@ -70,8 +70,14 @@ export function isBehind(progress: ChainProgress | null): progress is ChainProgr
  */
 export type ProofCheck = "by-chain" | "alone" | "by-witnesses";
 
-export function chooseProofCheck(blockNumber: bigint, progress: ChainProgress | null): ProofCheck {
-  if (!isBehind(progress) || blockNumber <= progress.height) return "by-chain";
+/** @param isOnOtherBranch the endpoints show another block of that number, so they may have missed a reorganisation */
+export function chooseProofCheck(
+  blockNumber: bigint,
+  progress: ChainProgress | null,
+  isOnOtherBranch = false,
+): ProofCheck {
+  if (!isBehind(progress)) return "by-chain";
+  if (blockNumber <= progress.height && !isOnOtherBranch) return "by-chain";
   return progress.lagMs > aloneMsMax ? "by-witnesses" : "alone";
 }
 
