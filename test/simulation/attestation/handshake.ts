@@ -92,16 +92,28 @@ function verify(verifier: Attester, prover: Attester): boolean {
 function findProblem(verifier: Attester, prover: Attester, block: Block): string | null {
   const { latest, world } = verifier;
   if (latest === null) return "it has no view";
+  if (lacksRecord(verifier, prover)) return "the contract does not list it";
   const nowMs = readClock(world);
   if (needsWitnesses(latest, nowMs)) return askWitnesses(verifier, prover, latest.view);
   const read = readHead(verifier);
-  const check = read === null ? "alone" : chooseProofCheck(block.number, read.progress);
+  const isOnOtherBranch = (read?.blocks.blockAt(block.number) ?? block).hash !== block.hash;
+  const check =
+    read === null ? "alone" : chooseProofCheck(block.number, read.progress, isOnOtherBranch);
   const problem = read !== null && check === "by-chain" ? checkBlock(read.blocks, block) : null;
   if (problem !== null) return problem;
   readAdmission(verifier, prover.machine);
   const entry = findAdmission(verifier, prover.machine);
   const isEnough = entry !== undefined && !needsWitnesses(entry, nowMs) && check !== "by-witnesses";
   return isEnough ? null : askWitnesses(verifier, prover, latest.view);
+}
+
+/**
+ * A proof is compared with the contract's record, which a removed member has only if it registers again. A revoked one
+ * cannot, so a real cold start needs a permit. Here it passes, because only the liveness check gives permits.
+ */
+export function lacksRecord({ latest, world }: Attester, { process: { boot } }: Attester): boolean {
+  if (latest === null || world.chain.head().revoked.has(boot.member)) return false;
+  return [...latest.view.members, ...latest.view.pending].every(({ id }) => id !== boot.member);
 }
 
 function checkBlock({ head, blockAt }: ShownBlocks, { number, hash }: Block): string | null {

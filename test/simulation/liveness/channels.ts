@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { ChainView } from "../../../node/src/runtime/ports.ts";
+import { lacksRecord } from "../attestation/handshake.ts";
 import { type Attester, listResponding, readClock } from "../attestation/knowledge.ts";
 import { acceptEachOther } from "../process/attestation.ts";
 import { isKnownTo } from "../world/channels.ts";
@@ -16,7 +17,7 @@ import type { World } from "../world/world.ts";
 
 export type MissingChannel = {
   readonly description: string;
-  /** False if section 14 lets it wait for the chain. */
+  /** False if section 14 lets it wait for the chain, or if a removed member must register again. */
   readonly isOwed: boolean;
 };
 
@@ -65,14 +66,20 @@ function mustStart(starting: Attester): boolean {
 }
 
 function mustAccept(verifier: Attester, prover: Attester, view: ChainView): boolean {
-  const { world, process, learnedAtMs, latest } = verifier;
+  const { world, process, learnedAtMs, latest, stored } = verifier;
   const { chain } = world;
+  if (lacksRecord(verifier, prover)) return false;
   if (chain.isWorking()) return true;
   const endpoint = chain.endpoints[process.site];
   const isDown = endpoint?.away === true;
   const responds = !isDown && endpoint?.flapping === null;
   const learnedMs = learnedAtMs.get(prover.machine.deviceId);
-  if (!responds && learnedMs === undefined) return false;
+  const isOnDisk = stored?.admissions.some(({ machine }) =>
+    isDeepStrictEqual(machine, prover.machine),
+  );
+  const isConfirmed =
+    isOnDisk && hasWitnesses(verifier, view, { machine: prover.machine, process });
+  if (!responds && learnedMs === undefined && !isConfirmed) return false;
   const ownViewMs = latest?.isStored ? undefined : latest?.readAtMs;
   const readTimes = [
     ...(isDown ? [] : [chain.showBlocks(process.site).head.timestampMs]),
@@ -91,7 +98,8 @@ function hasWitnesses(
 ): boolean {
   const members = view.members.filter(({ id, revoked }) => !revoked && id !== process.boot.member);
   const witnesses = listResponding(asking, { ...view, members, pending: [] }).filter(
-    (other) => hasView(other, view) && other.learnedAtMs.has(machine.deviceId),
+    (other) =>
+      hasView(other, view) && (other === asking || other.learnedAtMs.has(machine.deviceId)),
   );
   return witnesses.length >= quorumSize(view.members.length);
 }

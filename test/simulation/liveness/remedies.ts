@@ -12,6 +12,7 @@ import { rostersInPlay } from "../faults/taint.ts";
 import { letterOf } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
 import { type Host, isTainted } from "../world/host.ts";
+import { mustRegisterAgain, registerAgain } from "../world/operators.ts";
 import type { World } from "../world/world.ts";
 import { listMissingChannels } from "./channels.ts";
 import { addToMajority, canTakePart, listHosts } from "./majority.ts";
@@ -32,6 +33,12 @@ export function applyRemedy(world: World, majority: Host[], frozenMs: number): R
     world.trace.note(() => "remedy: repair the chain, because witnesses are missing");
     world.chain.repair();
     return "repair the chain";
+  }
+  const removed = majority.find((host) => mustRegisterAgain(world, host));
+  if (removed !== undefined) {
+    world.trace.note(() => "remedy: restart a removed member");
+    registerAgain(world, removed);
+    return "bring members back";
   }
   if (needsNoOperator(world, replicas)) return null;
   // A node that has never read the contract reports that it waits for the chain.

@@ -10,8 +10,8 @@ export const channelRules: readonly Rule[] = [
     edits: [
       {
         file: "../runtime/contract/knownAdmissions.ts",
-        find: "!isSameMachine(entry)",
-        replace: "!isSameMachine(entry) && entry.isStored === read.isStored",
+        find: "!isReplaced(entry)",
+        replace: "!isReplaced(entry) && entry.isStored === read.isStored",
       },
     ],
     threatens: "liveness",
@@ -20,6 +20,12 @@ export const channelRules: readonly Rule[] = [
     name: "a block beyond a stuck endpoint is judged as without the chain",
     section: "14.4",
     edits: [{ file: chainProgress, find: "progress.lagMs > lagMsMax", replace: "false" }],
+    threatens: "liveness",
+  },
+  {
+    name: "a stuck endpoint may have missed a reorganisation",
+    section: "14.4",
+    edits: [{ file: chainProgress, find: " && !isOnOtherBranch", replace: "" }],
     threatens: "liveness",
   },
   {

@@ -1,7 +1,9 @@
 /** Schedules in which a faulty endpoint must not cost a member its channels (protocol.md, section 14). */
 import assert from "node:assert/strict";
+import { leave } from "../contract/roster.ts";
 import { checkLiveness } from "../liveness/check.ts";
 import type { Remedy } from "../liveness/remedies.ts";
+import { memberAt } from "../names.ts";
 import type { Schedule, SetStage, Stage } from "../stage.ts";
 import { setElectingStage } from "./elections.ts";
 
@@ -9,8 +11,8 @@ const [a, b, c] = [0, 1, 2];
 /** In heartbeats, by attestation's clock. */
 const minute = 30;
 
-function setAttestingStage(set: SetStage): Stage {
-  const stage = setElectingStage(set, 3, { attestation: { clockRate: 20, deviceCount: 3 } });
+function setAttestingStage(set: SetStage, size = 3): Stage {
+  const stage = setElectingStage(set, size, { attestation: { clockRate: 20, deviceCount: 3 } });
   stage.run(10);
   return stage;
 }
@@ -40,12 +42,29 @@ const restartWhileStuck =
     expectServes(stage, [b, c]);
   };
 
+/** The chain drops the blocks that C's endpoint shows, and halts at a lower block of the new branch. */
+const stuckOnDroppedBlocks: Schedule = (set) => {
+  const stage = setAttestingStage(set);
+  const { chain } = stage.world;
+  stage.run(minute);
+  chain.freezeEndpoint(c);
+  chain.reorganise(8, 0);
+  stage.run(12);
+  chain.halt(true);
+  stage.run(6 * minute);
+  restart(stage, b);
+  stage.crash(a);
+  expectServes(stage, [b, c]);
+};
+
 /** C's endpoint returns for the view and one admission. B then needs C as a witness of all three. */
 const restartAfterFlap: Schedule = (set) => {
   const stage = setAttestingStage(set);
   const { chain, attesters } = stage.world;
   for (const endpoint of chain.endpoints) endpoint.away = true;
   restart(stage, c);
+  // A new boot withdraws its vote, which would use up one of the responses.
+  stage.run(20);
   const endpoint = chain.endpoints[c] ?? assert.fail();
   endpoint.away = false;
   endpoint.flapping = { responsesMax: 2, responsesLeft: 2, downMs: 1e9, backAtMs: 0 };
@@ -64,9 +83,21 @@ const restartWithoutWitnesses: Schedule = (set) => {
   expectServes(stage, [a, b], ["repair the chain", "permit"]);
 };
 
+/** A's new boot needs B for the roster before the removal, but the contract has no record to verify B by. */
+const restartDuringRemoval: Schedule = (set) => {
+  const stage = setAttestingStage(set, 2);
+  const { chain } = stage.world;
+  stage.mine({ name: "departure of B", call: leave(memberAt(b)) });
+  stage.until("B is removed", () => chain.head().roster.members.length === 1);
+  stage.start(a, stage.crash(a));
+  expectServes(stage, [a, b], ["bring members back"]);
+};
+
 export const channelSchedules: Readonly<Record<string, Schedule>> = {
   "a member restarts while another's endpoint is stuck": restartWhileStuck(1),
   "a member restarts after another's endpoint has been stuck for long": restartWhileStuck(12),
+  "a member restarts while another's endpoint is stuck on dropped blocks": stuckOnDroppedBlocks,
   "a member restarts without the chain after a witness's endpoint has flapped": restartAfterFlap,
   "a member restarts without the chain while a witness is down": restartWithoutWitnesses,
+  "a member restarts before the removal of the only other is committed": restartDuringRemoval,
 };

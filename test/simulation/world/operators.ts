@@ -51,6 +51,7 @@ export function reviewHosts(world: World): void {
     if (world.calm.now) {
       emptyDisks(world, host);
       forgetFormerDisks(world, host);
+      if (mustRegisterAgain(world, host)) registerAgain(world, host);
     }
     if (host.purpose !== "serving" && host.purpose !== "leaving") continue;
     const waits = waitsUnderDeadBoot(world, host);
@@ -63,6 +64,23 @@ export function reviewHosts(world: World): void {
       startAgain(world, host, world.random.chance(0.5) ? "kept" : "lost");
     }
   }
+}
+
+/** True if its removal is not committed, and a running boot cannot verify it without the contract's record (11.8). */
+export function mustRegisterAgain(world: World, host: Host): boolean {
+  const { hosts, attesters, enrolled } = world;
+  const bootKey = host.processes.at(-1)?.boot.bootKey;
+  if (bootKey === undefined || isListed(world, host) || isRevoked(world, host)) return false;
+  const isRegistering = host.purpose === "serving" && !enrolled.has(bootKey);
+  if (isRegistering || !isInPlay(world, host)) return false;
+  return hosts.some(({ processes }) =>
+    processes.some((process) => attesters.get(process)?.failures.has(bootKey)),
+  );
+}
+
+export function registerAgain(world: World, host: Host): void {
+  host.purpose = "serving";
+  startAgain(world, host, "kept");
 }
 
 /**
