@@ -4,7 +4,7 @@ import { listObstacles, type Obstacle } from "../../../node/src/consensus/leader
 import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { isGreater } from "../../../node/src/consensus/state/log.ts";
-import { isValidVoter } from "../../../node/src/consensus/state/membership.ts";
+import { isValidVoter, listSuspended } from "../../../node/src/consensus/state/membership.ts";
 import { isQuorumOfEach, quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import { permitColdStart } from "../contract/mandates.ts";
@@ -137,8 +137,9 @@ function helpWithMembers(
         .filter(isOutside),
     ),
   ];
-  const absent =
+  const reported =
     scenario.coldStart === "all" ? (askLeader(world, majority) ?? listMissing("restarts")) : [];
+  const absent = reported.filter((id) => !isPlainlySuspended(world, id));
   const isPermitted = absent.every((id) => chain.head().permitted.includes(id));
   const isPermitUnused = isPermitted && !isWaitingForPermit(world);
   const instead = mayLoseWrites(world, absent)
@@ -159,6 +160,19 @@ function helpWithMembers(
   permits.set(world, world.queue.nowMs());
   chain.send(null, { name: "the owner's permit", call: permitColdStart(absent) });
   return "permit";
+}
+
+/** No remedy is owed for a member if every log but its own proves its suspension, and no cold start has followed. */
+function isPlainlySuspended({ chain, hosts }: World, member: MemberId): boolean {
+  const { roster, beginnings } = chain.head();
+  const others = listHosts(hosts, roster).filter((host) => host.member !== member);
+  const logs = others.flatMap(({ processes }) =>
+    processes.map(({ replica }) => replica().membership),
+  );
+  return (
+    others.length < roster.members.length &&
+    logs.every((log) => log.beginning === beginnings.at(-1) && listSuspended(log).includes(member))
+  );
 }
 
 /** A member that is still heard keeps a cold start from leaving it out, with a permit and with `COLD_START=majority`. */

@@ -12,6 +12,7 @@ import type { Replica } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
 import { listOmissible } from "./omittedMembers.ts";
 import { listResponding } from "./peers.ts";
+import { listDispensable } from "./suspensions.ts";
 
 /**
  * What to do about a leader that responds, but cannot pay for a cold start that is needed: `replace` it, or `wait`
@@ -56,8 +57,10 @@ export function needsColdStart(replica: Replica, view: ContractView): boolean {
   const named = present.filter(
     ({ boot }) => findMember(view.roster, boot.member)?.bootKey === boot.bootKey,
   );
+  const suspended = listDispensable(replica);
+  const needed = present.filter(({ boot }) => !suspended.includes(boot.member));
   const isPaidFor =
-    view.coldMandate === view.mandate && named.length >= (needsAll ? present.length : quorum);
+    view.coldMandate === view.mandate && named.length >= (needsAll ? needed.length : quorum);
   // A member that has not seen the mandate yet may be normal in it.
   const restarted = present.filter(
     ({ status, mandate }) => status === "recovering" && mandate >= view.mandate,

@@ -108,7 +108,22 @@ export function listDispensable(replica: Replica): readonly MemberId[] {
   const { suspended, beginning } = greatestLog(logs);
   return view.roster.members
     .map(({ id }) => id)
-    .filter((id) => suspended.includes(id) && isAbsentSince(replica, id, beginning));
+    .filter((id) => suspended.includes(id) && isAbsentSince(replica, id, beginning))
+    .filter((id) => !isDoubted(replica, id));
+}
+
+/** True if so many promises in this leader's cold start lack the member's absence that no quorum can state it. */
+function isDoubted(replica: Replica, member: MemberId): boolean {
+  const candidacy = asCandidate(replica);
+  if (candidacy?.cold !== true) return false;
+  const { roster, promises } = candidacy;
+  const mayAgree = roster.members.filter(({ bootKey }) => {
+    const promise = promises.get(bootKey)?.promise;
+    return (
+      !isPlaceholder(bootKey) && (promise === undefined || promise.stillAbsent?.includes(member))
+    );
+  });
+  return !isQuorumOfEach([roster], new Set(mayAgree.map(({ id }) => id)));
 }
 
 /**

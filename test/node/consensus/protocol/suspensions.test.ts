@@ -151,6 +151,15 @@ test.each([
   },
 );
 
+test("15.3 a suspended member that responds, but cannot read the chain, does not hold up a cold start", () => {
+  const { cluster } = suspendC();
+  cluster.start(a2, cluster.crash(a));
+  cluster.start(b2, cluster.crash(b));
+  cluster.mend(c);
+  const withoutC = { ...cluster, show: (shown: ContractView) => cluster.show(shown, a2, b2) };
+  expect(runUntilNormal(withoutC, view, [a2, b2]).isResumed).toBe(true);
+});
+
 test("15.3 a leader with an empty disk learns of the suspension from the others", () => {
   const { cluster, written } = suspendC();
   cluster.crash(a);
@@ -208,7 +217,10 @@ test.each([
       cluster.start(next, keepsRecord ? disk : { ...disk, omissions: [] });
       running = next;
     }
-    expect(runUntilNormal(cluster, shown, [a, running]).isResumed).toBe(keepsRecord);
+    const outcome = runUntilNormal(cluster, shown, [a, running]);
+    expect(outcome).toMatchObject({ isResumed: keepsRecord, view: { mandate: shown.mandate + 1 } });
+    cluster.mend(c);
+    expect(runUntilNormal(cluster, outcome.view, [a, running, c]).isResumed).toBe(true);
   },
 );
 
