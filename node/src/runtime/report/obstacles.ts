@@ -137,7 +137,7 @@ function describeMembers({ read, names }: Situation, members: readonly MemberId[
     members.map((member) => {
       const record = read.members.find(({ id }) => id === member);
       return record === undefined
-        ? `${names.forWallet(member)} (its removal is not committed yet)`
+        ? `${names.forWallet(member)} (its removal is not committed yet; if it is running, restart it, so that it registers again)`
         : `${names.forToken(record.tokenId)} (${record.endpoint})`;
     }),
   );

@@ -388,6 +388,12 @@ test("a member that waits for the leader of a cold start reports which member th
   );
 });
 
+test("a node that waits for a removed member says that it must register again", () => {
+  const read = viewWith(all.slice(0, 2));
+  const nodeState = createNodeState(outage("recovering", [[1, "recovering"]]), [read]);
+  expect(getNodeStatus(nodeState, nowMs).waitingFor).toContain("so that it registers again");
+});
+
 test("a node reports the members that it waits for after an outage, and the remedy", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {
     const nodeState = createNodeState(replica, [view]);
