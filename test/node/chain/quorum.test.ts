@@ -55,6 +55,18 @@ test("with an RPC quorum of one, a node starts, reads and writes through any wor
   await chain.announceBoot(testBootKey(0), `0x${"9a".repeat(32)}`);
 });
 
+test("an endpoint that lacks a block does not hide it by responding first", async () => {
+  const { chain } = await open(1);
+  const { promise: hasResponded, resolve } = Promise.withResolvers<void>();
+  tamper(0, async () => {
+    resolve();
+    return JSON.stringify({ jsonrpc: "2.0", id: 1, result: null });
+  });
+  for (const position of [1, 2])
+    tamper(position, (_, forward) => hasResponded.then(() => forward()));
+  expect(await chain.blockAt(1n)).toMatchObject({ number: 1n });
+});
+
 test("a node that has started without the chain reads only from endpoints of the chain that it assumed", async () => {
   async function openAssuming(chainId: number) {
     tamper(0, isUnreachable);

@@ -182,7 +182,10 @@ function createMachineReports(
   return {
     timeMs: () => getClusterTime(nodeState),
     clock: () => nodeState.member?.clock.status() ?? null,
-    channelsHealth: () => getChannelsHealth(nodeState),
+    channelsHealth() {
+      const { member, names } = nodeState;
+      return member && getChannelsHealth(member.peers(), member.chainView()?.view ?? null, names);
+    },
     filesHealth: () => nodeState.member && getFilesHealth(nodeState.member.files.integrity()),
   };
 }

@@ -3,8 +3,8 @@
  * node serves for as long as it reaches the leader, although the cluster may not survive the next fault.
  */
 import type { MemberId } from "../../consensus/state/ids.ts";
-import type { NodeState } from "../nodeState.ts";
-import type { ChannelProblem } from "../ports.ts";
+import type { MemberNames } from "../contract/memberNames.ts";
+import type { ChainView, ChannelProblem, Peers } from "../ports.ts";
 
 export type ChannelsHealth = {
   readonly ok: boolean;
@@ -15,10 +15,13 @@ export type ChannelsHealth = {
 };
 
 /** @returns null until the node dials the members */
-export function getChannelsHealth({ member, names }: NodeState): ChannelsHealth | null {
-  const [peers, latest] = [member?.peers(), member?.chainView()];
-  if (peers == null || latest == null) return null;
-  const missing = latest.view.members.flatMap(({ id: wallet, tokenId }) => {
+export function getChannelsHealth(
+  peers: Peers | null,
+  view: ChainView | null,
+  names: MemberNames,
+): ChannelsHealth | null {
+  if (peers === null || view === null) return null;
+  const missing = view.members.flatMap(({ id: wallet, tokenId }) => {
     const problem = peers.findChannelProblem(wallet);
     return problem === null ? [] : [{ name: names.forToken(tokenId), wallet, ...problem }];
   });
