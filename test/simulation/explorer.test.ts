@@ -34,11 +34,52 @@ describe.concurrent("the explorer finds a violation when this rule is removed", 
     ["a promise names the leader's boot", "a host copies its disk"],
     ["an append binds like a promise", "a host copies its disk"],
     ["stale boots are not counted in promises", "a host copies its disk"],
+    ["a suspension counts only with its proof", "a suspension was never committed"],
+    ["only the greatest log says who is suspended", "a suspended member returns with a new boot"],
+    [
+      "a cold start that names a member ends its suspension",
+      "a permit has brought a suspended member back",
+    ],
+    [
+      "a quorum must confirm that no cold start has named the member",
+      "a host may hide the cold start that ended a suspension",
+    ],
+    [
+      "a late message does not make a suspended boot count",
+      "a suspended boot returns, and an old ack of it is late",
+    ],
+    ["reads confirm leadership", "a deposed leader is suspended"],
   ])("the explorer finds a violation without the rule: %s", async (without, name) => {
     const schedule = schedules[name] ?? expect.fail(`there is no schedule "${name}"`);
     const { lines } = await explore({ schedule, without });
     expect(lines.at(-2)).toMatch(/^=> /);
   });
+});
+
+describe("cold starts without a member", () => {
+  const serving = ["call A1 B1", "call A1 C1"];
+  const suspension = ["suspend C at A1", "call A1 B1"];
+  const permit = "wait A1 without C, with a permit";
+  const play = (...moves: readonly string[]) =>
+    begin({ bad: "B", moves: [...serving, ...moves], bounds: {} });
+
+  test.each([
+    ["a permit", ["restart B", permit]],
+    [
+      "a proved suspension",
+      [...suspension, "prove the suspension of C at A1", "restart B", "wait A1 without C"],
+    ],
+  ])("the explorer completes a cold start without a member after %s", (_name, moves) => {
+    const [leader] = play(...moves, "call A1 B2").machines;
+    expect(leader?.replica.leadership).toMatchObject({ cold: true, stage: "active" });
+  });
+
+  test.each(["restart B on a blank disk", "clone B"])(
+    "the owner gives no permit that could lose writes after: %s",
+    (fault) => {
+      expect(() => play(fault, permit)).toThrow(`got "${permit}"`);
+    },
+  );
 });
 
 describe("state fingerprints", () => {

@@ -5,7 +5,14 @@
 import type { Write } from "../../../node/src/consensus/effect.ts";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
-import type { Boot, BootKey, Term } from "../../../node/src/consensus/state/ids.ts";
+import {
+  type Boot,
+  type BootKey,
+  isPlaceholder,
+  suspendedBoot,
+  suspendingBoot,
+  type Term,
+} from "../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Ledger } from "../contract/ledger.ts";
 import { letterAt } from "../names.ts";
@@ -46,7 +53,9 @@ export type Draft = {
   late: Envelope | null;
   /** Sites whose hosts may copy and roll back disks, and lie to their own nodes. */
   readonly badSites: readonly number[];
-  /** The disks at these sites when mandate 2 began, by site. */
+  /** Those of these sites whose hosts have done so already. */
+  turnedSites: ReadonlySet<number>;
+  /** The old disk that each bad host keeps, by site: its last backup, or else the disk when mandate 2 began. */
   copies: ReadonlyMap<number, Disk>;
 };
 
@@ -62,6 +71,9 @@ export type History = {
 
 /** "B2" for the second boot at site B. */
 export function formatBootName(key: BootKey): string {
+  if (key === suspendingBoot) return "suspending";
+  if (key === suspendedBoot) return "suspended";
+  if (isPlaceholder(key)) return "nobody";
   return `${letterAt(Number(key[1]))}${Number(key.slice(2, 6))}`;
 }
 

@@ -5,6 +5,7 @@
  * This covers fewer orders than single messages would, but is enough: a leader that gets a response at once, not later, only has more to preserve.
  */
 import type { Effect } from "../../../node/src/consensus/effect.ts";
+import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import type { Draft, Envelope, Machine } from "./cluster.ts";
 import { advanceTime, applyInput, readContract, suspectAfterMs } from "./machine.ts";
 
@@ -67,12 +68,19 @@ function collectEnvelopes(
   );
 }
 
-/** Which boot of a member is heard, if its host runs several. */
-export type Heard = "newest" | "oldest";
+/** The boots that a waiting machine hears. */
+export type Heard = {
+  /** Which boot of a member, if its host runs several. */
+  readonly which: "newest" | "oldest";
+  readonly absent: readonly MemberId[];
+};
 
 /** In suspicion times: longer than a leader waits before it asks the contract for help. */
 const suspicionTimesMax = 2;
+/** A leader uses a permit only after this much silence. */
+const permitWaitMs = suspectAfterMs * 5;
 const ticksInSuspicionTime = 4;
+export const tickMs = suspectAfterMs / ticksInSuspicionTime;
 
 /**
  * Lets time pass for this machine, while the others report their progress to it.
@@ -83,23 +91,28 @@ export function waitFor<Request extends Effect>(
   draft: Draft,
   at: number,
   isWanted: (effect: Effect) => effect is Request,
-  which: Heard,
+  heard: Heard,
 ): Request | null {
   readContract(draft, at);
+  const { peers, permittedAbsent } = (draft.machines[at] as Machine).replica;
+  for (const { boot } of peers.values()) {
+    if (heard.absent.includes(boot.member)) applyInput(draft, at, { kind: "disconnected", boot });
+  }
   for (let round = 0; round <= suspicionTimesMax * ticksInSuspicionTime; round += 1) {
-    if (round % ticksInSuspicionTime === 0) hearAll(draft, at, which);
-    const request = advanceTime(draft, at, suspectAfterMs / ticksInSuspicionTime).find(isWanted);
+    if (round % ticksInSuspicionTime === 0) hearAll(draft, at, heard);
+    const byMs = round === 0 && permittedAbsent.length > 0 ? permitWaitMs : tickMs;
+    const request = advanceTime(draft, at, byMs).find(isWanted);
     if (request !== undefined) return request;
   }
   return null;
 }
 
 /** Only one of a member's boots is heard. A leader's endpoint may lag. */
-function hearAll(draft: Draft, at: number, which: Heard): void {
+function hearAll(draft: Draft, at: number, { which, absent }: Heard): void {
   const { site } = draft.machines[at] as Machine;
   const heard = new Map<number, number>();
   for (const [place, machine] of draft.machines.entries()) {
-    if (machine.ended || machine.site === site) continue;
+    if (machine.ended || machine.site === site || absent.includes(machine.boot.member)) continue;
     if (which === "newest" || !heard.has(machine.site)) heard.set(machine.site, place);
   }
   for (const place of heard.values()) {

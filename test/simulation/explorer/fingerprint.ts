@@ -33,6 +33,8 @@ export function fingerprintCluster(cluster: Cluster, left: Bounds): number {
   }
   all = combineHashes(all, memoize(currentLedger(cluster), hashValue));
   all = combineHashes(all, hashValue(history.committed.at(-1)?.hash ?? null));
+  if (left.permits > 0) all = combineHashes(all, hashValue(cluster.turnedSites));
+  if (left.copies > 0) all = combineHashes(all, memoize(cluster.copies, hashValue));
   return late === null ? all : combineHashes(all, hashValue(late));
 }
 

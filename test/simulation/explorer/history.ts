@@ -20,6 +20,10 @@ export function checkStep(draft: Draft, machine: Machine, { replica, effects }: 
   let known = history;
   for (const effect of effects) {
     if (effect.kind === "commit") known = withCommits(known, name, effect.entries, replica);
+    // A read's ticket is the number of entries that were committed when it began.
+    if (effect.kind === "read-ready" && effect.tickets.some((owed) => owed > effect.index)) {
+      throw new Violation("no read is stale", `${name} reads at index ${effect.index}`);
+    }
     if (effect.kind === "halt" && effect.reason === "invariant") {
       throw new Violation("no replica halts", `${name}: ${effect.detail}`);
     }

@@ -3,6 +3,8 @@
  * lag. Bad hosts also keep copies of disks, run two boots, and lie to their own nodes.
  */
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
+import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
+import { isSeated } from "../contract/ledger.ts";
 import { fakeSoleColdStart, withOwnBeginning } from "../faults/lies.ts";
 import { letterAt, letterOf, memberAt } from "../names.ts";
 import { blankDisk, type Disk } from "../world/disk.ts";
@@ -13,7 +15,7 @@ import {
   formatBootName,
   type Machine,
 } from "./cluster.ts";
-import { getView, readContract, startMachine } from "./machine.ts";
+import { applyInput, getView, readContract, startMachine } from "./machine.ts";
 import type { Cost, Option } from "./option.ts";
 
 /** A version of the contract that an endpoint shows to a boot. */
@@ -50,6 +52,15 @@ export function* hostOptions(cluster: Cluster, site: number): Generator<Option> 
   const last = cluster.machines.findLastIndex((machine) => machine.site === site);
   const { disk } = cluster.machines[last] as Machine;
   const isBad = cluster.badSites.includes(site);
+  if (isBad) {
+    yield {
+      text: `back up ${letterAt(site)}`,
+      costs: ["backups"],
+      change(draft) {
+        draft.copies = new Map(draft.copies).set(site, disk);
+      },
+    };
+  }
   for (const { what, costs, tell } of listEndpointViews(cluster, site)) {
     const seeing = what === truth ? "" : `, shown ${what}`;
     for (const { on, from } of isBad ? disksAt(cluster, site, disk) : [{ on: "", from: disk }]) {
@@ -60,6 +71,7 @@ export function* hostOptions(cluster: Cluster, site: number): Generator<Option> 
         costs: ["restarts", ...wrong, ...costs],
         change(draft) {
           draft.machines.splice(last, 1);
+          if (on !== "") turnBad(draft, site);
           start(draft);
         },
       };
@@ -67,10 +79,17 @@ export function* hostOptions(cluster: Cluster, site: number): Generator<Option> 
       yield {
         text: `clone ${letterAt(site)}${on}${seeing}`,
         costs: ["restarts", "copies", ...costs],
-        change: start,
+        change(draft) {
+          turnBad(draft, site);
+          start(draft);
+        },
       };
     }
   }
+}
+
+function turnBad(draft: Draft, site: number): void {
+  draft.turnedSites = new Set(draft.turnedSites).add(site);
 }
 
 function disksAt({ copies }: Cluster, site: number, present: Disk) {
@@ -126,7 +145,49 @@ function lies(cluster: Cluster, site: number): readonly EndpointView[] {
       tell: (draft, at) => mislead(draft, at, names),
     }),
   );
-  return [...coldStarts, ...departures];
+  const all = [
+    ...coldStarts,
+    ...departures,
+    ...hideColdStarts(view),
+    ...forgePermits(cluster, site),
+  ];
+  return all.map((lie) => ({
+    ...lie,
+    tell(draft, at) {
+      turnBad(draft, site);
+      lie.tell(draft, at);
+    },
+  }));
+}
+
+/** Each hides the beginning of one cold start. */
+function hideColdStarts(view: ContractView): readonly EndpointView[] {
+  return view.beginnings.slice(1).map((_, position) => ({
+    what: `${truth} without cold start ${position + 1}`,
+    costs: ["lies"],
+    tell(draft, at) {
+      const beginnings = view.beginnings.toSpliced(position + 1, 1);
+      show(draft, at, { ...view, beginnings });
+    },
+  }));
+}
+
+/** Only a permit for a former member is worth forging, because the contract itself checks the others. */
+function forgePermits(cluster: Cluster, site: number): readonly EndpointView[] {
+  const ledger = currentLedger(cluster);
+  const isFormer = (id: MemberId) =>
+    !isSeated(ledger, id) && cluster.ledgers.some((past) => isSeated(past, id));
+  return [...cluster.bootCounts.keys()]
+    .map(memberAt)
+    .filter((id) => id !== memberAt(site) && isFormer(id))
+    .map((id) => ({
+      what: `a made-up permit for ${letterOf(id)}`,
+      costs: ["lies"],
+      tell(draft, at) {
+        show(draft, at, getView(ledger));
+        applyInput(draft, at, { kind: "permit-read", absent: [id] });
+      },
+    }));
 }
 
 function show(draft: Draft, at: number, shown: ContractView | null): void {

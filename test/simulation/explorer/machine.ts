@@ -18,6 +18,7 @@ import { currentLedger, type Draft, formatBootName, type Machine } from "./clust
 import { checkStep } from "./history.ts";
 
 export const suspectAfterMs = 1_000;
+export const suspendAfterMs = 1_000;
 const wallMs = 1_700_000_000_000;
 const never = Number.MAX_SAFE_INTEGER;
 
@@ -44,10 +45,11 @@ const calmSetup: Omit<Setup, "self"> = {
 export function startMachine(site: number, ordinal: number, disk: Disk): Machine {
   const key = `b${site}${String(ordinal).padStart(4, "0")}`.padEnd(64, "0");
   const self: Boot = { member: memberAt(site), bootKey: bootKey(key) };
+  const booted = bootReplica({ ...calmSetup, self }, readDisk(disk, fastDigest), 0);
   return {
     site,
     boot: self,
-    replica: bootReplica({ ...calmSetup, self }, readDisk(disk, fastDigest), 0),
+    replica: step(booted, { kind: "suspensions-enabled", afterMs: suspendAfterMs }).replica,
     disk: copyDisk(disk),
     unwritten: null,
     clockMs: 0,
@@ -131,7 +133,10 @@ export function catchUp(draft: Draft, at: number): void {
 /** The machine reads the contract through its endpoint. */
 export function readContract(draft: Draft, at: number): Effect[] {
   const { shown, replica } = draft.machines[at] as Machine;
-  const view = shown ?? getView(currentLedger(draft));
+  const ledger = currentLedger(draft);
+  if (shown === null && replica.permittedAbsent.join() !== ledger.permitted.join())
+    applyInput(draft, at, { kind: "permit-read", absent: ledger.permitted });
+  const view = shown ?? getView(ledger);
   return replica.elections.chainView === view ? [] : applyInput(draft, at, { kind: "view", view });
 }
 

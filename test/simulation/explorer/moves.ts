@@ -8,20 +8,29 @@ import { endpointOptions, hostOptions } from "./hosts.ts";
 import { advanceTime, suspectAfterMs } from "./machine.ts";
 import { memberOptions } from "./members.ts";
 import { type Bounds, everything, type Option } from "./option.ts";
+import { suspensionOptions } from "./suspensions.ts";
 
 export type Move = Pick<Option, "text" | "costs"> & { readonly after: Cluster | Violation };
 
-/** @param left how often each kind of move may still happen */
-export function* listMoves(cluster: Cluster, left: Bounds): Generator<Move> {
+/**
+ * @param left how often each kind of move may still happen
+ * @param isWanted saves the work for other moves. It gets the text of a call without the point at which it breaks off.
+ */
+export function* listMoves(
+  cluster: Cluster,
+  left: Bounds,
+  isWanted: (text: string) => boolean = () => true,
+): Generator<Move> {
   for (const [from, machine] of cluster.machines.entries()) {
     if (machine.ended || machine.replica.leadership === null) continue;
     for (const [to, other] of cluster.machines.entries()) {
-      if (!other.ended && other.site !== machine.site)
-        yield* listCallMoves(cluster, from, to, left);
+      if (other.ended || other.site === machine.site) continue;
+      const text = `call ${formatBootName(machine.boot.bootKey)} ${formatBootName(other.boot.bootKey)}`;
+      if (isWanted(text)) yield* listCallMoves(cluster, { text, from, to }, left);
     }
   }
   for (const { text, costs, change } of listOptions(cluster)) {
-    if (costs.some((cost) => left[cost] === 0)) continue;
+    if (costs.some((cost) => left[cost] === 0) || !isWanted(text)) continue;
     const after = attempt(cluster, change);
     if (after !== null) yield { text, costs, after };
   }
@@ -29,10 +38,10 @@ export function* listMoves(cluster: Cluster, left: Bounds): Generator<Move> {
 
 /** @throws Error if the move cannot happen; the message lists those that can */
 export function findMove(cluster: Cluster, text: string): Move {
-  const possible = [...listMoves(cluster, everything)];
-  const move = possible.find((one) => one.text === text);
+  const similar = [...listMoves(cluster, everything, (start) => text.startsWith(start))];
+  const move = similar.find((one) => one.text === text);
   if (move !== undefined) return move;
-  const texts = possible.map((one) => `  ${one.text}`).join("\n");
+  const texts = [...listMoves(cluster, everything)].map((one) => `  ${one.text}`).join("\n");
   throw new Error(`expected a move that can happen next, got "${text}"; these can:\n${texts}`);
 }
 
@@ -51,6 +60,7 @@ function* listOptions(cluster: Cluster): Generator<Option> {
   for (const [at, { ended }] of cluster.machines.entries()) {
     if (ended) continue;
     yield* memberOptions(cluster, at);
+    yield* suspensionOptions(cluster, at);
     yield* endpointOptions(cluster, at);
     yield* electionOptions(cluster, at);
   }
@@ -67,10 +77,10 @@ function* listOptions(cluster: Cluster): Generator<Option> {
   };
 }
 
+type Call = { readonly text: string; readonly from: number; readonly to: number };
+
 /** One boot calls another. The conversation completes, or breaks off and loses the rest, or a message is late. */
-function listCallMoves(cluster: Cluster, from: number, to: number, left: Bounds): readonly Move[] {
-  const nameAt = (at: number) => formatBootName((cluster.machines[at] as Machine).boot.bootKey);
-  const text = `call ${nameAt(from)} ${nameAt(to)}`;
+function listCallMoves(cluster: Cluster, { text, from, to }: Call, left: Bounds): readonly Move[] {
   const { replica } = cluster.machines[to] as Machine;
   const isWaiting = replica.status === "recovering" && replica.leadership === null;
   const broken: Move[] = [];

@@ -10,6 +10,7 @@ export type Bounds = {
   /** Higher terms that leaders take because others block them. */
   readonly terms: number;
   readonly writes: number;
+  readonly reads: number;
   readonly restarts: number;
   /** Conversations that break off. */
   readonly cuts: number;
@@ -21,11 +22,18 @@ export type Bounds = {
   readonly lags: number;
   /** A bad host starts a boot on a wrong disk, or beside another boot. */
   readonly copies: number;
-  /** A bad host shows its own node a cold start that never happened. */
+  /** A bad host shows its own node a false contract. */
   readonly lies: number;
   readonly joiners: number;
   /** Members that ask to leave. */
   readonly leavers: number;
+  readonly suspensions: number;
+  /** Further mandates, which a leader requests while it does not hear some members. */
+  readonly absences: number;
+  /** The same, after the owner has permitted a cold start without these members. */
+  readonly permits: number;
+  /** A bad host copies its disk for later. That alone does not make a permit unsafe. */
+  readonly backups: number;
 };
 export type Cost = keyof Bounds;
 
@@ -42,6 +50,7 @@ const nothing: Bounds = {
   elections: 0,
   terms: 0,
   writes: 0,
+  reads: 0,
   restarts: 0,
   cuts: 0,
   delays: 0,
@@ -51,6 +60,10 @@ const nothing: Bounds = {
   lies: 0,
   joiners: 0,
   leavers: 0,
+  suspensions: 0,
+  absences: 0,
+  permits: 0,
+  backups: 0,
 };
 
 /** Kinds that are not named do not happen. */

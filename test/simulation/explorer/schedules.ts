@@ -3,6 +3,7 @@ import { emptyLedger } from "../contract/ledger.ts";
 import { fastDigest } from "../digest.ts";
 import { letterAt } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
+import { absenceSchedules } from "./absenceSchedules.ts";
 import type { Cluster, Draft } from "./cluster.ts";
 import { join } from "./contract.ts";
 import { noHistory } from "./history.ts";
@@ -164,7 +165,11 @@ const free: Readonly<Record<string, Schedule>> = {
 };
 
 /** Named by what has happened before. None breaks an invariant within its bounds. */
-export const schedules: Readonly<Record<string, Schedule>> = { ...dangerous, ...free };
+export const schedules: Readonly<Record<string, Schedule>> = {
+  ...dangerous,
+  ...free,
+  ...absenceSchedules,
+};
 
 /**
  * @param text moves, separated by line breaks or semicolons. "5 members" and "A is bad" (or "DE are bad") may come
@@ -200,6 +205,7 @@ export function begin({ memberCount = 3, bad, moves }: Schedule): Cluster {
     bootCounts: [],
     late: null,
     badSites: [],
+    turnedSites: new Set(),
     copies: new Map(),
   };
   for (let site = 0; site < memberCount; site += 1) join(draft, site);

@@ -2,6 +2,8 @@
  * Members that are equal at the beginning could swap their names. So if two schedules differ only in that, one is
  * enough: the one in which something happens to the earlier member first.
  */
+import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
+import { hasSuspension } from "../../../node/src/consensus/state/membership.ts";
 import { Violation } from "../oracle/violation.ts";
 import { type Cluster, currentLedger, type Machine } from "./cluster.ts";
 import { fingerprintMachine } from "./fingerprint.ts";
@@ -12,8 +14,12 @@ type Twins = readonly [earlier: Machine, later: Machine];
 export function findTwins(cluster: Cluster): readonly Twins[] {
   const { machines, badSites, bootCounts } = cluster;
   const { leader } = currentLedger(cluster);
+  // A member differs from the others as soon as any log suspends it, even before it knows so itself.
+  const isSuspended = (member: MemberId) =>
+    machines.some(({ replica }) => hasSuspension(replica.membership, member));
   const good = machines.filter(
-    ({ site, boot }) => !badSites.includes(site) && boot.member !== leader,
+    ({ site, boot }) =>
+      !badSites.includes(site) && boot.member !== leader && !isSuspended(boot.member),
   );
   const pairs = good.slice(1).map((later, at) => [good[at] as Machine, later] as const);
   return pairs.filter(

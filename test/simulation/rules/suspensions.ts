@@ -35,4 +35,27 @@ export const suspensionRules: readonly Rule[] = [
     ],
     threatens: "safety",
   },
+  {
+    name: "a quorum must confirm that no cold start has named the member",
+    section: "15.3",
+    edits: [{ file: "leadership/suspensions.ts", find: ".filter(isStillAbsent)", replace: "" }],
+    threatens: "safety",
+  },
+  {
+    name: "a late message does not make a suspended boot count",
+    section: "15.4",
+    edits: [
+      {
+        file: "replication/replicate.ts",
+        find: "rejoinIndex > replica.commitIndex",
+        replace: "false",
+      },
+      {
+        file: "replication/replicate.ts",
+        find: "heldIndex < follower.matchIndex",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
 ];
