@@ -1,12 +1,11 @@
 /** The runtime's interfaces to the outside. Adapters implement them, and `startup/` connects them. */
 
 import type { Checkpoint, SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
-import type { Promised, Write } from "../consensus/effect.ts";
+import type { Omission, Promised, Write } from "../consensus/effect.ts";
 import type { Message } from "../consensus/message.ts";
 import type { ContractView } from "../consensus/state/contractView.ts";
 import type { Entry } from "../consensus/state/entry.ts";
 import type { Boot, BootKey, Hash, Mandate, MemberId, Term } from "../consensus/state/ids.ts";
-import type { Omission } from "../consensus/state/omissions.ts";
 import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { CommandFault } from "../stateMachine/outcome.ts";

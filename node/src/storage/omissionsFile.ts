@@ -7,8 +7,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import type { Omission } from "../consensus/effect.ts";
 import { hash, memberId } from "../consensus/state/ids.ts";
-import type { Omission } from "../consensus/state/omissions.ts";
 import type { Log } from "../runtime/ports.ts";
 import type { Disk } from "./disk.ts";
 

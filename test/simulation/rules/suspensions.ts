@@ -18,9 +18,9 @@ export const suspensionRules: readonly Rule[] = [
     name: "only the greatest log says who is suspended",
     section: "15.3",
     edits: [
-      { file: "leadership/suspensions.ts", find: "adopted === null ||", replace: "true ||" },
+      { file: "leadership/omittedMembers.ts", find: "adopted === null ||", replace: "true ||" },
       {
-        file: "leadership/suspensions.ts",
+        file: "leadership/omissibleMembers.ts",
         find: "suspended.includes(id) &&",
         replace: "logs.some((log) => log.suspended.includes(id)) &&",
       },
@@ -38,7 +38,7 @@ export const suspensionRules: readonly Rule[] = [
   {
     name: "a quorum must confirm that no cold start has named the member",
     section: "15.3",
-    edits: [{ file: "leadership/suspensions.ts", find: ".filter(isStillAbsent)", replace: "" }],
+    edits: [{ file: "leadership/omittedMembers.ts", find: ".filter(isStillAbsent)", replace: "" }],
     threatens: "safety",
   },
   {

@@ -3,12 +3,11 @@
  *
  * It keeps entries as bytes and reads them back like the journal, so a restart uses the entry codec.
  */
-import type { Promised, Write } from "../../../node/src/consensus/effect.ts";
+import type { Omission, Promised, Write } from "../../../node/src/consensus/effect.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { type Entry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import type { Digest, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
-import type { Omission } from "../../../node/src/consensus/state/omissions.ts";
 import type { DamageMark, PersistedState } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import type { ContractKnowledge } from "../../../node/src/runtime/contract/witnesses.ts";

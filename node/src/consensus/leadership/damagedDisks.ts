@@ -8,9 +8,8 @@ import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import { asCandidate, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
-import { listOmissible } from "./omittedMembers.ts";
+import { listDispensable, listOmissible } from "./omissibleMembers.ts";
 import { listResponding } from "./peers.ts";
-import { listDispensable } from "./suspensions.ts";
 
 export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
 

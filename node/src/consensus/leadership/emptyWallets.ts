@@ -10,9 +10,8 @@ import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
-import { listOmissible } from "./omittedMembers.ts";
+import { listDispensable, listOmissible } from "./omissibleMembers.ts";
 import { listResponding } from "./peers.ts";
-import { listDispensable } from "./suspensions.ts";
 
 /**
  * What to do about a leader that responds, but cannot pay for a cold start that is needed: `replace` it, or `wait`

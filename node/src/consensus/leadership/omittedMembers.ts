@@ -6,6 +6,7 @@
  * endpoint may lie about the permit, so the leader relies on it only to request the cold start. It then omits just the
  * members that all who promise have read as excused: in the new roster, or in the permit if they have left the roster.
  */
+import type { PromiseMessage } from "../message.ts";
 import { isKnownBeginning } from "../state/beginning.ts";
 import {
   type Boot,
@@ -15,30 +16,12 @@ import {
   noBoot,
   noHash,
 } from "../state/ids.ts";
-import { indexHeldByAll, indexHeldByQuorum } from "../state/quorum.ts";
+import { listSuspended, type Membership } from "../state/membership.ts";
+import { indexHeldByAll, indexHeldByQuorum, isQuorumOfEach } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember, type Roster } from "../state/roster.ts";
-import { listDispensable } from "./suspensions.ts";
 
 type Responding = readonly { readonly boot: Boot }[];
-
-/**
- * The members of `roster` that do not respond, and that a new cold start may omit.
- *
- * @param hasWaited false while they may only be slow to connect. Until then only suspended members are omitted.
- */
-export function listOmissible(
-  replica: Replica,
-  roster: Roster,
-  responding: Responding,
-  hasWaited = true,
-): readonly MemberId[] {
-  const { setup, permittedAbsent } = replica;
-  const silent = listSilent(roster, responding);
-  if (silent.length === 0 || (hasWaited && setup.coldStart === "majority")) return silent;
-  const omissible = [...listDispensable(replica), ...(hasWaited ? permittedAbsent : [])];
-  return silent.filter((id) => omissible.includes(id));
-}
 
 /** The key that a cold start names for a member that it omits. A permit also helps if a suspension cannot be proved. */
 export function choosePlaceholder({ setup, permittedAbsent }: Replica, member: MemberId): BootKey {
@@ -82,6 +65,28 @@ export function listOmitted(
     (id) => findMember(coldRoster, id) === undefined && isReadByAll(id) && !responds(replica, id),
   );
   return [...listExcused(coldRoster), ...former];
+}
+
+/**
+ * The suspended members that the cold start with this roster goes on without. A quorum includes a member whose endpoint
+ * hides no cold start.
+ *
+ * @param adopted the membership of the greatest log; null while that is not known, so that anyone may be suspended
+ */
+export function listProvedAbsent(
+  coldRoster: Roster,
+  promises: readonly (Pick<PromiseMessage, "stillAbsent"> & { readonly from: Boot })[],
+  adopted: Membership | null,
+): readonly MemberId[] {
+  const isStillAbsent = (id: MemberId) => {
+    const agreeing = promises.filter(({ stillAbsent }) => stillAbsent?.includes(id));
+    return isQuorumOfEach([coldRoster], new Set(agreeing.map(({ from }) => from.member)));
+  };
+  return coldRoster.members
+    .filter(({ bootKey }) => bootKey === noBoot)
+    .map(({ id }) => id)
+    .filter((id) => adopted === null || listSuspended(adopted).includes(id))
+    .filter(isStillAbsent);
 }
 
 /** A boot with a made-up log counts as silent, because its promise would not count. */

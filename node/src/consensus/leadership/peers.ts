@@ -35,7 +35,6 @@ import { onFirstChannel } from "./attestationGrace.ts";
 import { listChangingSlots, needsReadForChange } from "./expectedChanges.ts";
 import { excludeLog } from "./fetch.ts";
 import { listPermittedFormer } from "./omittedMembers.ts";
-import { listUnheard } from "./suspensions.ts";
 import { buildPrepare, maybeAdoptLog } from "./takeover.ts";
 
 /** A peer is forgotten after this many suspicion times without a connection or a message. */
@@ -159,6 +158,11 @@ function buildReport(replica: Replica): Report {
     ...(silent.length === 0 ? {} : { silent }),
     ...(suspended.length === 0 ? {} : { suspended }),
   };
+}
+
+/** The other members and pending nodes that it does not hear. */
+function listUnheard({ silentSince, setup }: Replica): readonly MemberId[] {
+  return [...silentSince.keys()].filter((id) => id !== setup.self.member);
 }
 
 export function forgetSilentPeers(replica: Replica): Replica {

@@ -5,22 +5,16 @@
  * A `rejoin` entry without a boot takes the member's vote away. Once that is committed, a second one proves so to whoever
  * reads the log, because a commit index does not survive a restart.
  */
-import type { PromiseMessage } from "../message.ts";
 import { appendEntries } from "../replication/replicate.ts";
-import { greatestLog } from "../state/greatestLog.ts";
 import {
-  type Boot,
   type BootKey,
   isPlaceholder,
   type MemberId,
-  noBoot,
   suspendedBoot,
   suspendingBoot,
 } from "../state/ids.ts";
-import { listSuspended, type Membership } from "../state/membership.ts";
-import { isAbsentSince } from "../state/omissions.ts";
 import { isQuorumOfEach } from "../state/quorum.ts";
-import { andThen, asCandidate, emit, type Replica, type Step, stay } from "../state/replica.ts";
+import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
 import { listResponding } from "./peers.ts";
 import { isSilentFor } from "./removals.ts";
@@ -77,73 +71,4 @@ function isOverdue(replica: Replica, member: MemberId, afterMs: number): boolean
 /** A member that only the leader cannot hear may be needed to replace that leader. */
 function isSilentForAll(replica: Replica, roster: Roster, member: MemberId): boolean {
   return listResponding(replica, roster).every(({ silent }) => silent.includes(member));
-}
-
-/** For this replica's reports: the other members and pending nodes that it does not hear. */
-export function listUnheard({ silentSince, setup }: Replica): readonly MemberId[] {
-  return [...silentSince.keys()].filter((id) => id !== setup.self.member);
-}
-
-/**
- * The members of the contract's roster that a cold start is expected not to need, by the greatest log that this replica
- * has heard of. Only `listProvedAbsent` is safe to act on.
- */
-export function listDispensable(replica: Replica): readonly MemberId[] {
-  const { view } = replica;
-  if (view === null) return [];
-  const promised = asCandidate(replica)?.provisionalLog ?? null;
-  const logs = [
-    ...listResponding(replica, view.roster),
-    ...(promised === null
-      ? []
-      : [
-          {
-            ...promised.membership,
-            last: promised.last,
-            suspended: listSuspended(promised.membership),
-          },
-        ]),
-  ];
-  if (logs.length === 0) return [];
-  const { suspended, beginning } = greatestLog(logs);
-  return view.roster.members
-    .map(({ id }) => id)
-    .filter((id) => suspended.includes(id) && isAbsentSince(replica, id, beginning))
-    .filter((id) => !isDoubted(replica, id));
-}
-
-/** True if so many promises in this leader's cold start lack the member's absence that no quorum can state it. */
-function isDoubted(replica: Replica, member: MemberId): boolean {
-  const candidacy = asCandidate(replica);
-  if (candidacy?.cold !== true) return false;
-  const { roster, promises } = candidacy;
-  const mayAgree = roster.members.filter(({ bootKey }) => {
-    const promise = promises.get(bootKey)?.promise;
-    return (
-      !isPlaceholder(bootKey) && (promise === undefined || promise.stillAbsent?.includes(member))
-    );
-  });
-  return !isQuorumOfEach([roster], new Set(mayAgree.map(({ id }) => id)));
-}
-
-/**
- * The suspended members that the cold start with this roster goes on without. A quorum includes a member whose endpoint
- * hides no cold start.
- *
- * @param adopted the membership of the greatest log; null while that is not known, so that anyone may be suspended
- */
-export function listProvedAbsent(
-  coldRoster: Roster,
-  promises: readonly (Pick<PromiseMessage, "stillAbsent"> & { readonly from: Boot })[],
-  adopted: Membership | null,
-): readonly MemberId[] {
-  const isStillAbsent = (id: MemberId) => {
-    const agreeing = promises.filter(({ stillAbsent }) => stillAbsent?.includes(id));
-    return isQuorumOfEach([coldRoster], new Set(agreeing.map(({ from }) => from.member)));
-  };
-  return coldRoster.members
-    .filter(({ bootKey }) => bootKey === noBoot)
-    .map(({ id }) => id)
-    .filter((id) => adopted === null || listSuspended(adopted).includes(id))
-    .filter(isStillAbsent);
 }

@@ -5,13 +5,11 @@
  * that holds the suspension, so the logs alone do not prove that one still holds. The contract keeps only a hash of each
  * cold start, so a replica records those that it sees. One that it has missed may have named anyone.
  */
+import type { Omission } from "../effect.ts";
 import { findFormerBeginning, newestBeginning } from "./beginning.ts";
 import type { ContractView } from "./contractView.ts";
 import { type Hash, isPlaceholder, type MemberId } from "./ids.ts";
 import { emit, type Replica, type Step, stay } from "./replica.ts";
-
-/** The cold start with this beginning named no boot of these members. */
-export type Omission = { readonly beginning: Hash; readonly members: readonly MemberId[] };
 
 /** The contract allows this many cold starts in a row. */
 const omissionsMax = 256;
