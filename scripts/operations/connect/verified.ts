@@ -1,6 +1,7 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
 import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
+import { healthTimeoutMs } from "../../clusterAccess/health.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { MemberVerdict, Verdict } from "../verify/examine.ts";
@@ -85,7 +86,11 @@ export function createMemberVerifier(
     ): Promise<TrustedMembers> {
       // In a rolling restart, clients need the member that is back, while the next one is still starting.
       const isSufficient = (verdict: Verdict) => hasNewMember(verdict, previousMembers);
-      const newReport = await verify({ isSufficient: isRoutine ? () => true : isSufficient });
+      const newReport = await verify({
+        isSufficient: isRoutine ? () => true : isSufficient,
+        // Clients must not wait for a machine that is switched off. One that is this slow gets no connections anyway.
+        silenceMsMax: healthTimeoutMs,
+      });
       logChange(newReport);
       const { refusal, isCurrent } = await checkStrictly(newReport);
       if (refusal !== lastRefusal) printError(refusal ?? "--strict accepts the cluster again.");

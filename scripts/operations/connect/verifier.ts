@@ -13,7 +13,7 @@ import { chooseRpcQuorum, findRpcProblem } from "./rpcQuorum.ts";
 /** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
 export function createVerifier(
   options: VerifyOptions,
-): (method?: Pick<VerifyMethod, "isSufficient">) => Promise<Report> {
+): (method?: Omit<VerifyMethod, "openContract">) => Promise<Report> {
   const problem = findRpcProblem(options);
   const effect =
     options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";

@@ -1,5 +1,7 @@
 /** Queries every member that the contract lists, at its registered endpoint. */
 import { randomBytes } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { createSingleConnectionGet } from "../../clusterAccess/request.ts";
 import type { ClusterOnChain } from "./contract.ts";
@@ -43,21 +45,52 @@ export type ClusterResponses = {
   readonly unlistedNode: UnlistedNode | null;
 };
 
+type QueryOptions = {
+  readonly nodeUrl: string | null;
+  readonly timeoutMs: number;
+  /** Once a quorum has sent its quotes, a member that has sent no response at all gets only this much longer. */
+  readonly silenceMsMax?: number | undefined;
+};
+
 export async function queryMembers(
   { members }: ClusterOnChain,
-  { nodeUrl, timeoutMs }: { readonly nodeUrl: string | null; readonly timeoutMs: number },
+  { nodeUrl, timeoutMs, silenceMsMax }: QueryOptions,
 ): Promise<ClusterResponses> {
   const isListed = members.some(({ endpoint }) => parseOrigin(endpoint) === parseOrigin(nodeUrl));
   const [listedMembers, unlistedNode] = await Promise.all([
-    Promise.all(
-      members.map(async (member) => {
-        const { endpoint } = member;
-        return { member, endpoint, ...(await queryNode(createNodeClient(endpoint, timeoutMs))) };
-      }),
-    ),
+    queryListedMembers(members, timeoutMs, silenceMsMax),
     nodeUrl === null || isListed ? null : queryUnlistedNode(members, nodeUrl, timeoutMs),
   ]);
   return { listedMembers, unlistedNode };
+}
+
+function queryListedMembers(
+  members: readonly MemberRecord[],
+  timeoutMs: number,
+  silenceMsMax: number | undefined,
+): Promise<readonly MemberResponses[]> {
+  const overdue = Promise.withResolvers<void>();
+  let quoteCount = 0;
+  const queries = members.map(async (member) => {
+    const { endpoint } = member;
+    const client = createNodeClient(endpoint, timeoutMs);
+    const querying = queryNode(client);
+    const responses = await Promise.race([
+      querying,
+      overdue.promise.then(() => (client.peers().length > 0 ? querying : describeSilence(client))),
+    ]);
+    const completesQuorum =
+      responses.attestation.kind === "answer" && ++quoteCount === quorumSize(members.length);
+    if (completesQuorum && silenceMsMax !== undefined)
+      overdue.resolve(pause(silenceMsMax, undefined, { ref: false }));
+    return { member, endpoint, ...responses };
+  });
+  return Promise.all(queries);
+}
+
+function describeSilence(client: NodeClient): Omit<MemberResponses, "member" | "endpoint"> {
+  const none = { kind: "none", reason: "no response, although a quorum has responded" } as const;
+  return { nonce: "", client, attestation: none, status: none, members: none };
 }
 
 async function queryUnlistedNode(

@@ -19,6 +19,8 @@ export type VerifyMethod = {
   readonly openContract?: (target: VerifyTarget) => Contract;
   /** Whether to return a round's verdict at once, although a member fails a check that it may pass a moment later. */
   readonly isSufficient?: (verdict: Verdict) => boolean;
+  /** How long to wait for a silent member once a quorum has responded. By default, it gets the whole timeout. */
+  readonly silenceMsMax?: number;
 };
 
 /**
@@ -39,7 +41,7 @@ export async function verifyCluster(
   for (;;) {
     const isLastRound = performance.now() + retryMs > deadlineMs;
     try {
-      const verdict = await verifyOnce(sources, target.nodeUrl, signedCheckpoints);
+      const verdict = await verifyOnce(sources, target.nodeUrl, signedCheckpoints, method);
       if (isLastRound || method.isSufficient?.(verdict) || !isWorthRetrying(verdict))
         return verdict;
     } catch (error) {
@@ -75,10 +77,11 @@ async function verifyOnce(
   sources: Sources,
   nodeUrl: string | null,
   signedCheckpoints: MemberCheckpoint[],
+  { silenceMsMax }: VerifyMethod,
 ): Promise<Verdict> {
   const { timeoutMs } = sources.options;
   const cluster = await sources.contract.read();
-  const responses = await queryMembers(cluster, { nodeUrl, timeoutMs });
+  const responses = await queryMembers(cluster, { nodeUrl, timeoutMs, silenceMsMax });
   const attestationPolicy = buildAttestationPolicy(sources, cluster, responses);
   return examine(responses, {
     attestationPolicy,

@@ -5,11 +5,12 @@ import { verifyMembers } from "../../../../scripts/operations/connect/verified.t
 import { missingEvidenceFindings } from "../../../../scripts/operations/verify/evidence.ts";
 import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
 import { failed } from "../../../../scripts/operations/verify/finding.ts";
+import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
 import { onChain, records } from "../../commands/verify/samples.ts";
 
 vi.mock("../../../../scripts/operations/verify/examine.ts");
 vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
-  queryMembers: async () => ({ listedMembers: [], unlistedNode: null }),
+  queryMembers: vi.fn(async () => ({ listedMembers: [], unlistedNode: null })),
 }));
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ address: onChain.contract, read: async () => onChain }),
@@ -57,6 +58,7 @@ test("a member that is back is trusted while the next one rejoins, which is then
   const next = await reverify(trusted.members);
   expect(next.members.map(({ pin }) => pin)).toEqual(["new a", "b", "c"]);
   expect(next.reverifyAfterMs).toBeLessThan(1_000);
+  expect(vi.mocked(queryMembers).mock.lastCall?.[1].silenceMsMax).toBe(3_000);
 });
 
 test("a member whose guest agent is down stays trusted for an hour, unless it is revoked", async () => {

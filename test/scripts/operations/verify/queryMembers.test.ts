@@ -52,3 +52,17 @@ test("a member that responds with a protocol upgrade does not block the verifier
   const reason = "/attestation: the request ended without an HTTP response";
   expect(subjects.map(({ attestation }) => attestation)).toEqual([{ kind: "none", reason }]);
 });
+
+test("a silent member gets only silenceMsMax once a quorum has responded", async () => {
+  const quote = JSON.stringify({ wallet: records[0]?.id });
+  const responding = await serveHttp((_, response) => response.end(quote));
+  const silent = await serveHttp(() => undefined);
+  const members = records.map((one, at) => ({ ...one, endpoint: at === 0 ? silent : responding }));
+  const options = { nodeUrl: null, timeoutMs: patienceMs, silenceMsMax: 0 };
+  const { listedMembers } = await queryMembers({ ...onChain, members }, options);
+  expect(listedMembers.map(({ attestation }) => attestation)).toMatchObject([
+    { kind: "none", reason: "no response, although a quorum has responded" },
+    { kind: "answer" },
+    { kind: "answer" },
+  ]);
+});
