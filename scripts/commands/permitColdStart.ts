@@ -19,6 +19,7 @@ export function command(): Command {
       `member that is permanently lost. ${warning}`,
     notes:
       "The other members must be a quorum. The permit lasts for 24 hours, and a member that responds is not left out.\n" +
+      "A suspended member needs no permit, unless /health says that the cluster waits for it.\n" +
       "Name all members that /health lists, also those that the contract has removed: a permit replaces the last one.\n" +
       "The contract's owner signs, or its guardian.\n" +
       "Without --contract it changes the local cluster, whose owner is an unlocked account.",

@@ -77,7 +77,9 @@ test("a cold start that needs every member reports which one is missing", async 
   const { fault, refused } = await startFaultCluster(plainBasePort);
   await fault("kill", "1", "2");
   const lonely = await fault("restart", "1");
-  expect(lonely.output).toContain("a cold start needs every member: node2 is down");
+  expect(lonely.output).toContain(
+    "a cold start needs every member that is not suspended: node2 is down",
+  );
   expect(lonely.after[0]).toContain("running recovering");
   const whole = await fault("restart", "2");
   expect(await increment(getUrl(plainBasePort, findLeader(whole)))).toBe(1);

@@ -72,7 +72,7 @@ const describeByReason = {
   "no-confidence": ({ voterNames }) =>
     voterNames.length === 0 ? "was voted in" : `was voted in by ${nameList(voterNames)}`,
   "hand-over": (_, before) => `took over from ${before?.leaderName ?? "the previous leader"}`,
-  "cold-start": () => "leads after a restart of all members",
+  "cold-start": () => "leads after a cold start",
 };
 
 /**
@@ -151,6 +151,7 @@ export function warnings({ status, health, members }, reports = new Map()) {
   return [
     health.ok ? null : health.reason,
     describeUnrecorded(status),
+    ...(status.suspended ?? []).map(({ message }) => message),
     ...describeOutages(status, reports),
     status.chain.disagreeing.length === 0
       ? null

@@ -72,6 +72,8 @@ export type NodeStatus = {
   } | null;
   /** Present while the contract has not recorded the leader. */
   readonly unrecorded?: Unrecorded;
+  /** Present while this node's log shows members as suspended. */
+  readonly suspended?: readonly SuspendedMember[];
   readonly members: number | null;
   readonly quorum: number | null;
   readonly lastIndex: number | null;
@@ -471,4 +473,13 @@ export type Unanchored = {
   readonly entries: number;
   /** The age of the first of these entries; null if it has been compacted out of the log. */
   readonly ageMs: number | null;
+};
+
+/** A member that was silent, and counts towards no quorum until it has rejoined. */
+export type SuspendedMember = {
+  readonly name: string;
+  readonly wallet: MemberId;
+  readonly endpoint: string;
+  /** One sentence for the operator, with the remedy. */
+  readonly message: string;
 };

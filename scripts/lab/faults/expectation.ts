@@ -103,8 +103,8 @@ type RecoveryAction = Extract<NodeFault, "resume" | "restart" | "wipe" | "rollba
 
 /**
  * A restarted node counts towards a quorum only once a quorum that stayed up lets it rejoin. If no quorum stayed up,
- * the cluster needs a cold start, which requires every member (protocol, section 10). While the chain is down, a node
- * starts only from the view on its disk, which that quorum has to confirm (section 14).
+ * the cluster needs a cold start, which requires every member that is not suspended (protocol, sections 10 and 15).
+ * While the chain is down, a node starts only from the view on its disk, which that quorum has to confirm (section 14).
  */
 export function expectAfterReturn(
   act: RecoveryAction,
@@ -135,11 +135,18 @@ export function expectAfterReturn(
     );
     return { ...expected, note: describeMissingQuorum([availableNumbers], before) };
   }
-  return expectNoService(
+  const suspended = availableNodes.flatMap(({ status }) => status?.suspended ?? []);
+  const awaited = absent.filter(({ url }) => !suspended.some(({ endpoint }) => endpoint === url));
+  if (awaited.length === 0) return expectOneSide(availableNumbers);
+  const expected = expectNoService(
     availableNumbers,
     "no service is expected: no quorum has stayed up, and a cold start needs every " +
-      `member: ${absent.map(describeAbsence).join(", ")}`,
+      `member that is not suspended: ${awaited.map(describeAbsence).join(", ")}`,
   );
+  if (availableNodes.some(({ status }) => status !== null)) return expected;
+  // No node was running that could have reported a suspension.
+  const note = `the cold start waits, unless the absent members are suspended: ${absent.map(describeAbsence).join(", ")}`;
+  return { sides: [], unchecked: availableNumbers, leader: null, note };
 }
 
 function describeAbsence({ number, process, marks }: ObservedNode): string {

@@ -21,6 +21,7 @@ const statusSchema = z.object({
     })
     .nullable(),
   commitIndex: z.number().nullable(),
+  suspended: z.array(z.object({ endpoint: z.string() })).optional(),
   missingValues: z.number().optional(),
   waitingFor: z.string().optional(),
 });

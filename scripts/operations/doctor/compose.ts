@@ -16,6 +16,7 @@ import { checkClientEndpoint } from "./members.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
+import { checkSuspensions } from "./suspensions.ts";
 
 export async function checkCompose(
   { project, openChain, readContract }: ComposeCluster,
@@ -32,6 +33,7 @@ export async function checkCompose(
   const checks = [
     catchAsFailure(contract, "contract", logsHint("chain set-up")),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, logsHint(node.name))),
+    checkSuspensions(members, timeoutMs),
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),

@@ -24,6 +24,7 @@ import { checkClientEndpoint, checkGas } from "./members.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
+import { checkSuspensions } from "./suspensions.ts";
 
 export async function checkLocalCluster(
   layout: Layout,
@@ -57,6 +58,7 @@ export async function checkLocalCluster(
           `see ${layout.log("chain")}`,
         ),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`)),
+    checkSuspensions(members, timeoutMs),
     checkChainAccess(rpc, members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),

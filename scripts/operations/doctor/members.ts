@@ -37,6 +37,7 @@ import { checkGrants } from "./grants.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
+import { checkSuspensions } from "./suspensions.ts";
 
 const fundedDaysMin = 30;
 /** An older exit is no longer worth a warning. */
@@ -100,16 +101,18 @@ export async function checkMembers(
   const newcomerChecks = [...(addresses ?? [])]
     .filter(([name]) => namedMembers.every((registered) => registered.name !== name))
     .map(([name, { url }]) => checkClientEndpoint({ name, member: { endpoint: url } }, timeoutMs));
-  const [results, chainAccess, speed, files, shares, effects, standby, grants] = await Promise.all([
-    Promise.all(checks),
-    checkChainAccess(rpc, namedMembers, timeoutMs),
-    checkSpeed(namedMembers, timeoutMs),
-    checkFiles(namedMembers, timeoutMs),
-    checkShares(namedMembers, timeoutMs),
-    checkEffects(namedMembers, timeoutMs),
-    checkStandby(namedMembers, timeoutMs),
-    checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),
-  ]);
+  const [results, suspensions, chainAccess, speed, files, shares, effects, standby, grants] =
+    await Promise.all([
+      Promise.all(checks),
+      checkSuspensions(namedMembers, timeoutMs),
+      checkChainAccess(rpc, namedMembers, timeoutMs),
+      checkSpeed(namedMembers, timeoutMs),
+      checkFiles(namedMembers, timeoutMs),
+      checkShares(namedMembers, timeoutMs),
+      checkEffects(namedMembers, timeoutMs),
+      checkStandby(namedMembers, timeoutMs),
+      checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),
+    ]);
   const measured = results.flatMap((result) => result.measured);
   const otherMembers = namedMembers.flatMap(({ name }, index) =>
     results[index]?.measured.length === 0 ? name : [],
@@ -121,6 +124,7 @@ export async function checkMembers(
   return [
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
+    ...suspensions,
     ...chainAccess,
     ...speed,
     ...files,

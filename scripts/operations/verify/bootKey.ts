@@ -5,7 +5,11 @@
  * A receipt proves that an entry names the quoted key. Nothing can prove that no later entry names another key, so the
  * members are asked about that, and have to agree.
  */
-import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
+import {
+  type BootKey,
+  type MemberId,
+  suspendedBoot,
+} from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { type SavedRoster, toSavedRoster } from "../receipts/roster.ts";
@@ -44,6 +48,10 @@ export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
   const agreeing = reportedRows.filter(({ bootKey }) => bootKey === quoted).length;
   const agreement = `${agreeing} of ${reportedRows.length} responding members agree`;
   if (agreeing < quorumSize(cluster.members.length)) {
+    if (reportedRows.filter(({ bootKey }) => bootKey === suspendedBoot).length > agreeing) {
+      const actual = "the others report that it is suspended; it rejoins once it reaches them";
+      return failed("roster", name, { expected: "a boot that has rejoined", actual });
+    }
     const otherKeys = [...new Set(reportedRows.map(({ bootKey }) => bootKey))].filter(
       (key) => key !== quoted,
     );

@@ -142,6 +142,12 @@ test("the overview warns about a leader that is not recorded, and gives the reas
   expect(warnings(report)).toEqual([expect.stringMatching(/^The leader has not .*: no block$/)]);
 });
 
+test("the overview warns about a suspended member", () => {
+  const message = "The cluster has suspended node3";
+  const report = reportOf("FLF", { suspended: [{ message }], chain: { disagreeing: [] } });
+  expect(warnings(report)).toEqual([message]);
+});
+
 test("the headline blames the chain for a missing leader only if the node waits for it", () => {
   const chain = { problem: "refused" };
   const explain = (status: object) => headline(reportOf("FFx", status), new Map()).more;

@@ -63,7 +63,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: "/status",
     about: "this node and its view of the cluster",
     details:
-      "It has the node's `name` and `tokenId` (both under `node`), its role, the leader, what the node is waiting for, and any reason why its transactions are failing or will soon fail. `attestationRoot` is `intel`, or `other` if quotes are simulated. While the contract does not name the leader yet, `leader.recorded` is false, and `unrecorded` gives the reason and the votes. In a CVM, `lastExit` says why the previous process has failed.",
+      "It has the node's `name` and `tokenId` (both under `node`), its role, the leader, what the node is waiting for, and any reason why its transactions are failing or will soon fail. `attestationRoot` is `intel`, or `other` if quotes are simulated. While the contract does not name the leader yet, `leader.recorded` is false, and `unrecorded` gives the reason and the votes. `suspended` lists the members that were silent, and do not count until they have rejoined. In a CVM, `lastExit` says why the previous process has failed.",
     handle: (dependencies, context) => statusResponse(dependencies, getCredentials(context)),
   },
   {

@@ -96,7 +96,7 @@ function describeRestarts(
   const cause =
     canRejoin || hasFormer
       ? "too many of the others have restarted"
-      : "a majority has restarted, so all members must be running again";
+      : "a majority has restarted, so the cold start needs every disk that may hold the last writes";
   const reason = `${describeMembers(situation, missing)}: ${cause}`;
   if (isMajority || !missing.some((id) => seemsLost(situation, id))) return reason;
   const canPermit = hasFormer ? chain?.canExcuseFormerMembers?.() : chain?.hasPermits?.();

@@ -410,7 +410,7 @@ test("a node reports the members that it waits for after an outage, and the reme
     `${second}: too many of the others have restarted`,
   );
   const restarted = outage("recovering", [[1, "recovering"]]);
-  const allBack = `${third}: a majority has restarted, so all members must be running again`;
+  const allBack = `${third}: a majority has restarted, so the cold start needs every disk that may hold the last writes`;
   const silentFor = (ms: number) => {
     const { id } = roster.members[2] ?? expect.unreachable();
     return { ...restarted, silentSince: new Map([[id, restarted.awakeMs - ms]]) };

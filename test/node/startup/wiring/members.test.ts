@@ -107,7 +107,7 @@ test("COLD_START: a cold start waits for all members, unless a majority is enoug
     Promise.all([0, 1].map((instance) => start({ ...impatient, COLD_START }, { instance })));
   const waiting = await restartTwo("");
   await until(async () =>
-    expect((await waiting[0]?.status())?.waitingFor).toMatch("all members must be running"),
+    expect((await waiting[0]?.status())?.waitingFor).toMatch("a majority has restarted"),
   );
   expect(chain.sent).not.toContain("coldStart");
   for (const node of waiting) await node.stop();

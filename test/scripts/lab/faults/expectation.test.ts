@@ -34,10 +34,18 @@ test("a restarted node is expected to rejoin the nodes that stayed up", () => {
   expect(expectAfterReturn("wipe", [3], healthyObservation).sides).toEqual([[1, 2, 3]]);
 });
 
+test("a cold start is expected to go on without a suspended member", () => {
+  const suspended = [{ endpoint: oneSurvivor.nodes[1]?.url ?? "" }];
+  const before = withNode(oneSurvivor, 3, { status: { ...followerStatus(3, 1), suspended } });
+  expect(expectAfterReturn("restart", [1], before)).toMatchObject({ sides: [[1, 3]], note: null });
+  const allDown = withNode(oneSurvivor, 3, down);
+  expect(expectAfterReturn("restart", [1, 3], allDown).unchecked).toEqual([1, 3]);
+});
+
 test("the cluster is not expected to serve if too few nodes stayed up, and the missing members are named", () => {
   const { sides, note } = expectAfterReturn("restart", [1], oneSurvivor);
   expect(sides).toEqual([[1], [3]]);
-  expect(note).toContain("a cold start needs every member: node2 is down");
+  expect(note).toContain("a cold start needs every member that is not suspended: node2 is down");
   expect(
     findUnmetExpectation(
       withNode(oneSurvivor, 1, {
@@ -179,7 +187,7 @@ test("an impaired node is not expected to serve if it is unhealthy or restarts",
   expect(expectRunningNodes(cut).sides).toEqual([[1, 3]]);
   expect(expectAfterReturn("restart", [1], cut)).toMatchObject({
     sides: [[1], [3]],
-    note: expect.stringContaining("needs every member: node2 (cut off)"),
+    note: expect.stringContaining("needs every member that is not suspended: node2 (cut off)"),
   });
   const stillHealthy = withNode(healthyObservation, 2, { marks: [noAgentLabel] });
   expect(expectRunningNodes(stillHealthy).sides).toEqual([[1, 2, 3]]);
