@@ -28,6 +28,8 @@ export type BenchOptions = {
   readonly recovery: number | null;
   /** The conditions of the chain under which the recovery test also kills the leader. */
   readonly chains: readonly ChainCondition[];
+  /** The numbers of members with which the outages run: after the recovery test if that is set, and otherwise alone. */
+  readonly outages: readonly number[] | null;
   /** If set, only the test of distant members runs, with each of these round trips in milliseconds. */
   readonly roundTrip: readonly number[] | null;
   /** If set, only the RPC calls are counted, for this many minutes in each state. */
@@ -41,6 +43,7 @@ export type BenchOptions = {
 const defaultConnections = [1, 16, 64, 256];
 /** Half of the election timeout of both systems. */
 const roundTripMsMax = 500;
+const defaultOutageSizes = [3, 5];
 const defaultChains: readonly ChainCondition[] = [0.2, 2, 12, "stopped"];
 
 /** @throws UsageError; HelpWanted for `--help` */
@@ -55,13 +58,19 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
       "--chains applies only to --recovery; add --recovery, or leave --chains out",
     );
   }
+  if (options.recovery === null && options.outages?.length === 0) {
+    throw new UsageError(
+      "--outages none applies only to --recovery; add --recovery, or leave --outages out",
+    );
+  }
   if (options.production && options.vsEtcd) {
     throw new UsageError(
       "--production cannot be compared with etcd, which would run without sidecars, TLS and permissions; " +
         "leave --vs-etcd out, or compare direct calls with --tls --token --vs-etcd",
     );
   }
-  return options;
+  if (options.recovery === null) return options;
+  return { ...options, outages: options.outages ?? defaultOutageSizes };
 }
 
 const optionGroups: OptionGroups = {
@@ -70,6 +79,7 @@ const optionGroups: OptionGroups = {
   "Tests that run alone": [
     "--recovery",
     "--chains",
+    "--outages",
     "--round-trip",
     "--rpc-calls",
     "--overload",
@@ -86,7 +96,11 @@ export function command(): Command {
     examples: [
       ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
       ["bench --production", "measures private keys behind sidecars, over attested TLS"],
-      ["bench --recovery --vs-etcd", "measures the downtime after a leader fails"],
+      [
+        "bench --recovery --vs-etcd",
+        "measures the downtime after a leader fails, and after ten outages",
+      ],
+      ["bench --outages 3 --vs-etcd", "measures only those outages, with three members"],
       ["bench --round-trip 0,20,80 --vs-etcd", "measures members that are far apart"],
       ["bench --overload", "sends five times the cluster's capacity"],
       ["bench --scale", "tests large stores, and etcd too if it is installed"],
@@ -130,7 +144,7 @@ export function command(): Command {
       .conflicts(["tls", "token", "failovers", "overload", "recovery", "roundTrip", "scale"]),
     new Option(
       "--vs-etcd",
-      "also measure a three-member etcd, alternating for three rounds",
+      "also measure an etcd of the same size, alternating for three rounds",
     ).default(false),
     new Option("--overload [times]", "run only the overload test, at this multiple of the capacity")
       .argParser((text) => wholeNumber(text, 2, 20))
@@ -154,7 +168,7 @@ export function command(): Command {
     // This comes after the options that imply --seconds, so that a conflict with them names them.
     new Option(
       "--recovery [times]",
-      "run only the recovery test: kill, pause and partition the leader this often",
+      "run only the recovery test: kill, pause and partition the leader this often, and then run --outages",
     )
       .argParser((text) => wholeNumber(text, 1, 100))
       .preset("5")
@@ -168,12 +182,39 @@ export function command(): Command {
         text === "none" ? [] : parseChains(text, earlier),
       )
       .default(defaultChains, defaultChains.join(",")),
+    outagesOption(),
   ];
   for (const option of options) bench.addOption(option);
   return groupOptions(bench, optionGroups);
 }
 
 const parseChains = listOf(parseChainCondition);
+
+function outagesOption(): Option {
+  const parseSizes = listOf((each) => wholeNumber(each, 3, 9));
+  return new Option(
+    "--outages [sizes]",
+    "run only ten ordinary outages, in the production shape with these numbers of members; `none` makes --recovery skip them",
+  )
+    .argParser((text, earlier: BenchOptions["outages"]) =>
+      text === "none" ? [] : parseSizes(text, earlier),
+    )
+    .preset(defaultOutageSizes.join(","))
+    .default(null)
+    .conflicts([
+      "failovers",
+      "loads",
+      "connections",
+      "tls",
+      "token",
+      "production",
+      "overload",
+      "roundTrip",
+      "rpcCalls",
+      "scale",
+      "seconds",
+    ]);
+}
 
 function rpcCallsOption(): Option {
   return new Option(

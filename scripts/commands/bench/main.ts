@@ -18,6 +18,8 @@ import {
 import { enablePermissions } from "../../lab/bench/gateway.ts";
 import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interruption.ts";
 import { isRouteWorkload, type Workload } from "../../lab/bench/load/etcd/workloads.ts";
+import { formatOutages } from "../../lab/bench/outages/report.ts";
+import { runOutages } from "../../lab/bench/outages/run.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
@@ -26,7 +28,7 @@ import {
   measureRecoveries,
   measureRecovery,
 } from "../../lab/bench/recovery/measure.ts";
-import { formatRecovery } from "../../lab/bench/recovery/report.ts";
+import { formatRecovery, type RecoveryFigures } from "../../lab/bench/recovery/report.ts";
 import { measureRoundTrips } from "../../lab/bench/roundTrip/measure.ts";
 import { formatRoundTrips } from "../../lab/bench/roundTrip/report.ts";
 import { measureRpcCalls } from "../../lab/bench/rpcCalls/measure.ts";
@@ -73,6 +75,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     if (options.roundTrip !== null)
       return await runRoundTrips(setup, options.roundTrip, interrupted);
     if (options.rpcCalls !== null) return await runRpcCalls(setup, options.rpcCalls, interrupted);
+    if (options.outages !== null) return await runRecovery(setup, systems, interrupted);
     return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
     await Promise.all(systems.map((subject) => subject.stop()));
@@ -88,16 +91,22 @@ function findEtcdProgram({ vsEtcd, scale: scaleParts }: BenchOptions): string | 
 }
 
 /** @param systems collects the started clusters, which the caller must stop */
-async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
-  const { options, etcd, dataDir } = setup;
+async function startSystems(
+  { options, etcd, dataDir }: BenchSetup,
+  systems: BenchSystem[],
+): Promise<void> {
   await makeFolder(dataDir);
   const withProxy = options.recovery !== null;
   const { tls, production } = options;
   systems.push(await startDstackCluster(join(dataDir, "ours"), { withProxy, tls, production }));
-  if (options.overload !== null) return await runOverload(systems[0], setup);
   if (etcd !== null)
     systems.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { withProxy, tls }));
-  if (options.recovery !== null) return await runRecovery(systems, options.recovery, setup);
+}
+
+async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
+  const { options } = setup;
+  await startSystems(setup, systems);
+  if (options.overload !== null) return await runOverload(systems[0], setup);
   const measured = options.token ? await Promise.all(systems.map(withToken)) : systems;
   const figures = await measureAll(measured, options);
   return saveResults(figures, setup, formatReport(figures, options));
@@ -183,18 +192,43 @@ async function runOverload(system: BenchSystem | undefined, setup: BenchSetup): 
   return saveResults({ overload: figures }, setup, formatOverload(figures));
 }
 
+/** Measures failures of the leader, outages, or both. */
 async function runRecovery(
-  systems: readonly BenchSystem[],
+  setup: BenchSetup,
+  systems: BenchSystem[],
+  signal: AbortSignal,
+): Promise<Result> {
+  const { options, etcd, dataDir } = setup;
+  const recovery =
+    options.recovery === null
+      ? undefined
+      : await Promise.race([
+          measureLeaderFailures(systems, options.recovery, setup),
+          rejectOnAbort(signal),
+        ]);
+  // The outages start their own clusters.
+  await Promise.all(systems.splice(0).map((system) => system.stop()));
+  const sizes = options.outages ?? [];
+  const outages =
+    sizes.length === 0
+      ? undefined
+      : await runOutages({ sizes, etcd: etcd?.program ?? null, dataDir, signal });
+  const reports = [recovery && formatRecovery(recovery), outages && formatOutages(outages)];
+  return saveResults({ recovery, outages }, setup, reports.filter(Boolean).join("\n\n"));
+}
+
+async function measureLeaderFailures(
+  systems: BenchSystem[],
   times: number,
   setup: BenchSetup,
-): Promise<Result> {
+): Promise<RecoveryFigures> {
+  await startSystems(setup, systems);
   await delay(settleMs);
   await warmUp(systems, setup.options.warmUp);
   const measured = await measureRecoveries(systems, times, printError);
   const conditions = setup.options.chains;
   const chains = await measureChainRecoveries(systems, { conditions, times }, printError);
-  const figures = { times, measured, chains };
-  return saveResults({ recovery: figures }, setup, formatRecovery(figures));
+  return { times, measured, chains };
 }
 
 async function runRoundTrips(

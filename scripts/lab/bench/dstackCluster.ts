@@ -135,7 +135,7 @@ function withProxyEndpoints({ ports }: PeerNetwork, adaptNode: AdaptNode): Adapt
     });
 }
 
-async function findLeader({ nodes }: Cluster): Promise<number> {
+export async function findLeader({ nodes }: Cluster): Promise<number> {
   const runningNode = nodes.find((node) => node.pid() !== null);
   const { text } = await get(`${runningNode?.url}/status`, requestTimeoutMs);
   const { leader } = statusSchema.parse(JSON.parse(text));

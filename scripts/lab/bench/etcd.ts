@@ -1,4 +1,4 @@
-/** etcd as a system under test: three members of Debian's `etcd-server`, with default settings. */
+/** etcd as a system under test: members of Debian's `etcd-server`, with default settings. */
 import { execFileSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -13,9 +13,6 @@ import { call, createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
 import type { GrowableBenchSystem, Member } from "./subject.ts";
 
-const memberCount = 3;
-const positions = Array.from({ length: memberCount }, (_, position) => position);
-const names = positions.map(memberName);
 const peerPortOffset = 100;
 const readyTimeoutMs = 30_000;
 const stopGraceMs = 4_000;
@@ -68,6 +65,8 @@ export type EtcdOptions = {
   /** Puts a proxy between the members. */
   readonly withProxy: boolean;
   readonly tls?: boolean;
+  /** Three by default. */
+  readonly memberCount?: number;
   /** Extra command-line flags for each member, without their leading dashes. */
   readonly flags?: Readonly<Record<string, string>>;
 };
@@ -75,8 +74,10 @@ export type EtcdOptions = {
 export async function startEtcd(
   program: string,
   dataDir: string,
-  { withProxy, tls = false, flags = {} }: EtcdOptions,
+  { withProxy, tls = false, memberCount = 3, flags = {} }: EtcdOptions,
 ): Promise<GrowableBenchSystem> {
+  const positions = Array.from({ length: memberCount }, (_, position) => position);
+  const names = positions.map(memberName);
   const basePort = await findBasePort(memberCount);
   const supervisor = createSupervisor({
     onProcessesChanged: () => undefined,
@@ -97,6 +98,7 @@ export async function startEtcd(
       dataDir,
       basePort,
       position,
+      isFounder: position < memberCount,
       client: getClientUrl(position),
       peerUrls,
       flags,
@@ -173,7 +175,8 @@ function createProcessControls({ supervisor, services, urls, network }: EtcdProc
     network,
     async signal(position: number, signal: NodeJS.Signals) {
       supervisor.signal(getMemberName(position), signal);
-      if (signal === "SIGKILL") await supervisor.waitForExit(getMemberName(position));
+      if (signal === "SIGKILL" || signal === "SIGTERM")
+        await supervisor.waitForExit(getMemberName(position));
     },
     async restart(position: number) {
       const service = services[position];
@@ -199,6 +202,7 @@ function etcdService(member: {
   readonly dataDir: string;
   readonly basePort: number;
   readonly position: number;
+  readonly isFounder: boolean;
   /** This member's URL for clients. */
   readonly client: string;
   /** The URLs that members advertise to each other. */
@@ -215,7 +219,7 @@ function etcdService(member: {
     "listen-peer-urls": `http://${host}:${basePort + peerPortOffset + position}`,
     "initial-advertise-peer-urls": peerUrls[position],
     "initial-cluster": peerUrls.map((url, index) => `${memberName(index)}=${url}`).join(","),
-    "initial-cluster-state": position < memberCount ? "new" : "existing",
+    "initial-cluster-state": member.isFounder ? "new" : "existing",
     "auto-tls": client.startsWith("https:"),
     "log-level": "error",
     logger: "zap",

@@ -60,6 +60,6 @@ export async function call(
 
 const key = Buffer.from("recovery").toString("base64");
 
-function toHttpRequest(url: string, path: string, request: object): HttpRequest {
+export function toHttpRequest(url: string, path: string, request: object): HttpRequest {
   return { url: `${url}/v3/${path}`, method: "POST", body: JSON.stringify(request) };
 }

@@ -1,4 +1,4 @@
-/** The system under test of a benchmark: a replicated service of three members on this machine. */
+/** The system under test of a benchmark: a replicated service on this machine. */
 import type { BenchChain } from "./recovery/chain.ts";
 import type { PeerNetwork } from "./recovery/network.ts";
 
@@ -35,9 +35,9 @@ export type BenchSystem = {
   /** The position of the newest write that a local read shows, taken from its response. */
   visiblePosition(response: unknown): number;
   /**
-   * Sends a signal to the member. For SIGKILL it resolves once the process has exited, for other signals immediately.
+   * Sends a signal to the member. For SIGKILL and SIGTERM it resolves once the process has exited, for other signals immediately.
    */
-  signal(position: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): Promise<void>;
+  signal(position: number, signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): Promise<void>;
   /** Starts a killed member again. */
   restart(position: number): Promise<void>;
   /**

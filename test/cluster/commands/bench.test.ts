@@ -52,7 +52,16 @@ test("--overload runs only the overload test", async () => {
 });
 
 test.runIf(canFindSocketOwners)("--recovery runs only the recovery test", async () => {
-  const { code, output } = await bench("--recovery", "1", "--warm-up", "1", "--chains", "none");
+  const { code, output } = await bench(
+    "--recovery",
+    "1",
+    "--warm-up",
+    "1",
+    "--chains",
+    "none",
+    "--outages",
+    "none",
+  );
 
   expect(code, output).toBe(0);
   const file = /written to (.*\.json)/.exec(output)?.[1] ?? "";
