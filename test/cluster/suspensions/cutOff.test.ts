@@ -1,0 +1,54 @@
+/** In the production shape, a member that was only cut off is suspended, and returns without a restart. */
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import type { NodeStatus } from "../../../node/src/runtime/nodeApi.ts";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { prepareCluster } from "../../../scripts/lab/bench/outages/systems.ts";
+import { startWriter } from "../../../scripts/lab/bench/outages/writer.ts";
+import {
+  type FaultInjectionHandle,
+  openFaultInjection,
+} from "../../../scripts/local/network/faultInjection.ts";
+import { leaderPosition, useCluster } from "../../support/cluster.ts";
+import { tryCli } from "../../support/commandLine.ts";
+import { call, patience } from "../privateData/clients.ts";
+
+let proxies: FaultInjectionHandle;
+afterAll(() => proxies?.close());
+const cluster = useCluster(async (dataDir) => {
+  proxies = await openFaultInjection(createLayout(dataDir), () => undefined);
+  return { ...proxies, production: true };
+});
+
+const fetchStatus = (position: number) =>
+  call<NodeStatus>(`${cluster.nodes[position]?.url}/status`);
+const readOutput = async (...args: readonly string[]) =>
+  (await tryCli([...args, "--data-dir", cluster.layout.dataDir])).stdout;
+
+test("a member that is cut off is reported as suspended, and counts again with the same boot", async () => {
+  const system = await prepareCluster(cluster);
+  const writer = startWriter(system.clientUrls);
+  onTestFinished(writer.stop);
+  const leader = await leaderPosition(cluster);
+  const cutOff = (leader + 1) % 3;
+  const name = `node${cutOff + 1}`;
+  const { wallet, endpoint, bootKey } = (await fetchStatus(cutOff)).node;
+
+  await cluster.faults.execute({ kind: "partition", numbers: [cutOff + 1], oneWay: false });
+  await system.waitUntilSuspended(cutOff);
+  expect((await fetchStatus(leader)).suspended).toEqual([
+    { name, wallet, endpoint, message: expect.stringContaining(`has suspended ${name}`) },
+  ]);
+  expect(await readOutput("doctor")).toContain(`${name}: suspended`);
+  expect(await readOutput("verify", "--root", "dev")).toContain("it is suspended");
+
+  await proxies.faultInjection.clearFaults();
+  await expect.poll(() => fetchStatus(leader)).not.toHaveProperty("suspended");
+  await cluster.waitUntilServing(patience.timeout);
+  expect(await readOutput("doctor")).not.toContain("suspended");
+
+  // Every quorum now needs the member that has returned.
+  await cluster.kill(leader, "SIGKILL");
+  expect(await writer.timeNextWrite(patience.timeout)).not.toBeNull();
+  expect(await writer.checkAcknowledged()).toBeGreaterThan(0);
+  expect((await fetchStatus(cutOff)).node.bootKey).toBe(bootKey);
+}, 600_000);
