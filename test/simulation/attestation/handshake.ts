@@ -26,6 +26,7 @@ import { every, type World } from "../world/world.ts";
 import {
   type Attester,
   adoptStoredAdmissions,
+  attesters,
   canTalk,
   createAttester,
   fetchStatements,
@@ -48,7 +49,7 @@ export function startAttestation(world: World, process: Process): void {
   const { attestation } = world.scenario;
   if (attestation === undefined) return;
   const attester = createAttester(world, process, attestation.deviceCount);
-  world.attesters.set(process, attester);
+  attesters.set(process, attester);
   every(world, reattestEveryMs / attestation.clockRate, () => {
     const inUse = bootsInUse(process.replica());
     for (const bootKey of attester.verified)
@@ -58,7 +59,7 @@ export function startAttestation(world: World, process: Process): void {
 }
 
 /** Always true in a run without attestation. */
-export function shakeHands({ attesters }: World, from: Process, to: Process): boolean {
+export function shakeHands(from: Process, to: Process): boolean {
   const [dialler, listener] = [attesters.get(from), attesters.get(to)];
   if (dialler === undefined || listener === undefined) return true;
   return verify(listener, dialler) && verify(dialler, listener);

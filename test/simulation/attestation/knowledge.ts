@@ -45,6 +45,9 @@ export type Attester = {
   readonly learnedAtMs: Map<string, number>;
 };
 
+/** A process has none in a run without attestation. */
+export const attesters = new WeakMap<Process, Attester>();
+
 /** The allow-lists never change here. process/attestation.ts refuses boots. */
 const admission: Admission = {
   appId: "app",
@@ -173,7 +176,7 @@ export function listResponding(
   asking: Attester,
   { members, pending }: ChainView,
 ): readonly Attester[] {
-  const { hosts, routes, attesters } = asking.world;
+  const { hosts, routes } = asking.world;
   return [...members, ...pending].flatMap(({ id }) => {
     const site = siteOf(id);
     if (site === asking.process.site) return [asking];

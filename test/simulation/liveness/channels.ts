@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { ChainView } from "../../../node/src/runtime/ports.ts";
 import { lacksRecord } from "../attestation/handshake.ts";
-import { type Attester, listResponding, readClock } from "../attestation/knowledge.ts";
+import { type Attester, attesters, listResponding, readClock } from "../attestation/knowledge.ts";
 import { acceptEachOther } from "../process/attestation.ts";
 import { isKnownTo } from "../world/channels.ts";
 import type { Host } from "../world/host.ts";
@@ -27,14 +27,14 @@ export function listMissingChannels(
   world: World,
   majority: readonly Host[],
 ): readonly MissingChannel[] {
-  const attesters = majority
+  const boots = majority
     .flatMap(({ processes }) => processes)
-    .flatMap((process) => world.attesters.get(process) ?? []);
-  return attesters.flatMap((verifier) => {
+    .flatMap((process) => attesters.get(process) ?? []);
+  return boots.flatMap((verifier) => {
     const { process, latest, verified, failures } = verifier;
     if (latest === null)
       return [{ description: `${process.name} has not started`, isOwed: mustStart(verifier) }];
-    return attesters
+    return boots
       .filter(
         (prover) => wantChannel(verifier, prover) && !verified.has(prover.process.boot.bootKey),
       )
@@ -42,7 +42,7 @@ export function listMissingChannels(
         const { name, boot } = prover.process;
         return {
           description: `${process.name} has not accepted ${name} (${failures.get(boot.bootKey)?.problem})`,
-          isOwed: mustAccept(verifier, prover, latest.view),
+          isOwed: mustAccept(verifier, prover) && mustAccept(prover, verifier),
         };
       });
   });
@@ -65,10 +65,12 @@ function mustStart(starting: Attester): boolean {
   );
 }
 
-function mustAccept(verifier: Attester, prover: Attester, view: ChainView): boolean {
+function mustAccept(verifier: Attester, prover: Attester): boolean {
   const { world, process, learnedAtMs, latest, stored } = verifier;
   const { chain } = world;
-  if (lacksRecord(verifier, prover)) return false;
+  if (verifier.verified.has(prover.process.boot.bootKey)) return true;
+  if (latest === null || lacksRecord(verifier, prover)) return false;
+  const { view } = latest;
   if (chain.isWorking()) return true;
   const endpoint = chain.endpoints[process.site];
   const isDown = endpoint?.away === true;
@@ -80,7 +82,7 @@ function mustAccept(verifier: Attester, prover: Attester, view: ChainView): bool
   const isConfirmed =
     isOnDisk && hasWitnesses(verifier, view, { machine: prover.machine, process });
   if (!responds && learnedMs === undefined && !isConfirmed) return false;
-  const ownViewMs = latest?.isStored ? undefined : latest?.readAtMs;
+  const ownViewMs = latest.isStored ? undefined : latest.readAtMs;
   const readTimes = [
     ...(isDown ? [] : [chain.showBlocks(process.site).head.timestampMs]),
     ...(responds ? [] : [learnedMs, ownViewMs]),

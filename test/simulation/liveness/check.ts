@@ -43,6 +43,8 @@ export function checkLiveness(world: World, sites: readonly number[] = []): Live
   const suspectAfterMs = 10 * scenario.heartbeatMs;
   const random = createRandom(scenario.seed).fork(52);
   const frozenMs = queue.nowMs();
+  // A host that alternates two processes can spoil every cold start (protocol.md, "What is accepted").
+  for (const host of world.hosts) host.hearers = null;
   const majority: Host[] = [];
   for (const host of world.hosts)
     if (sites.includes(host.site)) addToMajority(world, majority, host);

@@ -1,5 +1,6 @@
 /** Schedules in which a faulty endpoint must not cost a member its channels (protocol.md, section 14). */
 import assert from "node:assert/strict";
+import { attesters } from "../attestation/knowledge.ts";
 import { leave } from "../contract/roster.ts";
 import { checkLiveness } from "../liveness/check.ts";
 import type { Remedy } from "../liveness/remedies.ts";
@@ -60,7 +61,7 @@ const stuckOnDroppedBlocks: Schedule = (set) => {
 /** C's endpoint returns for the view and one admission. B then needs C as a witness of all three. */
 const restartAfterFlap: Schedule = (set) => {
   const stage = setAttestingStage(set);
-  const { chain, attesters } = stage.world;
+  const { chain } = stage.world;
   for (const endpoint of chain.endpoints) endpoint.away = true;
   restart(stage, c);
   // A new boot withdraws its vote, which would use up one of the responses.

@@ -4,6 +4,7 @@
  */
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { Roster } from "../../../node/src/consensus/state/roster.ts";
+import { attesters } from "../attestation/knowledge.ts";
 import { leave, revoke } from "../contract/roster.ts";
 import { isInPlay, rostersInPlay, taintedTooMany } from "../faults/taint.ts";
 import { letterAt, siteOf } from "../names.ts";
@@ -68,7 +69,7 @@ export function reviewHosts(world: World): void {
 
 /** True if its removal is not committed, and a running boot cannot verify it without the contract's record (11.8). */
 export function mustRegisterAgain(world: World, host: Host): boolean {
-  const { hosts, attesters, enrolled } = world;
+  const { hosts, enrolled } = world;
   const bootKey = host.processes.at(-1)?.boot.bootKey;
   if (bootKey === undefined || isListed(world, host) || isRevoked(world, host)) return false;
   const isRegistering = host.purpose === "serving" && !enrolled.has(bootKey);

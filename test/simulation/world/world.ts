@@ -3,7 +3,6 @@
 import type { BootKey, Hash, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { findMember, type Roster } from "../../../node/src/consensus/state/roster.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
-import type { Attester } from "../attestation/knowledge.ts";
 import { emptyLedger, type Ledger } from "../contract/ledger.ts";
 import { fastDigest, fastTree } from "../digest.ts";
 import { letterOf } from "../names.ts";
@@ -27,8 +26,6 @@ export type World = {
   /** One per site. */
   readonly hosts: readonly Host[];
   readonly processOf: Map<BootKey, Process>;
-  /** Empty in a run without attestation. */
-  readonly attesters: Map<Process, Attester>;
   /** All beginnings of logs that the chain has ever shown. */
   readonly begun: Set<Hash>;
   /** Boots that have finished enrolment: the contract listed them, or another boot of their member. */
@@ -81,7 +78,6 @@ export function createWorld(
     begun,
     hosts: Array.from({ length: siteCount }, (_, site) => createHost(site, writeMs, begun)),
     processOf,
-    attesters: new Map(),
     enrolled: new Set(),
     misled: new Set(),
     refused: new Map(),
