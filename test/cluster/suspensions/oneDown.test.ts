@@ -15,7 +15,7 @@ test("two of three members keep every write through a crash, a reboot and a powe
   await measureOutages(
     await prepareCluster(cluster),
     outages.filter(({ isOneDown }) => isOneDown),
-    { patienceMs: 2 * patienceMs, onResult: (result) => results.push(result) },
+    { patienceMs, onResult: (result) => results.push(result) },
   );
   expect(results).toMatchObject([
     { suspensionMs: expect.any(Number), remedyMs: null },

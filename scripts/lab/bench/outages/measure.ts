@@ -20,7 +20,7 @@ export type OutageResult = {
 };
 
 type Options = {
-  /** A system that acknowledges no write for this long counts as waiting. */
+  /** After an outage with a reason to wait, a system that acknowledges no write for this long counts as waiting. */
   readonly patienceMs: number;
   readonly onResult: (result: OutageResult) => void;
 };
@@ -47,7 +47,9 @@ export async function measureOutages(
       const suspensionMs = needsSuspension ? await suspendFollower(system) : null;
       await delay(settleMs);
       await outage.inject(system, await assignRoles(system));
-      const unavailableMs = await writer.timeNextWrite(patienceMs);
+      // On a slow machine, a recovery that is under way must not be taken for waiting.
+      const waitMs = outage.reasonToWait === undefined ? timeoutMs : patienceMs;
+      const unavailableMs = await writer.timeNextWrite(waitMs);
       const staysDown = unavailableMs !== null && outage.isOneDown && outages[index + 1]?.isOneDown;
       if (!staysDown) await restoreAll(system);
       const remedyMs = unavailableMs === null ? await requireWrite(system, writer) : null;

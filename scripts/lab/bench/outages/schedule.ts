@@ -14,7 +14,7 @@ export type Outage = {
   readonly name: string;
   /** The outage begins once a follower has been down for long enough to be suspended. */
   readonly isOneDown?: true;
-  /** For the manual: why the cluster may have to wait. */
+  /** Why the cluster may have to wait. */
   readonly reasonToWait?: string;
   inject(system: OutageSystem, roles: Roles): Promise<void>;
 };
