@@ -3,6 +3,8 @@
  * docs/benchmarks, and from the gas that the contracts' tests measured.
  */
 import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
+import { type OutageFigures, tabulateOutages } from "../lab/bench/outages/report.ts";
+import { outages } from "../lab/bench/outages/schedule.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
 import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
 import { type Pages, readText } from "./manual/files.ts";
@@ -46,6 +48,7 @@ export function generatePerformancePages(): Pages {
       ratios: ratiosTable(),
       "round-trips": roundTripsTable(),
       recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
+      outages: outagesTable(),
       scale: scaleTable(),
     }),
     fillPage("docs/reference/gas.md", {
@@ -145,6 +148,16 @@ export function recoveryTable({ measured, chains = [] }: RecoveryReport): Table 
     "recovered, ms: median",
   ];
   return [head, ...rows];
+}
+
+function outagesTable(): Table {
+  const { measured } = readReport<{ outages: OutageFigures }>("outages").outages;
+  const reasons = new Map(outages.map(({ name, reasonToWait }) => [name, reasonToWait]));
+  const [head = [], ...rows] = tabulateOutages(measured);
+  return [
+    [...head, "why it waits"],
+    ...rows.map((row) => [...row, reasons.get(row[0] ?? "") ?? ""]),
+  ];
 }
 
 function scaleTable(): Table {
