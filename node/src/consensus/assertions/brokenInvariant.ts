@@ -1,6 +1,6 @@
 /** The invariants that every step is checked for, and the error that reports a broken one. */
 
-export const invariants = {
+const invariants = {
   commitIndex: "the commit index never falls, and stays within the log",
   committedKept: "a committed entry is never replaced",
   cutOnConflict: "the log is cut only where it conflicts with the leader's",
