@@ -1,5 +1,4 @@
 /** Starting points in which a member is absent: it is suspended, or the owner permits a cold start without it. */
-import type { Schedule } from "./schedules.ts";
 
 const serving = ["call A1 B1", "call A1 C1", "call A1 B1"];
 const appended = [...serving, "suspend C at A1"];
@@ -19,7 +18,7 @@ const twoOfFiveProved = [
 /** A boot starts, at a bad host on any disk, and the leader may ask for a cold start without some members. */
 const rollback = { absences: 1, restarts: 1, copies: 1 };
 
-export const absenceSchedules: Readonly<Record<string, Schedule>> = {
+export const absenceSchedules = {
   "the owner may permit a cold start": {
     bad: "B",
     moves: [...serving, "write A1", "call A1 B1", "restart C", "elect B", "call B1 A1"],
