@@ -13,7 +13,6 @@ import { acceptEachOther } from "../process/attestation.ts";
 import { isKnownTo } from "../world/channels.ts";
 import type { Host } from "../world/host.ts";
 import { fitsStoredView } from "../world/machines.ts";
-import type { World } from "../world/world.ts";
 
 export type MissingChannel = {
   readonly description: string;
@@ -23,10 +22,7 @@ export type MissingChannel = {
 
 const hourMs = 3_600_000;
 
-export function listMissingChannels(
-  world: World,
-  majority: readonly Host[],
-): readonly MissingChannel[] {
+export function listMissingChannels(majority: readonly Host[]): readonly MissingChannel[] {
   const boots = majority
     .flatMap(({ processes }) => processes)
     .flatMap((process) => attesters.get(process) ?? []);

@@ -59,7 +59,7 @@ export function checkLiveness(world: World, sites: readonly number[] = []): Live
       if (majority.length > length) sinceMs = queue.nowMs();
       const servedMs = waitForSteadyWrites(world, writes.lastMs);
       // Writes can hide a missing channel until the next fault, and a remedy would hide it for good.
-      const owed = listMissingChannels(world, majority).find(({ isOwed }) => isOwed);
+      const owed = listMissingChannels(majority).find(({ isOwed }) => isOwed);
       if (servedMs !== null && owed === undefined) {
         return { silence: Math.max(servedMs - sinceMs, 0) / suspectAfterMs, remedies };
       }

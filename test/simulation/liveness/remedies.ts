@@ -26,10 +26,7 @@ export type Remedy = "repair the chain" | "fund the wallets" | "permit" | "bring
 export function applyRemedy(world: World, majority: Host[], frozenMs: number): Remedy | null {
   const replicas = majority.flatMap(({ processes }) => processes.map(({ replica }) => replica()));
   // Without the chain, a start or a new channel may lack its witnesses (14.3, 14.4).
-  if (
-    !world.chain.isWorking() &&
-    listMissingChannels(world, majority).some(({ isOwed }) => !isOwed)
-  ) {
+  if (!world.chain.isWorking() && listMissingChannels(majority).some(({ isOwed }) => !isOwed)) {
     world.trace.note(() => "remedy: repair the chain, because witnesses are missing");
     world.chain.repair();
     return "repair the chain";

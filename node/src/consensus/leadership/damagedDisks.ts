@@ -34,7 +34,12 @@ function findBlockingDisksIn(replica: Replica, roster: Roster): readonly Damaged
   const abandonedCount = listOmissible(replica, roster, responding).filter(
     (id) => !suspended.includes(id),
   ).length;
-  return responding.length >= quorum && damaged.length + abandonedCount >= quorum ? damaged : [];
+  // A suspended member takes part only if another one is missing, or if it leads.
+  const needed = damaged.filter(
+    ({ member }) =>
+      abandonedCount > 0 || member === replica.view?.leader || !suspended.includes(member),
+  );
+  return responding.length >= quorum && needed.length + abandonedCount >= quorum ? needed : [];
 }
 
 /**

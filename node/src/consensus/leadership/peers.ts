@@ -241,7 +241,7 @@ export function recentlyHeard(
     const isConnected = peer.connected && peer.isResponsive;
     return [toCandidate(replica, { slot, boot, isReachable, isConnected }, report)];
   });
-  return treatSupersededAsEmpty(candidates);
+  return correctByGreatestLog(candidates);
 }
 
 /** The members of `roster` that could take part in a cold start: messages get through in both directions. */
@@ -260,13 +260,18 @@ export function listNormal(replica: Replica, roster: Roster): readonly Candidate
 
 /**
  * A log that is greater than the log chosen by `greatestLog` is superseded (protocol.md, 10.12), and counts as empty.
+ * A member that the chosen log suspends counts as recovering, although it may not know that yet.
  */
-function treatSupersededAsEmpty(candidates: readonly Candidate[]): readonly Candidate[] {
+function correctByGreatestLog(candidates: readonly Candidate[]): readonly Candidate[] {
   if (candidates.length === 0) return candidates;
-  const { last } = greatestLog(candidates);
-  return candidates.map((candidate) =>
-    isGreater(candidate.last, last) ? { ...candidate, last: origin, commitIndex: 0 } : candidate,
-  );
+  const { last, suspended } = greatestLog(candidates);
+  return candidates.map((reported) => {
+    const isSuspended = suspended.includes(reported.boot.member);
+    const candidate: Candidate = isSuspended ? { ...reported, status: "recovering" } : reported;
+    return isGreater(candidate.last, last)
+      ? { ...candidate, last: origin, commitIndex: 0 }
+      : candidate;
+  });
 }
 
 function toCandidate(

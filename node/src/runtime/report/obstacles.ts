@@ -1,7 +1,10 @@
 /** What a node without a leader waits for, and what an operator can do about it. */
+
 import { listObstacles, type Obstacle } from "../../consensus/leadership/obstacles.ts";
+import { listResponding } from "../../consensus/leadership/peers.ts";
 import { isSilentFor } from "../../consensus/leadership/removals.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
+import { greatestLog } from "../../consensus/state/greatestLog.ts";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import { quorumSize } from "../../consensus/state/quorum.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
@@ -85,6 +88,15 @@ function describeOtherReads(
   );
 }
 
+/** A cold start may be needed although nobody has restarted. */
+function describeReturned({ replica, read, names }: Situation): string | null {
+  const responding = listResponding(replica, read.view.roster);
+  const suspended = responding.length === 0 ? [] : greatestLog(responding).suspended;
+  const returned = responding.find(({ boot }) => suspended.includes(boot.member));
+  if (returned === undefined) return null;
+  return `${names.forWallet(returned.boot.member)} was suspended, and too few members are left to let it rejoin`;
+}
+
 function describeRestarts(
   situation: Situation,
   { missing, canRejoin }: Extract<Obstacle, { kind: "restarts" }>,
@@ -97,7 +109,7 @@ function describeRestarts(
     canRejoin || hasFormer
       ? "too many of the others have restarted"
       : "a majority has restarted, so the cold start needs every disk that may hold the last writes";
-  const reason = `${describeMembers(situation, missing)}: ${cause}`;
+  const reason = `${describeMembers(situation, missing)}: ${describeReturned(situation) ?? cause}`;
   if (isMajority || !missing.some((id) => seemsLost(situation, id))) return reason;
   const canPermit = hasFormer ? chain?.canExcuseFormerMembers?.() : chain?.hasPermits?.();
   if (canPermit !== true) {

@@ -1,7 +1,7 @@
 /** Connects a member to the store's files on its own disk, and to the store's files on the other members. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { FilesFetched } from "../../consensus/input.ts";
-import type { Boot } from "../../consensus/state/ids.ts";
+import { type Boot, isPlaceholder } from "../../consensus/state/ids.ts";
 import { sliceEntries } from "../../consensus/state/log.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import { asLeader, type Replica } from "../../consensus/state/replica.ts";
@@ -100,12 +100,15 @@ function listReachable({ peers }: Replica): Boot[] {
     .map(({ boot }) => boot);
 }
 
-function listOtherMembers({ view, membership, setup }: Replica): Boot[] {
+/** A member whose disk is full falls silent, and is suspended. It then has no valid boot, but still reports its room. */
+export function listOtherMembers(replica: Replica): Boot[] {
+  const { view, membership, setup } = replica;
   if (view === null) return [];
   return view.roster.members
     .filter(({ id }) => id !== setup.self.member)
-    .map(({ id, bootKey }) => ({
-      member: id,
-      bootKey: validBoot(membership, view.roster, id) ?? bootKey,
-    }));
+    .map(({ id, bootKey }) => {
+      const valid = { member: id, bootKey: validBoot(membership, view.roster, id) ?? bootKey };
+      if (!isPlaceholder(valid.bootKey)) return valid;
+      return listReachable(replica).find(({ member }) => member === id) ?? valid;
+    });
 }

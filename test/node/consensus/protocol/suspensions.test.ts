@@ -6,6 +6,7 @@ import type { ContractView } from "../../../../node/src/consensus/state/contract
 import { type Boot, noBoot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { hasSuspension, listSuspended } from "../../../../node/src/consensus/state/membership.ts";
 import { asLeader, type Setup } from "../../../../node/src/consensus/state/replica.ts";
+import { listOtherMembers } from "../../../../node/src/runtime/state/memberFiles.ts";
 import { a, a2, b, b2, c, c2, d, e } from "../boots.ts";
 import {
   findEffects,
@@ -185,6 +186,15 @@ test.each([
   },
 );
 
+test("15.3 the damaged disk of a suspended member that responds does not block a cold start", () => {
+  const { cluster } = suspendC();
+  const damage = { id: "0123456789abcdef", isAccepted: false };
+  cluster.start(a2, cluster.crash(a));
+  cluster.start(b2, { ...cluster.crash(b), damage });
+  cluster.start(c2, { ...cluster.crash(c), damage });
+  expect(runUntilNormal(cluster, view, [a2, b2, c2]).isResumed).toBe(true);
+});
+
 test("15.3 a cold start waits for a second silent member, and reports only that one", () => {
   const five = [a, b, c, d, e];
   const cluster = createEnabledCluster(five);
@@ -275,6 +285,25 @@ test("15.4 the boot rejoins only once it holds its suspension, and counts only o
   expect(cluster.replica(a).commitIndex).toBe(commitIndex);
   expect(asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.status).toBe("recovering");
   expect(confirmedReadIndex(cluster.replica(a), c, term(1))).toBeNull();
+});
+
+test("15.4 two members pay for no elections while one of them is suspended without knowing it", () => {
+  const { cluster } = suspendC();
+  cluster.crash(a);
+  const underB = makeView(view.roster, 2, b);
+  cluster.show(underB);
+  cluster.pass(100);
+  cluster.mend(c);
+  expect(runWithContract(cluster, underB, 30_000, () => [b, c]).mandate).toBe(2);
+});
+
+test("a member that is suspended for a stalled disk is still asked for its free space", () => {
+  const cluster = createEnabledCluster();
+  cluster.holdDisk(c);
+  cluster.take(a, propose(42));
+  cluster.pass(afterMs * 2);
+  expect(suspendedAt(cluster, a)).toEqual([c.member]);
+  expect(listOtherMembers(cluster.replica(a))).toEqual([b, c]);
 });
 
 test("12.1 a mark follows a cold start at once, so that clients can verify the restarted members", () => {

@@ -1,6 +1,12 @@
 import { expect, test } from "vitest";
 import type { Election, Status } from "../../../../node/src/consensus/message.ts";
-import { type MemberId, mandate, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
+import {
+  type MemberId,
+  mandate,
+  noHash,
+  suspendedBoot,
+  term,
+} from "../../../../node/src/consensus/state/ids.ts";
 import type { Leadership, Peer, Replica } from "../../../../node/src/consensus/state/replica.ts";
 import type { Member as Seat } from "../../../../node/src/consensus/state/roster.ts";
 import { createRoster } from "../../../../node/src/consensus/state/roster.ts";
@@ -311,6 +317,14 @@ function outage(status: Status, responding: readonly (readonly [slot: number, st
   });
   return { ...alone, status, awakeMs: nowMs, peers: new Map(peers) };
 }
+
+test("a node that waits beside a suspended member does not claim that anyone has restarted", () => {
+  const waiting = outage("normal", [[1, "normal"]]);
+  const valid = new Map(waiting.membership.valid).set(otherMember.id, suspendedBoot);
+  const replica = { ...waiting, membership: { ...waiting.membership, valid } };
+  const { waitingFor } = getNodeStatus(createNodeState(replica, [viewWith(all)]), nowMs);
+  expect(waitingFor).toContain("was suspended, and too few members are left to let it rejoin");
+});
 
 test("a node whose cold start is blocked by damaged disks reports those disks and the remedy, and logs that once", () => {
   const restarted = outage("recovering", [
