@@ -92,7 +92,7 @@ export async function startMeteredMember(rpcUrls: readonly string[]) {
     tlsKey: "00".repeat(32),
     cluster: chain,
     progress: () => chain.progress(Date.now()),
-    fetchFallbackBlock: async () => firstBlock,
+    fetchStatedBlocks: async () => [firstBlock],
     log,
   });
   const readForAttestation = (ageMsMax: number) =>

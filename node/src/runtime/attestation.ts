@@ -157,6 +157,8 @@ export type ReadAdmission = (
   machine: Machine,
   /** The result of a read that is at most this old is enough. */
   ageMsMax?: number,
+  /** Called if the result comes from an earlier read, with the `performance.now()` at which that read began. */
+  onReuse?: (startedMs: number) => void,
 ) => Promise<Admission>;
 
 /** The result of verifying one boot. */

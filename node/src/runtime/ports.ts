@@ -327,6 +327,7 @@ export type ChannelProblem = {
    * - `noProof`: this node could not make its own proof.
    */
   readonly cause: "unreachable" | "refused" | "refusedByPeer" | "noProof";
+  /** Anyone may read this, so it has only fixed sentences and fault codes. */
   readonly reason: string;
 };
 

@@ -23,7 +23,7 @@ export function startAttestation(
   enclave: Enclave,
   chain: ClusterChain,
   member: Member,
-  { timeMsMin, admissions, fetchStatements }: Knowledge,
+  { timeMsMin, viewLagMs, admissions, fetchStatements }: Knowledge,
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
   let ownProblem: string | null = null;
@@ -42,6 +42,7 @@ export function startAttestation(
     progress: chain.progress,
     dateMs: () => Math.max(member.clock.nowMs(), timeMsMin()),
     latestView: member.chainView,
+    viewLagMs,
     admissions,
     fetchStatements,
     onOwnProof: (problem) => {

@@ -189,14 +189,13 @@ export function watchContract(
       if (member.chainView()?.isStored)
         log.info({ part: "chain" }, "the chain was read, and replaces the stored view");
       member.onView(view);
+      knowledge.recordLag(chain.progress(member.clock.nowMs()));
       const behind = describeEndpointBehind(member.runner.replica());
       if (behind !== null && !wasBehind) log.warn({ event: "endpoint-behind" }, behind);
       wasBehind = behind !== null;
       reportProblem(behind);
       // The view's read has included all machines that this process has asked about, so only the others cost a call.
-      void admissions
-        .refresh((machine) => chain.readAdmission(machine, stateAgeMsMax))
-        .then(reattest.onView);
+      void admissions.refresh(chain.readAdmission, stateAgeMsMax).then(reattest.onView);
       onRead();
     },
     onError: ({ fault, message }) => {

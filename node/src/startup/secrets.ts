@@ -142,10 +142,10 @@ function trackAdmissions(chain: ClusterChain, first: Admission | null) {
   let [startedCount, newestApplied] = [0, 0];
   let reading: Promise<Admission> | null = null;
 
-  const readAdmission: ReadAdmission = async (request, ageMsMax) => {
+  const readAdmission: ReadAdmission = async (...args) => {
     startedCount += 1;
     const nth = startedCount;
-    const admission = await chain.readAdmission(request, ageMsMax);
+    const admission = await chain.readAdmission(...args);
     if (nth > newestApplied) {
       latest = admission;
       newestApplied = nth;

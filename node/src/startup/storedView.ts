@@ -7,6 +7,7 @@ import {
   admissionsMax,
   createAdmissionCache,
 } from "../runtime/contract/admissionCache.ts";
+import type { ChainProgress } from "../runtime/contract/chainProgress.ts";
 import type { Signer } from "../runtime/contract/signedJson.ts";
 import { findStoredViewMismatch, type StoredView } from "../runtime/contract/storedView.ts";
 import {
@@ -43,6 +44,10 @@ export type Knowledge = {
   readonly admissions: AdmissionCache;
   /** While the node runs on a stored view, the time is at least this. Otherwise it is 0. */
   timeMsMin(): number;
+  /** Call this after each read of the view. */
+  recordLag(progress: ChainProgress | null): void;
+  /** How old the endpoints' newest block was at the last read of the view. */
+  viewLagMs(): number;
   /** Starts from the stored view after all, if the node still has no view and the members confirm it. */
   fallBackToDisk(): Promise<void>;
   readonly respond: RespondWithView;
@@ -98,17 +103,19 @@ export function trackKnowledge(
   const { log, signal } = context;
   const file = openFile(context, enclave);
   const options = { cluster: { chainId, contract }, signer: createSigner(enclave) };
-  const admissions = createAdmissionCache(save);
+  let lagMs = 0;
+  const admissions = createAdmissionCache(save, undefined, () => lagMs);
   const onDisk = "problem" in stored ? [] : stored.admissions;
   /** These stay on the disk until they are read again. They count only once the members confirm them. */
   const listUnread = () => onDisk.filter(({ machine }) => admissions.get(machine) === null);
-  let timeMsMin = 0;
+  let startedFrom: ConfirmedView | null = null;
+  const findInherited = () => (chainView()?.isStored ? startedFrom : null);
   if (confirmed !== null) startFrom(confirmed);
 
   function startFrom(start: ConfirmedView): void {
     const { view, readAtMs, ageMs } = start;
-    timeMsMin = start.timeMsMin;
-    admissions.adopt(start.admissions, readAtMs);
+    startedFrom = start;
+    admissions.adopt(start.admissions, readAtMs + ageMs - start.admissionsAgeMs);
     onView(view, { readAtMs });
     log.warn(
       { part: "chain", block: Number(view.block.number), ageMs },
@@ -129,13 +136,18 @@ export function trackKnowledge(
     const latest = chainView();
     if (latest === null) return null;
     const ageMs = Math.ceil(performance.now() - latest.readAtMs);
-    const own = createViewStatement({ view: latest.view, admissions: admissions.list() }, ageMs);
+    const known = { view: latest.view, admissions: admissions.list() };
+    const own = createViewStatement(known, ageMs, findInherited()?.block);
     return { ...own, admissionsAgeMs: Math.ceil(admissions.ageMs()) };
   }
 
   return {
     admissions,
-    timeMsMin: () => (chainView()?.isStored ? timeMsMin : 0),
+    timeMsMin: () => findInherited()?.timeMsMin ?? 0,
+    recordLag(progress) {
+      lagMs = progress?.lagMs ?? lagMs;
+    },
+    viewLagMs: () => lagMs,
     async fallBackToDisk() {
       const outcome = await confirmViewOnDisk(context, enclave, stored);
       if (!("problem" in outcome) && chainView() === null && !signal.aborted) startFrom(outcome);
@@ -149,7 +161,8 @@ export function trackKnowledge(
       const statements = new Map(await askMembers(context, options, view));
       const unread = { view, admissions: listUnread() };
       const outcome = confirmStoredView(enclave.wallet.address, unread, statements);
-      if (!("problem" in outcome)) admissions.adopt(outcome.admissions, askedMs - outcome.ageMs);
+      if (!("problem" in outcome))
+        admissions.adopt(outcome.admissions, askedMs - outcome.admissionsAgeMs);
       const own = createOwnStatement();
       return own === null ? statements : statements.set(enclave.wallet.address, own);
     },

@@ -20,6 +20,7 @@ import type { AdmissionCache } from "../runtime/contract/admissionCache.ts";
 import {
   type ChainProgress,
   chooseProofCheck,
+  measureAgeMs,
   type ProofCheck,
 } from "../runtime/contract/chainProgress.ts";
 import type { Block, Log } from "../runtime/ports.ts";
@@ -52,6 +53,8 @@ export type FreshnessOptions = Blocks & {
   readonly admissions: Pick<AdmissionCache, "get" | "readThrough">;
   /** The time since the view of the contract was read; infinite while there is none. */
   readonly viewAgeMs: () => number;
+  /** How old the endpoints' newest block was at that read. It counts only once they fail, because a chain may be idle. */
+  readonly viewLagMs: () => number;
   readonly log: Log;
   /** Maximum age of a proof, counted from when it could have named a later block. */
   readonly ageMsMax: number;
@@ -65,7 +68,7 @@ export type FreshnessOptions = Blocks & {
 
 export function createFreshness(options: FreshnessOptions): Freshness {
   const { head, blockAt, readAdmission, admissions, viewAgeMs, log, ageMsMax, graceMs } = options;
-  const { clockMs = () => performance.now(), dateMs = Date.now } = options;
+  const { viewLagMs, clockMs = () => performance.now(), dateMs = Date.now } = options;
   const heights = createKnownHeights(ageMsMax, clockMs);
   let newest: Block | null = null;
 
@@ -88,7 +91,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
         { boot: proof.bootKey },
         "the chain is unreachable: a proof's block was not checked",
       );
-      return "unreachable";
+      return viewAgeMs() + viewLagMs() > graceMs ? "by-witnesses" : "unreachable";
     }
     recordHead(headBlock);
     const check = chooseCheck(proof, false);
@@ -99,11 +102,11 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     // The block may have arrived between the two reads.
     const block =
       earlyBlock?.hash === proof.blockHash ? earlyBlock : await blockAt(proofBlockNumber);
-    if (block?.hash !== proof.blockHash) {
-      const otherCheck = chooseCheck(proof, block !== null);
-      if (otherCheck === "by-chain") throw blockUnknown(proof);
-      return otherCheck;
-    }
+    if (block === null) throw blockUnknown(proof);
+    const isOnOtherBranch = block.hash !== proof.blockHash;
+    const branchCheck = isOnOtherBranch ? chooseCheck(proof, true) : check;
+    if (isOnOtherBranch && branchCheck === "by-chain") throw blockUnknown(proof);
+    // The age goes by the block's number, so it holds for another branch too.
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
     const isRecentBlock = headBlock.timestampMs - block.timestampMs <= ageMsMax;
     const byChainMs = isRecentBlock ? 0 : await ageByChain(proofBlockNumber, headBlock, blockAt);
@@ -111,7 +114,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
       byChainMs,
       Math.round(heights.knownForMs(getOutdatingHeight(proofBlockNumber))),
     );
-    if (ageMs <= ageMsMax) return check;
+    if (ageMs <= ageMsMax) return branchCheck;
     throw new QuoteError(
       { code: "quote.stale", ageMs, ageMsMax },
       `the quote's block has been out of date for ${ageMs} ms, at most ${ageMsMax} ms are accepted`,
@@ -132,11 +135,12 @@ export function createFreshness(options: FreshnessOptions): Freshness {
 
   async function admission(machine: Machine, readAgeMsMax?: number): Promise<Admission> {
     try {
-      return await admissions.readThrough(machine, () => readAdmission(machine, readAgeMsMax));
+      return await admissions.readThrough(machine, readAdmission, readAgeMsMax);
     } catch (error) {
       const known = admissions.get(machine);
       if (!(error instanceof ClusterError) || known === null) throw error;
-      if (Math.max(viewAgeMs(), clockMs() - known.readAtMs) > graceMs) throw error;
+      if (Math.max(viewAgeMs() + viewLagMs(), measureAgeMs(known, clockMs())) > graceMs)
+        throw error;
       return known.admission;
     }
   }

@@ -5,8 +5,8 @@ import type { AdmissionCache } from "../runtime/contract/admissionCache.ts";
 import { needsWitnesses } from "../runtime/contract/chainProgress.ts";
 import type { LatestView } from "../runtime/contract/contractStatus.ts";
 import {
-  findNewestBlock,
   findUnconfirmedBoot,
+  listStatedBlocks,
   type ViewStatements,
 } from "../runtime/contract/witnesses.ts";
 import type { Block, ChainView } from "../runtime/ports.ts";
@@ -25,8 +25,8 @@ export type Witnesses = {
   areNeeded(machine?: Machine): boolean;
   /** @throws QuoteError quote.unverifiable */
   confirmAdmission(member: MemberId, machine: Machine): Promise<Admission>;
-  /** The newest block that this node or another member has read; null while this node has no view. */
-  fetchNewestBlock(): Promise<Block | null>;
+  /** The blocks that this node and the members have read, newest first; empty while this node has no view. */
+  fetchStatedBlocks(): Promise<readonly Block[]>;
 };
 
 export function createWitnesses(options: WitnessOptions): Witnesses {
@@ -51,9 +51,9 @@ export function createWitnesses(options: WitnessOptions): Witnesses {
       if (refusal !== null) throw unconfirmed(refusal.problem);
       return admission;
     },
-    async fetchNewestBlock() {
+    async fetchStatedBlocks() {
       const view = latestView()?.view;
-      return view === undefined ? null : findNewestBlock(view, await fetchStatements(view));
+      return view === undefined ? [] : listStatedBlocks(view, await fetchStatements(view));
     },
   };
 }

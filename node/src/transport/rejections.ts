@@ -112,7 +112,7 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
  * Names the failed check of a proof. It is part of the rate-limiting key, so that one attack does not hide another
  * attack that comes through the same gateway.
  */
-function describeFailedCheck(fault: unknown): string {
+export function describeFailedCheck(fault: unknown): string {
   const { code = "", check = "" } = (fault ?? {}) as { code?: unknown; check?: unknown };
   return `${code} ${check}`;
 }

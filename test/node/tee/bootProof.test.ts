@@ -168,6 +168,37 @@ test("14.4 only a node whose endpoints are behind accepts a block of another bra
   await expect(verifyWithLag(30_001)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 });
 
+test("14.4 a node whose endpoints are behind refuses an old block of another branch", async () => {
+  const proof = await prover()();
+  chain.reorganise(5);
+  chain.extend(400);
+  const progress = () => ({ height: 409n, lagMs: 31_000 });
+  const { verify } = createTestVerification(simulator, chain, enclave, { progress });
+  expect(await catchFault(verify(proof))).toMatchObject({ code: "quote.stale" });
+});
+
+test("14.5 the stated blocks and the node's own take turns while refusals go on", async () => {
+  const head = await chain.head();
+  const prove = createBootProver({
+    ...chain,
+    enclave,
+    bootKey: key,
+    tlsKey,
+    cluster,
+    log: recordingLog().log,
+    nowMs: () => nowMs,
+    progress: () => ({ height: 9n, lagMs: 40_000 }),
+    fetchStatedBlocks: async () => [10n ** 12n, 29n].map((number) => ({ ...head, number })),
+  });
+  await prove();
+  for (const blockNumber of ["1000000000000", "29", "7", "1000000000000"]) {
+    const refused = await prove(true);
+    await expect.poll(() => prove()).not.toBe(refused);
+    expect(await prove()).toMatchObject({ blockNumber });
+    nowMs += 30_000;
+  }
+});
+
 test("an allow-list from endpoints that are behind keeps a later boot out, but is no verdict on it", async () => {
   const admission = { ...permissiveAdmission(simulator), composeHashAllowed: false };
   expect(await catchFault(verifyAhead(60_000, admission))).toMatchObject({
@@ -330,8 +361,8 @@ test("14.5 a proof that is made while the chain is unreachable names the block t
   const block = await chain.head();
   chain.state.away = true;
   const { log } = recordingLog();
-  const fetchFallbackBlock = async () => block;
-  const options = { ...chain, enclave, bootKey: key, tlsKey, cluster, log, fetchFallbackBlock };
+  const fetchStatedBlocks = async () => [block];
+  const options = { ...chain, enclave, bootKey: key, tlsKey, cluster, log, fetchStatedBlocks };
   const proof = await createBootProver(options)();
   chain.state.away = false;
   expect(proof.blockHash).toBe(block.hash);

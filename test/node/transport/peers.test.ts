@@ -295,13 +295,24 @@ test("both sides report why they have no channel, until they have one", async ()
   b.peers.setRoster([a.address]);
   await expect
     .poll(() => a.peers.findChannelProblem(bob))
-    .toEqual({ cause: "refused", reason: "this node refuses its proof: it is too old" });
+    .toEqual({ cause: "refused", reason: "this node refuses its proof: quote.stale" });
   await expect.poll(() => b.peers.findChannelProblem(alice)?.cause).toBe("refusedByPeer");
   await expect
     .poll(() => a.peers.findChannelProblem(carol))
-    .toEqual({ cause: "unreachable", reason: expect.stringContaining("ECONNREFUSED") });
+    .toEqual({
+      cause: "unreachable",
+      reason: "no TLS connection could be opened: this node's log says why",
+    });
   a.verify.mockResolvedValue(appraisal);
   await expect.poll(() => a.peers.findChannelProblem(bob)).toBeNull();
+});
+
+test("the reason for a missing channel does not quote the prover's error", async () => {
+  const a = await startPeer(alice, { prove: () => Promise.reject(new Error("a private path")) });
+  a.peers.setRoster([unreachableAddress(bob)]);
+  await expect
+    .poll(() => a.peers.findChannelProblem(bob))
+    .toEqual({ cause: "noProof", reason: "this node cannot make its proof: its log says why" });
 });
 
 test("close ends all channels without waiting for a peer that does not read", async () => {

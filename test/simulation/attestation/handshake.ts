@@ -6,18 +6,20 @@
  */
 import { bootsInUse } from "../../../node/src/runtime/channels.ts";
 import {
+  aloneMsMax,
   type ChainProgress,
-  chooseProofBlock,
   chooseProofCheck,
   isBehind,
   lagMsMax,
+  listProofBlocks,
+  measureAgeMs,
   measureProgress,
   needsWitnesses,
   recordHead,
 } from "../../../node/src/runtime/contract/chainProgress.ts";
 import {
-  findNewestBlock,
   findUnconfirmedBoot,
+  listStatedBlocks,
 } from "../../../node/src/runtime/contract/witnesses.ts";
 import type { Block, ChainView } from "../../../node/src/runtime/ports.ts";
 import type { Process } from "../process/process.ts";
@@ -98,13 +100,21 @@ function findProblem(verifier: Attester, prover: Attester, block: Block): string
   if (needsWitnesses(latest, nowMs)) return askWitnesses(verifier, prover, latest.view);
   const read = readHead(verifier);
   const isOnOtherBranch = (read?.blocks.blockAt(block.number) ?? block).hash !== block.hash;
+  const isViewOld = measureAgeMs({ ...latest, lagMs: verifier.lagMs }, nowMs) > aloneMsMax;
+  const withoutChain = isViewOld ? "by-witnesses" : "alone";
   const check =
-    read === null ? "alone" : chooseProofCheck(block.number, read.progress, isOnOtherBranch);
-  const problem = read !== null && check === "by-chain" ? checkBlock(read.blocks, block) : null;
-  if (problem !== null) return problem;
-  readAdmission(verifier, prover.machine);
+    read === null ? withoutChain : chooseProofCheck(block.number, read.progress, isOnOtherBranch);
+  if (check === "by-chain" && read?.blocks.blockAt(block.number)?.hash !== block.hash)
+    return "quote.blockUnknown";
+  if (read !== null && isStale(read.blocks, block)) return "quote.stale";
+  const isRead = readAdmission(verifier, prover.machine);
   const entry = findAdmission(verifier, prover.machine);
-  const isEnough = entry !== undefined && !needsWitnesses(entry, nowMs) && check !== "by-witnesses";
+  const isRecent =
+    entry !== undefined &&
+    !entry.isStored &&
+    !isViewOld &&
+    measureAgeMs(entry, nowMs) <= aloneMsMax;
+  const isEnough = (isRead || isRecent) && check !== "by-witnesses";
   return isEnough ? null : askWitnesses(verifier, prover, latest.view);
 }
 
@@ -117,10 +127,9 @@ export function lacksRecord({ latest, world }: Attester, { process: { boot } }: 
   return [...latest.view.members, ...latest.view.pending].every(({ id }) => id !== boot.member);
 }
 
-function checkBlock({ head, blockAt }: ShownBlocks, { number, hash }: Block): string | null {
-  if (blockAt(number)?.hash !== hash) return "quote.blockUnknown";
+function isStale({ head, blockAt }: ShownBlocks, { number }: Block): boolean {
   const outdating = blockAt(number + blocksBehindHead + 1n) ?? head;
-  return head.timestampMs - outdating.timestampMs > quoteAgeMsMax ? "quote.stale" : null;
+  return head.timestampMs - outdating.timestampMs > quoteAgeMsMax;
 }
 
 function askWitnesses(verifier: Attester, prover: Attester, view: ChainView): string | null {
@@ -136,16 +145,20 @@ function prove(prover: Attester): Attester["proof"] {
   const nowMs = readClock(world);
   const lastsMs = proof?.isRefused ? lagMsMax : quoteAgeMsMax / 2;
   if (latest === null || (proof !== null && nowMs - proof.createdMs < lastsMs)) return proof;
-  prover.proof = { block: findProofBlock(prover, latest.view), createdMs: nowMs, isRefused: false };
+  const blocks = findProofBlocks(prover, latest.view);
+  const turn = proof?.isRefused ? proof.nextTurn : 0;
+  const nextTurn = proof?.isRefused && blocks.length > 1 ? turn + 1 : 0;
+  const block = blocks[turn % blocks.length] as Block;
+  prover.proof = { block, createdMs: nowMs, nextTurn, isRefused: false };
   return prover.proof;
 }
 
-function findProofBlock(prover: Attester, view: ChainView): Block {
-  const fetchStated = () => findNewestBlock(view, fetchStatements(prover, view));
+function findProofBlocks(prover: Attester, view: ChainView): readonly Block[] {
+  const fetchStated = () => listStatedBlocks(view, fetchStatements(prover, view));
   const read = readHead(prover);
   if (read === null) return fetchStated();
   const own = selectOwnBlock(read.blocks, readClock(prover.world));
-  return chooseProofBlock(own, isBehind(read.progress) ? fetchStated() : null, read.progress);
+  return listProofBlocks(own, isBehind(read.progress) ? fetchStated() : [], read.progress);
 }
 
 function selectOwnBlock({ head, blockAt }: ShownBlocks, nowMs: number): Block {

@@ -13,6 +13,7 @@ import {
   recordAdmission,
 } from "../../../node/src/runtime/contract/knownAdmissions.ts";
 import {
+  type ConfirmedKnowledge,
   type ContractKnowledge,
   confirmStoredView,
   createViewStatement,
@@ -32,15 +33,25 @@ export type Attester = {
   /** What was on the disk at the start. */
   readonly stored: ContractKnowledge | null;
   latest: LatestView | null;
+  /** How old the endpoint's newest block was at the last read of the view. */
+  lagMs: number;
+  /** The block that belongs to the age of a stored view. */
+  inheritedBlock: Block | undefined;
   head: EndpointHead | undefined;
   admissions: readonly KnownAdmission[];
-  proof: { readonly block: Block; readonly createdMs: number; isRefused: boolean } | null;
+  proof: {
+    readonly block: Block;
+    readonly createdMs: number;
+    /** Which block the next proof names, if this one is refused. */
+    readonly nextTurn: number;
+    isRefused: boolean;
+  } | null;
   readonly verified: Set<BootKey>;
   /** The last attempt to verify each boot that has no verdict. */
   readonly failures: Map<BootKey, { readonly problem: string; readonly atMs: number }>;
   /**
-   * For the liveness check, which must not rely on `admissions`: when each device's admission was last read. Minus
-   * infinity if it was only confirmed.
+   * For the liveness check, which must not rely on `admissions`: when each device's admission was last read, less
+   * the lag. Minus infinity if it was only confirmed.
    */
   readonly learnedAtMs: Map<string, number>;
 };
@@ -68,6 +79,8 @@ export function createAttester(world: World, process: Process, deviceCount: numb
     machine: { composeHash: "app", deviceId: `${process.site % deviceCount}`, osImageHash: null },
     stored: process.disk.knowledge,
     latest: null,
+    lagMs: 0,
+    inheritedBlock: undefined,
     head: undefined,
     admissions: [],
     proof: null,
@@ -88,6 +101,8 @@ export function recordView(attester: Attester, view: ContractView): void {
   const { head } = world.chain.showBlocks(process.site);
   attester.head = recordHead(attester.head, head, nowMs);
   attester.latest = { view: toChainView(view, head), readAtMs: nowMs };
+  attester.lagMs = nowMs - head.timestampMs;
+  attester.inheritedBlock = undefined;
   for (const known of attester.admissions) readAdmission(attester, known.machine);
   // A node verifies its own proof too.
   if (findAdmission(attester, machine) === undefined) readAdmission(attester, machine);
@@ -96,11 +111,16 @@ export function recordView(attester: Attester, view: ContractView): void {
 
 /** @returns false if the endpoint fails */
 export function readAdmission(attester: Attester, machine: Machine): boolean {
-  const { world, process } = attester;
+  const { world, process, lagMs } = attester;
   if (!world.chain.request(process.site)) return false;
   const readAtMs = readClock(world);
-  attester.admissions = recordAdmission(attester.admissions, { machine, admission, readAtMs });
-  attester.learnedAtMs.set(machine.deviceId, readAtMs);
+  attester.admissions = recordAdmission(attester.admissions, {
+    machine,
+    admission,
+    readAtMs,
+    lagMs,
+  });
+  attester.learnedAtMs.set(machine.deviceId, readAtMs - lagMs);
   save(attester);
   return true;
 }
@@ -132,19 +152,24 @@ function save(attester: Attester): void {
 export function startFromWitnesses(attester: Attester): boolean {
   const view = attester.stored?.view;
   if (view === undefined) return false;
-  const readAtMs = adoptStoredAdmissions(attester, view);
-  if (readAtMs !== null) attester.latest = { view, readAtMs, isStored: true };
-  return readAtMs !== null;
+  const confirmed = adoptStoredAdmissions(attester, view);
+  if (confirmed === null) return false;
+  attester.latest = { view, readAtMs: readClock(attester.world) - confirmed.ageMs, isStored: true };
+  attester.inheritedBlock = confirmed.block;
+  return true;
 }
 
-/** @returns when the witnesses read the chain; null if they confirm nothing */
-export function adoptStoredAdmissions(attester: Attester, view: ChainView): number | null {
+/** @returns null if the witnesses confirm nothing */
+export function adoptStoredAdmissions(
+  attester: Attester,
+  view: ChainView,
+): ConfirmedKnowledge | null {
   const { world, process, stored, learnedAtMs } = attester;
   if (stored === null) return null;
   const statements = fetchStatements(attester, view);
   const confirmed = confirmStoredView(process.boot.member, { ...stored, view }, statements);
   if ("problem" in confirmed) return null;
-  const readAtMs = readClock(world) - confirmed.ageMs;
+  const readAtMs = readClock(world) - confirmed.admissionsAgeMs;
   for (const entry of confirmed.admissions) {
     attester.admissions = recordAdmission(attester.admissions, {
       ...entry,
@@ -154,7 +179,7 @@ export function adoptStoredAdmissions(attester: Attester, view: ChainView): numb
     const { deviceId } = entry.machine;
     if (!learnedAtMs.has(deviceId)) learnedAtMs.set(deviceId, Number.NEGATIVE_INFINITY);
   }
-  return readAtMs;
+  return confirmed;
 }
 
 export function fetchStatements(attester: Attester, view: ChainView): ViewStatements {
@@ -165,7 +190,7 @@ export function fetchStatements(attester: Attester, view: ChainView): ViewStatem
     const knowledge = { view: latest.view, admissions: listAdmissions(other) };
     statements.set(
       process.boot.member,
-      createViewStatement(knowledge, readClock(world) - latest.readAtMs),
+      createViewStatement(knowledge, readClock(world) - latest.readAtMs, other.inheritedBlock),
     );
   }
   return statements;

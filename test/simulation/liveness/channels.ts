@@ -78,7 +78,7 @@ function mustAccept(verifier: Attester, prover: Attester): boolean {
   const isConfirmed =
     isOnDisk && hasWitnesses(verifier, view, { machine: prover.machine, process });
   if (!responds && learnedMs === undefined && !isConfirmed) return false;
-  const ownViewMs = latest.isStored ? undefined : latest.readAtMs;
+  const ownViewMs = latest.isStored ? undefined : view.block.timestampMs;
   const readTimes = [
     ...(isDown ? [] : [chain.showBlocks(process.site).head.timestampMs]),
     ...(responds ? [] : [learnedMs, ownViewMs]),

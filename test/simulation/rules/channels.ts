@@ -31,7 +31,7 @@ export const channelRules: readonly Rule[] = [
   {
     name: "a node whose endpoint is stuck names a block that another has read",
     section: "14.5",
-    edits: [{ file: chainProgress, find: "? stated : own", replace: "? own : own" }],
+    edits: [{ file: chainProgress, find: "[...later, own]", replace: "[own]" }],
     threatens: "liveness",
   },
 ];

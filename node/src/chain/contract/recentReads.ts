@@ -72,8 +72,12 @@ export function createRecentReads(reads: ChainReads): RecentReads {
     read,
     head: async (ageMsMax = 0) => (await (reuse(lastView, ageMsMax) ?? read())).block,
     blockAt: withBlockBudget(reads.blockAt),
-    readAdmission: (machine, ageMsMax = 0) =>
-      reuse(machines.findReading(machine), ageMsMax) ?? machines.read(machine),
+    readAdmission(machine, ageMsMax = 0, onReuse?) {
+      const reading = machines.findReading(machine);
+      if (reading === null || reuse(reading, ageMsMax) === null) return machines.read(machine);
+      onReuse?.(reading.startedMs);
+      return reading.result;
+    },
     policyVersion: machines.version,
   };
 }

@@ -5,6 +5,7 @@
 
 import { ClusterError } from "../../errors.ts";
 import type { Admission, Machine, ReadAdmission } from "../attestation.ts";
+import { measureAgeMs } from "./chainProgress.ts";
 import {
   contradicts,
   isSameMachine,
@@ -16,9 +17,9 @@ export type MachineAdmission = { readonly machine: Machine; readonly admission: 
 
 export type AdmissionCache = {
   /** Calls `read`, and remembers its result. */
-  readThrough(machine: Machine, read: ReadAdmission): Promise<Admission>;
+  readThrough(machine: Machine, read: ReadAdmission, ageMsMax?: number): Promise<Admission>;
   /** Reads all known machines again. A machine whose read fails keeps its admission, and the age of that. */
-  refresh(read: ReadAdmission): Promise<void>;
+  refresh(read: ReadAdmission, ageMsMax?: number): Promise<void>;
   /** Adds admissions from the disk that the members have confirmed, for machines that are not known yet. */
   adopt(confirmed: readonly MachineAdmission[], readAtMs: number): void;
   get(machine: Machine): KnownAdmission | null;
@@ -31,10 +32,14 @@ export type AdmissionCache = {
 
 export const admissionsMax = 256;
 
-/** @param onRead called after results were remembered */
+/**
+ * @param onRead called after results were remembered
+ * @param viewLagMs how old the endpoints' newest block was at the last read of the view
+ */
 export function createAdmissionCache(
   onRead: () => void = () => undefined,
   clockMs: () => number = () => performance.now(),
+  viewLagMs: () => number = () => 0,
 ): AdmissionCache {
   let known: readonly KnownAdmission[] = [];
   let version = 0;
@@ -44,9 +49,17 @@ export function createAdmissionCache(
     known = recordAdmission(known, entry).slice(-admissionsMax);
   }
 
-  async function readAndRecord(machine: Machine, read: ReadAdmission): Promise<Admission> {
-    const readAtMs = clockMs();
-    const entry = { machine, admission: await read(machine), readAtMs };
+  async function readAndRecord(
+    machine: Machine,
+    read: ReadAdmission,
+    ageMsMax?: number,
+  ): Promise<Admission> {
+    let readAtMs = clockMs();
+    const lagMs = viewLagMs();
+    const admission = await read(machine, ageMsMax, (startedMs) => {
+      readAtMs = startedMs;
+    });
+    const entry = { machine, admission, readAtMs, lagMs };
     const isChange = (other: KnownAdmission) =>
       (!other.isOutdated || isSameMachine(other.machine, machine)) && contradicts(entry, other);
     if (known.some(isChange)) version += 1;
@@ -55,14 +68,14 @@ export function createAdmissionCache(
   }
 
   return {
-    async readThrough(machine, read) {
-      const admission = await readAndRecord(machine, read);
+    async readThrough(machine, read, ageMsMax) {
+      const admission = await readAndRecord(machine, read, ageMsMax);
       onRead();
       return admission;
     },
-    async refresh(read) {
+    async refresh(read, ageMsMax) {
       await Promise.all(
-        known.map(({ machine }) => readAndRecord(machine, read).catch(ignoreOutage)),
+        known.map(({ machine }) => readAndRecord(machine, read, ageMsMax).catch(ignoreOutage)),
       );
       onRead();
     },
@@ -74,7 +87,7 @@ export function createAdmissionCache(
       listUsable()
         .map(({ machine, admission }) => ({ machine, admission }))
         .sort((a, b) => (toMachineKey(a.machine) < toMachineKey(b.machine) ? -1 : 1)),
-    ageMs: () => Math.max(0, ...listUsable().map(({ readAtMs }) => clockMs() - readAtMs)),
+    ageMs: () => Math.max(0, ...listUsable().map((entry) => measureAgeMs(entry, clockMs()))),
     version: () => version,
   };
 }

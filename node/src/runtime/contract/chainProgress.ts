@@ -24,7 +24,12 @@ export type ChainProgress = {
 };
 
 /** When this node, or the members that confirmed it, read something from the chain. */
-export type ReadTime = { readonly readAtMs: number; readonly isStored?: true };
+export type ReadTime = {
+  readonly readAtMs: number;
+  /** How old the endpoints' newest block was then. */
+  readonly lagMs?: number;
+  readonly isStored?: true;
+};
 
 /** Endpoints with an older newest block are behind. This allows for a missed slot on Ethereum. */
 export const lagMsMax = 30_000;
@@ -81,21 +86,27 @@ export function chooseProofCheck(
   return progress.lagMs > aloneMsMax ? "by-witnesses" : "alone";
 }
 
+/** The age of something that cannot be read again. It is as old as the block at which it was read. */
+export function measureAgeMs({ readAtMs, lagMs = 0 }: ReadTime, nowMs: number): number {
+  return nowMs - readAtMs + lagMs;
+}
+
 /** Whether a view or an admission is too old, or second-hand, to judge a new boot by it alone. */
 export function needsWitnesses({ readAtMs, isStored }: ReadTime, nowMs: number): boolean {
   return isStored === true || nowMs - readAtMs > aloneMsMax;
 }
 
 /**
- * The block that a proof names.
+ * The blocks that a proof may name, in the order in which they are tried. Any stated block may be made up.
  *
  * @param own the choice from this node's endpoints
- * @param stated the newest block in the members' statements
+ * @param stated the blocks in the members' statements, newest first
  */
-export function chooseProofBlock(
+export function listProofBlocks(
   own: Block,
-  stated: Block | null,
+  stated: readonly Block[],
   progress: ChainProgress | null,
-): Block {
-  return stated !== null && chooseProofCheck(stated.number, progress) !== "by-chain" ? stated : own;
+): readonly Block[] {
+  const later = stated.filter(({ number }) => chooseProofCheck(number, progress) !== "by-chain");
+  return [...later, own];
 }

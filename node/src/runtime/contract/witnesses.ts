@@ -37,6 +37,9 @@ export type ViewStatements = ReadonlyMap<MemberId, ViewStatement>;
 export type ConfirmedKnowledge = ContractKnowledge & {
   /** As of when the statements were requested. */
   readonly ageMs: number;
+  readonly admissionsAgeMs: number;
+  /** The block that was read `ageMs` ago. The stored view's own block may be a later one. */
+  readonly block: Block;
   /** The time is at least this, in milliseconds since the Unix epoch, whatever the host's clock says. */
   readonly timeMsMin: number;
 };
@@ -46,9 +49,10 @@ export type Unconfirmed = { readonly problem: string };
 export function createViewStatement(
   { view, admissions }: ContractKnowledge,
   ageMs: number,
+  block = view.block,
 ): ViewStatement {
   const admissionHashes = admissions.map(hashAdmission);
-  return { viewHash: hashView(view), admissionHashes, ageMs, block: view.block };
+  return { viewHash: hashView(view), admissionHashes, ageMs, block };
 }
 
 /** The part of a stored view that a node may start from (14.3). */
@@ -71,11 +75,15 @@ export function confirmStoredView(
       problem: `${quorum} other members must know the allow-lists, and ${informed} could read them`,
     };
   }
+  const oldest = witnesses.reduce((a, b) => (b.ageMs > a.ageMs ? b : a));
   return {
     view,
     admissions: confirmed,
-    ageMs: Math.max(
-      ...witnesses.flatMap(({ ageMs, admissionsAgeMs = 0 }) => [ageMs, admissionsAgeMs]),
+    ageMs: oldest.ageMs,
+    block: oldest.block,
+    admissionsAgeMs: Math.max(
+      oldest.ageMs,
+      ...witnesses.map(({ admissionsAgeMs = 0 }) => admissionsAgeMs),
     ),
     timeMsMin: Math.max(...witnesses.map(({ block, ageMs }) => block.timestampMs + ageMs)),
   };
@@ -101,12 +109,19 @@ export function findUnconfirmedBoot(
   return { problem: `${quorum} other members must confirm its admission, and ${count} did` };
 }
 
-/** The block for a proof that is made without the chain (14.5). */
-export function findNewestBlock({ block }: ChainView, statements: ViewStatements): Block {
-  return [...statements.values()].reduce(
-    (newest, statement) => (statement.block.number > newest.number ? statement.block : newest),
-    block,
-  );
+/**
+ * The blocks for a proof that is made without the chain, newest first (14.5). A member with another view counts too,
+ * because it may have read a change that this node has missed.
+ */
+export function listStatedBlocks(
+  { block, members }: ChainView,
+  statements: ViewStatements,
+): readonly Block[] {
+  const stated = members
+    .filter(({ revoked }) => !revoked)
+    .flatMap(({ id }) => statements.get(id)?.block ?? [])
+    .filter(({ number, hash }) => number !== block.number || hash !== block.hash);
+  return [block, ...stated].sort((a, b) => Number(b.number - a.number));
 }
 
 function listWitnesses(

@@ -5,10 +5,10 @@ import { ClusterError } from "../../errors.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
 import {
   type ChainProgress,
-  chooseProofBlock,
   chooseProofCheck,
   isBehind,
   lagMsMax,
+  listProofBlocks,
 } from "../../runtime/contract/chainProgress.ts";
 import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
 import type { Block, Log } from "../../runtime/ports.ts";
@@ -23,8 +23,8 @@ export type BootProver = Blocks & {
   readonly tlsKey: string;
   readonly cluster: { readonly chainId: number; readonly contract: string };
   readonly progress?: () => ChainProgress | null;
-  /** The block to name while the endpoints are unreachable or behind; null if none is known. */
-  readonly fetchFallbackBlock?: () => Promise<Block | null>;
+  /** The blocks to name while the endpoints are unreachable or behind, newest first. */
+  readonly fetchStatedBlocks?: () => Promise<readonly Block[]>;
   readonly log: Log;
   /**
    * A new quote is made at this age. Half of the age that verifiers accept leaves a margin for differences between the
@@ -46,13 +46,16 @@ const recheckAfterMs = 60_000;
  * shorter pause, each new proof could stay ahead of a peer whose endpoints lag too little to count as behind.
  */
 const renewOnRefusalEveryMs = lagMsMax;
+/** Refusals with shorter gaps are one series. A peer that starts refuses briefly, which says nothing about the block. */
+const refusalGapMsMax = 30_000;
 
 type CachedProof = { readonly proof: BootProof; readonly createdMs: number; isChecked: boolean };
 
 /**
  * One proof serves all peers until it is `renewAfterMs` old (default 5 minutes). Whether its block is still on the
  * chain is checked in the background, so a call waits for chain and quote only when there is no fresh proof. If a peer
- * refused the proof, it may have been too old, so a new one is made at once, also in the background. While there is no
+ * refused the proof, it may have been too old, so a new one is made at once, also in the background. If the refusals go
+ * on, the blocks that the members state take turns, because one may be made up. While there is no
  * block to name, or the guest agent is unreachable, the last proof is returned.
  *
  * @throws EnclaveError, ChainError while there is no proof at all
@@ -63,9 +66,14 @@ export function createBootProver(prover: BootProver): ProveBoot {
   let renewal: Promise<BootProof> | null = null;
   let lastRefusalMs = Number.NEGATIVE_INFINITY;
   let refusedSinceMs = 0;
+  let seriesEndsMs = Number.NEGATIVE_INFINITY;
+  let turn = 0;
+  let hasOtherBlocks = false;
 
   async function proveBoot(wasRefused = false): Promise<BootProof> {
     if (cached === null) return await renew();
+    const isInSeries = nowMs() <= seriesEndsMs;
+    if (wasRefused) seriesEndsMs = nowMs() + refusalGapMsMax;
     if (nowMs() - cached.createdMs >= renewAfterMs) {
       const { proof } = cached;
       // A block from the last regular read leaves enough of the margin.
@@ -82,13 +90,18 @@ export function createBootProver(prover: BootProver): ProveBoot {
     );
     if (wasRefused && nowMs() - lastRefusalMs >= pauseMs) {
       lastRefusalMs = nowMs();
+      turn = isInSeries && hasOtherBlocks ? turn + 1 : 0;
       renew().catch(logFailure);
     } else if (!cached.isChecked && nowMs() - cached.createdMs >= recheckAfterMs) recheck(cached);
     return cached.proof;
   }
 
   function renew(headAgeMsMax = 0): Promise<BootProof> {
-    renewal ??= makeProof({ ...prover, head: () => prover.head(headAgeMsMax) })
+    renewal ??= findBlocks({ ...prover, head: () => prover.head(headAgeMsMax) })
+      .then((blocks) => {
+        hasOtherBlocks = blocks.length > 1;
+        return proveStatement(prover, blocks[turn % blocks.length] as Block);
+      })
       .then((proof) => {
         if (cached === null)
           log.info({ event: "quoted" }, "got an attestation quote for this boot");
@@ -117,10 +130,6 @@ export function createBootProver(prover: BootProver): ProveBoot {
   }
 
   return proveBoot;
-}
-
-async function makeProof(prover: BootProver): Promise<BootProof> {
-  return await proveStatement(prover, await findBlock(prover));
 }
 
 /** @throws EnclaveError */
@@ -156,16 +165,17 @@ export async function proveStatement(
   };
 }
 
-async function findBlock(prover: BootProver): Promise<Block> {
+/** @returns at least one block */
+async function findBlocks(prover: BootProver): Promise<readonly Block[]> {
   try {
     const own = await selectProofBlock(prover, Date.now());
     const progress = prover.progress?.() ?? null;
-    const stated = isBehind(progress) ? await prover.fetchFallbackBlock?.() : null;
-    return chooseProofBlock(own, stated ?? null, progress);
+    const stated = isBehind(progress) ? await prover.fetchStatedBlocks?.() : [];
+    return listProofBlocks(own, stated ?? [], progress);
   } catch (error) {
-    const block = error instanceof ClusterError ? await prover.fetchFallbackBlock?.() : null;
-    if (block == null) throw error;
-    return block;
+    const stated = error instanceof ClusterError ? await prover.fetchStatedBlocks?.() : [];
+    if (stated === undefined || stated.length === 0) throw error;
+    return stated;
   }
 }
 

@@ -1,4 +1,8 @@
 import { expect, test } from "vitest";
+import {
+  createRecentReads,
+  stateAgeMsMax,
+} from "../../../../node/src/chain/contract/recentReads.ts";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import {
@@ -77,4 +81,35 @@ test("reading a machine again does not change the list, so nothing has to be sto
   const before = cache.list();
   await cache.readThrough(createMachine(1), async () => admission);
   expect(cache.list()).toEqual(before);
+});
+
+test("a reused result does not overrule a later read that is under way", async () => {
+  const machine = createMachine(1);
+  let response = Promise.resolve(admission);
+  const { readAdmission } = createRecentReads({
+    readView: () => expect.unreachable(),
+    blockAt: () => expect.unreachable(),
+    readAdmission: () => response,
+  });
+  const cache = createAdmissionCache();
+  await cache.readThrough(machine, readAdmission);
+  const { promise, resolve } = Promise.withResolvers<Admission>();
+  response = promise;
+  const reading = cache.readThrough(machine, readAdmission);
+  await cache.refresh(readAdmission, stateAgeMsMax);
+  resolve(changed);
+  await reading;
+  expect(cache.get(machine)?.admission).toEqual(changed);
+});
+
+test("an admission's age includes the lag at its read, even after the endpoints have caught up", async () => {
+  let lagMs = 9_000;
+  const cache = createAdmissionCache(
+    undefined,
+    () => 0,
+    () => lagMs,
+  );
+  await cache.readThrough(createMachine(1), async () => admission);
+  lagMs = 0;
+  expect(cache.ageMs()).toBe(9_000);
 });

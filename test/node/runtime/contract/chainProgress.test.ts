@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
-  chooseProofBlock,
   chooseProofCheck,
+  listProofBlocks,
   measureProgress,
   recordHead,
 } from "../../../../node/src/runtime/contract/chainProgress.ts";
@@ -48,6 +48,6 @@ test.each([
 ])(
   "14.5 with a lag of %i ms, and a statement of block %i, a proof names block %i",
   (lagMs, stated, named) => {
-    expect(chooseProofBlock(at(8), at(stated), { height: 10n, lagMs })).toEqual(at(named));
+    expect(listProofBlocks(at(8), [at(stated)], { height: 10n, lagMs })[0]).toEqual(at(named));
   },
 );

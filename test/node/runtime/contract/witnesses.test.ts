@@ -4,8 +4,8 @@ import {
   type ContractKnowledge,
   confirmStoredView,
   createViewStatement,
-  findNewestBlock,
   findUnconfirmedBoot,
+  listStatedBlocks,
   type ViewStatements,
 } from "../../../../node/src/runtime/contract/witnesses.ts";
 import type { ChainView, MemberRecord } from "../../../../node/src/runtime/ports.ts";
@@ -42,6 +42,8 @@ test("14.3 a stored view takes the greatest age that its witnesses state", () =>
   expect(confirmStoredView(self, known, state({ 2: known, 3: known }, hoursMs(1)))).toEqual({
     ...known,
     ageMs: hoursMs(3),
+    admissionsAgeMs: hoursMs(3),
+    block: known.view.block,
     timeMsMin: known.view.block.timestampMs + hoursMs(3),
   });
 });
@@ -118,10 +120,24 @@ test("14.4 a new boot needs its member's statement, and a quorum of witnesses wi
   });
 });
 
-test("14.5 a proof names the newest block that this node or another member has read", () => {
+test("14.5 a proof names the blocks of members, newest first, and none of a revoked or pending node", () => {
   const at = (number: bigint) => withView({ block: { ...known.view.block, number } });
-  expect(findNewestBlock(known.view, state({ 2: at(300n), 3: at(200n) })).number).toBe(300n);
-  expect(findNewestBlock(known.view, state({ 2: at(50n) })).number).toBe(100n);
+  const statements = state({ 1: known, 2: at(200n), 3: at(300n), 4: at(400n) });
+  const list = ({ view }: ContractKnowledge) =>
+    listStatedBlocks(view, statements).map(({ number }) => number);
+  expect(list(withView({ pending: createKnowledge([4]).view.members }))).toEqual([
+    300n,
+    200n,
+    100n,
+  ]);
+  expect(list(withThird({ revoked: true }))).toEqual([200n, 100n]);
+});
+
+test("14.3 a node inherits an age together with its block, although it has stored a later one", () => {
+  const { block } = known.view;
+  const later = withView({ block: { ...block, timestampMs: block.timestampMs + hoursMs(1) } });
+  const confirmed = confirmStoredView(self, later, state({ 2: later, 3: known }, hoursMs(1)));
+  expect(confirmed).toMatchObject({ view: later.view, block, ageMs: hoursMs(3) });
 });
 
 function confirmWith(change: object) {
@@ -132,7 +148,11 @@ function confirmWith(change: object) {
 
 test("14.3 a restart makes no admission younger, even if the witnesses have read the view since", () => {
   const timeMsMin = known.view.block.timestampMs + 5;
-  expect(confirmWith({ admissionsAgeMs: 9_000 })).toMatchObject({ ageMs: 9_000, timeMsMin });
+  expect(confirmWith({ admissionsAgeMs: 9_000 })).toMatchObject({
+    ageMs: 5,
+    admissionsAgeMs: 9_000,
+    timeMsMin,
+  });
 });
 
 test("14.3 witnesses without admissions are not said to have other allow-lists", () => {

@@ -47,9 +47,34 @@ test("a new view does not let a member judge a boot alone by admissions from its
   const { start, first, second, restarted } = await restartThird(["view"]);
   await Promise.all([second.stop(), first.stop()]);
   await start({}, { instance: 1 });
-  const reason = expect.stringContaining("2 other members must confirm its admission, and 1 did");
+  const reason = "this node refuses its proof: quote.unverifiable";
   const missing = [{ cause: "unreachable" }, { cause: "refused", reason }];
   await until(async () =>
     expect(await readChannels(restarted)).toMatchObject({ ok: false, missing }),
   );
+});
+
+test("a member whose endpoint fails after a week at one block judges no boot alone", async () => {
+  const { chain, serve, serveAll, start } = createTestBed(simulator, 3);
+  const [first, second, third] = (await serveAll()) as [TestNode, TestNode, TestNode];
+  let isDown = false;
+  async function openChain(options: ChainOptions): Promise<ClusterChain> {
+    const opened = await chain.open(options);
+    return {
+      ...opened,
+      progress: () => (isDown ? null : { height: 1_000n, lagMs: 7 * 86_400_000 }),
+      read: () => (isDown ? fail() : opened.read()),
+      head: () => (isDown ? fail() : opened.head()),
+      readAdmission: (machine) => (isDown ? fail() : opened.readAdmission(machine)),
+    };
+  }
+  await third.stop();
+  const stuck = await serve({}, { instance: 2, adapters: { openChain } });
+  await until(async () => expect(await readChannels(stuck)).toMatchObject({ ok: true }));
+  isDown = true;
+  await Promise.all([second.stop(), first.stop()]);
+  await start({}, { instance: 1 });
+  const reason = "this node refuses its proof: quote.unverifiable";
+  const missing = [{ cause: "unreachable" }, { cause: "refused", reason }];
+  await until(async () => expect(await readChannels(stuck)).toMatchObject({ missing }));
 });
