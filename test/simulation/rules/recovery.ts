@@ -8,6 +8,13 @@ const heirsCountAtOnce: Edit = {
   replace: "return isValid;",
 };
 
+/** Another second check: an active leader counts no boot of a member while that member's rejoin is not committed. */
+export const rejoiningMembersCount: Edit = {
+  file: "replication/replicate.ts",
+  find: "rejoinIndex > replica.commitIndex",
+  replace: "false",
+};
+
 export const recoveryRules: readonly Rule[] = [
   {
     name: "the promise on a disk binds every later boot",
@@ -89,6 +96,7 @@ export const recoveryRules: readonly Rule[] = [
         find: 'status === "normal" && validBoot(',
         replace: "validBoot(",
       },
+      rejoiningMembersCount,
     ],
     threatens: "safety",
   },
@@ -101,6 +109,7 @@ export const recoveryRules: readonly Rule[] = [
         find: "if (!mayRejoin(replica.membership, from)) return stay(replica);",
         replace: "",
       },
+      { file: "replication/replicate.ts", find: "named.has(from.bootKey) || ", replace: "" },
     ],
     threatens: "safety",
   },
@@ -113,6 +122,7 @@ export const recoveryRules: readonly Rule[] = [
         find: "namedAt !== undefined && namedAt <= replica.commitIndex",
         replace: "namedAt !== undefined",
       },
+      rejoiningMembersCount,
     ],
     threatens: "safety",
   },

@@ -1,4 +1,5 @@
 /** Rules about replication, snapshots, reads and checkpoints (protocol.md, sections 5, 6, 11 and 12). */
+import { rejoiningMembersCount } from "./recovery.ts";
 import type { Rule } from "./rule.ts";
 
 export const replicationRules: readonly Rule[] = [
@@ -72,6 +73,7 @@ export const replicationRules: readonly Rule[] = [
         replace:
           'status === "normal" && validBoot(replica.membership, leadership.roster, member) !== undefined',
       },
+      rejoiningMembersCount,
     ],
     threatens: "safety",
   },
