@@ -297,6 +297,32 @@ test("15.4 two members pay for no elections while one of them is suspended witho
   expect(runWithContract(cluster, underB, 30_000, () => [b, c]).mandate).toBe(2);
 });
 
+test("15.4 the leader of a finished cold start keeps its mandate while it waits, and can name the same boots again", () => {
+  const cluster = createEnabledCluster();
+  const permit = (...absent: Boot[]) => {
+    for (const one of [a, b2])
+      cluster.take(one, { kind: "permit-read", absent: absent.map(({ member }) => member) });
+  };
+  const diskOfC = cluster.crash(c);
+  cluster.start(b2, cluster.crash(b));
+  permit(c);
+  const first = runUntilNormal(cluster, view, [a, b2]).view;
+  permit();
+  cluster.start(c2, diskOfC);
+  cluster.pass(1_000);
+  cluster.cut(b2);
+  cluster.pass(afterMs + 1_000);
+  cluster.crash(c2);
+  cluster.pass(2_000);
+  cluster.mend(b2);
+  expect(runWithContract(cluster, first, 10_000, () => [a, b2])).toBe(first);
+  permit(c);
+  expect(runUntilNormal(cluster, first, [a, b2])).toMatchObject({
+    isResumed: true,
+    view: { roster: first.roster },
+  });
+});
+
 test("a member that is suspended for a stalled disk is still asked for its free space", () => {
   const cluster = createEnabledCluster();
   cluster.holdDisk(c);
