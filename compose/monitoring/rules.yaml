@@ -12,7 +12,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Fewer than a quorum of the nodes are up: {{ $value }}"
-          description: Start the others. After a full outage the cluster waits until all members are back.
+          description: Start the others. After a full outage the cluster waits for all members that are not suspended.
       # A node does not respond.
       - alert: NodeDown
         expr: up{job="dstack-cluster"} == 0

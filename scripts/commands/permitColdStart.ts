@@ -8,7 +8,7 @@ import { readGuardian } from "../operations/deploy/guardian.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
 const warning =
-  "Acknowledged writes are lost if their only intact copy is on the disk of such a member. That needs another " +
+  "Acknowledged writes are lost if their only intact copy is on the disk of a member that is left out. That needs another " +
   "member whose disk was emptied, or replaced by an older copy.";
 
 export function command(): Command {

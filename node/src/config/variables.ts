@@ -726,7 +726,7 @@ export const variables = {
     schema: oneOf(["all", "majority"]).default("all"),
     group: "elections",
     description:
-      "Whether a [cold start](docs/reference/operations.md#cold-starts) waits for `all` members, or continues with a `majority`. The latter may lose acknowledged writes.",
+      "Whether a [cold start](docs/reference/operations.md#cold-starts) waits for `all` members that are not suspended, or continues with a `majority`. The latter may lose acknowledged writes.",
     setBy: "operator",
     threat: "Make the node start without members that it needs, and so lose writes.",
   },

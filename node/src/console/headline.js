@@ -75,7 +75,7 @@ function withoutLeader(report) {
   }
   const more = waitingFor.includes("the chain: ")
     ? "the next one needs the chain, which is unreachable"
-    : "writes wait until one is elected";
+    : "writes wait until one serves";
   return { tone: "bad", text: "No leader", more };
 }
 

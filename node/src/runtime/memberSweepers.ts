@@ -13,6 +13,7 @@ import { createQueueRunner } from "./hosting/queueRunner.ts";
 import { createReclaimer } from "./hosting/reclaimer.ts";
 import { commit, isTermApplied, type MemberCore, proposeAndForget } from "./memberCore.ts";
 import type { Member, MemberOptions, Sweeper } from "./memberTypes.ts";
+import { createAbsenceLog } from "./report/absenceLog.ts";
 import { createDamagedDisksLog } from "./report/damagedDisks.ts";
 import { createFollowerLog } from "./report/followerLog.ts";
 import { createFullStoreLog } from "./report/fullStore.ts";
@@ -88,6 +89,7 @@ export function createReportSweepers(
 ): readonly Sweeper[] {
   return [
     createLeaderChangeCounter(options),
+    createAbsenceLog(options, runner.replica),
     createDamagedDisksLog(options, runner.replica),
     createFollowerLog(options.log, runner.replica),
     createShareMonitor({

@@ -28,7 +28,7 @@ export async function checkSuspensions(
     doubtful(
       `${members.find(({ member }) => member.endpoint === endpoint)?.name ?? name}: suspended`,
       "it was silent, so it does not count towards a quorum until it has rejoined",
-      "start it or fix its network, and it rejoins by itself; replace it if it is lost",
+      "it rejoins by itself once it reaches a cluster that serves; replace it if it is lost",
     ),
   );
 }

@@ -1,4 +1,5 @@
 /** In the production shape, a member that was only cut off is suspended, and returns without a restart. */
+import { readFile } from "node:fs/promises";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import type { NodeStatus } from "../../../node/src/runtime/nodeApi.ts";
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
@@ -38,6 +39,8 @@ test("a member that is cut off is reported as suspended, and counts again with t
   expect((await fetchStatus(leader)).suspended).toEqual([
     { name, wallet, endpoint, message: expect.stringContaining(`has suspended ${name}`) },
   ]);
+  const logFile = cluster.nodes[leader]?.logFile ?? "";
+  await expect.poll(() => readFile(logFile, "utf8")).toContain(`${name} is suspended`);
   expect(await readOutput("doctor")).toContain(`${name}: suspended`);
   expect(await readOutput("verify", "--root", "dev")).toContain("it is suspended");
 

@@ -69,8 +69,8 @@ test.each([
   ["FLxxx", "warn", "This node cannot reach 3 of 5", "node2 leads"],
   ["Fx", "bad", "1 of 2 down: writes have stopped", "a quorum is 2 members"],
   ["Fxx", "bad", "2 of 3 down: writes have stopped", "a quorum is 2 members"],
-  ["FFx", "bad", "No leader", "writes wait until one is elected"],
-  ["RRR", "bad", "No leader", "writes wait until one is elected"],
+  ["FFx", "bad", "No leader", "writes wait until one serves"],
+  ["RRR", "bad", "No leader", "writes wait until one serves"],
 ])("the headline for members %s is %s: %s", (letters, tone, text, more) => {
   expect(headline(reportOf(letters), new Map())).toEqual({ tone, text, more });
 });
@@ -151,7 +151,7 @@ test("the overview warns about a suspended member", () => {
 test("the headline blames the chain for a missing leader only if the node waits for it", () => {
   const chain = { problem: "refused" };
   const explain = (status: object) => headline(reportOf("FFx", status), new Map()).more;
-  expect(explain({ chain })).toBe("writes wait until one is elected");
+  expect(explain({ chain })).toBe("writes wait until one serves");
   expect(explain({ chain, waitingFor: "the chain: a cold start needs it" })).toMatch(
     /needs the chain/,
   );

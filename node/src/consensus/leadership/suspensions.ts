@@ -14,7 +14,7 @@ import {
   suspendingBoot,
 } from "../state/ids.ts";
 import { isQuorumOfEach } from "../state/quorum.ts";
-import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
+import { type Replica, type Step, stay } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
 import { listResponding } from "./peers.ts";
 import { isSilentFor } from "./removals.ts";
@@ -31,16 +31,7 @@ export function suspendSilent(replica: Replica, responsiveMembers: ReadonlySet<M
     if (responsiveMembers.has(member) || member === setup.self.member) continue;
     const bootKey = findNextKey(replica, roster, member);
     if (bootKey === null || !isQuorumOfEach([roster], responsiveMembers)) continue;
-    const appended = appendEntries(replica, [{ kind: "rejoin", member, bootKey }]);
-    if (bootKey === suspendingBoot) return appended;
-    return andThen(appended, (proved) =>
-      emit(proved, {
-        kind: "note",
-        severity: "info",
-        event: "member-suspended",
-        detail: { member },
-      }),
-    );
+    return appendEntries(replica, [{ kind: "rejoin", member, bootKey }]);
   }
   return stay(replica);
 }

@@ -12,7 +12,7 @@ export function describeSuspended({ member, names }: NodeState): readonly Suspen
       const name = names.forToken(tokenId);
       const message =
         `The cluster has suspended ${name} because it was silent: ` +
-        "start it or fix its network, and it rejoins by itself, or replace it if it is lost";
+        "it rejoins by itself once it reaches a cluster that serves, so bring it back, or replace it if it is lost";
       return { name, wallet, endpoint, message };
     });
 }
