@@ -4,7 +4,7 @@
  * Without the file, a cold start after interrupted ones may wait for a suspended member. Nothing else depends on it, so
  * it is not an error if it cannot be read or written. It needs no checksum, because a damaged hash or wallet matches nothing.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import type { Omission } from "../consensus/effect.ts";
@@ -24,10 +24,16 @@ const schema = z.object({
   ),
 });
 
-export function readOmissions(directory: string): readonly Omission[] {
+export function readOmissions(directory: string, log: Log): readonly Omission[] {
+  const path = join(directory, fileName);
+  if (!existsSync(path)) return [];
   try {
-    return schema.parse(JSON.parse(readFileSync(join(directory, fileName)).toString())).omissions;
+    return schema.parse(JSON.parse(readFileSync(path).toString())).omissions;
   } catch {
+    log.warn(
+      { path },
+      "this file cannot be read: if the last cold starts were interrupted, the next may wait for a suspended member",
+    );
     return [];
   }
 }
