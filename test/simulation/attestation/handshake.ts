@@ -143,7 +143,10 @@ function askWitnesses(verifier: Attester, prover: Attester, view: ChainView): st
 function prove(prover: Attester): Attester["proof"] {
   const { proof, latest, world } = prover;
   const nowMs = readClock(world);
-  const lastsMs = proof?.isRefused ? lagMsMax : quoteAgeMsMax / 2;
+  // This clock is fast, but members redial in real time. As on a real node, a refused proof is offered again after the lag.
+  const { heartbeatMs, attestation } = world.scenario;
+  const redialMs = 2 * redialHeartbeats * heartbeatMs * (attestation?.clockRate ?? 1);
+  const lastsMs = proof?.isRefused ? lagMsMax + redialMs : quoteAgeMsMax / 2;
   if (latest === null || (proof !== null && nowMs - proof.createdMs < lastsMs)) return proof;
   const blocks = findProofBlocks(prover, latest.view);
   const turn = proof?.isRefused ? proof.nextTurn : 0;
