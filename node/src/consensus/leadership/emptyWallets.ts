@@ -6,7 +6,7 @@
  * another successor.
  */
 import type { ContractView } from "../state/contractView.ts";
-import type { MemberId } from "../state/ids.ts";
+import { isPlaceholder, type MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
@@ -58,12 +58,18 @@ export function needsColdStart(replica: Replica, view: ContractView): boolean {
   );
   const suspended = listDispensable(replica);
   const needed = present.filter(({ boot }) => !suspended.includes(boot.member));
+  const omissible = listOmissible(replica, view.roster, present);
+  // Going on without a member that the cold start names takes another one.
+  const namesOmissible = view.roster.members.some(
+    ({ id, bootKey }) => omissible.includes(id) && !isPlaceholder(bootKey),
+  );
   const isPaidFor =
-    view.coldMandate === view.mandate && named.length >= (needsAll ? needed.length : quorum);
+    view.coldMandate === view.mandate &&
+    !(needsAll && namesOmissible) &&
+    named.length >= (needsAll ? needed.length : quorum);
   // A member that has not seen the mandate yet may be normal in it.
   const restarted = present.filter(
     ({ status, mandate }) => status === "recovering" && mandate >= view.mandate,
   );
-  const omittedCount = listOmissible(replica, view.roster, present).length;
-  return !isPaidFor && length - omittedCount - restarted.length < quorum;
+  return !isPaidFor && length - omissible.length - restarted.length < quorum;
 }

@@ -34,8 +34,9 @@ export function resolveSplitVote(
   const isSplit = choices.some((choice) => choice !== preferred);
   const areAllLeaving = reachable.every(({ boot }) => view.departing.includes(boot.member));
   const isStanding = ({ boot: { member }, status }: Candidate) => {
-    if (status !== "normal" || (view.departing.includes(member) && !areAllLeaving)) return false;
-    if (member === self) return reachesQuorum;
+    if (status !== "normal") return false;
+    if (member === self) return reachesQuorum && (areAllLeaving || !view.departing.includes(self));
+    // It may not have read that it is leaving, and would then never yield.
     return suspicion.votes.get(member)?.message.successor === member;
   };
   const choice = (isSplit ? findBest(reachable.filter(isStanding)) : undefined) ?? preferred;

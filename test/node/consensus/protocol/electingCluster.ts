@@ -35,8 +35,14 @@ export function createElectingCluster(boots: readonly Boot[], changes: Partial<S
     roster,
     chain,
     signVotes,
+    /** Tells all members that the cluster has the newest version. */
     enable(): void {
-      for (const member of boots) cluster.take(member, { kind: "elections-enabled" });
+      for (const member of boots)
+        cluster.take(
+          member,
+          { kind: "elections-enabled" },
+          { kind: "suspensions-enabled", afterMs: 45_000 },
+        );
     },
     run(ms: number): void {
       for (let passedMs = 0; passedMs < ms; passedMs += 100) {

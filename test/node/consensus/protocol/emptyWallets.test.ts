@@ -1,5 +1,6 @@
 /** protocol.md, 8.19: a cold start under a leader that reports that it cannot pay. */
 import { expect, test } from "vitest";
+import { findEmptyWallets } from "../../../../node/src/consensus/leadership/emptyWallets.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, c, c2, c3, d, e } from "../boots.ts";
 import { findEffects, findResignations, makeRoster, makeView, withColdStart } from "../support.ts";
@@ -120,4 +121,17 @@ test("8.19 a leader that waits for a cold start does not hand over to a member t
   setWallets(cluster, false, d);
   cluster.pass(1_000);
   expect(findEffects(cluster.effects(a2), "hand-over")).toMatchObject([{ successor: d.member }]);
+});
+
+test("8.19 a recorded cold start is not paid for once a permit omits a member that it names", () => {
+  const cluster = createServingCluster([a, b, c]);
+  const disks = [a, b, c].map(cluster.crash);
+  for (const [at, one] of [a2, b2].entries()) cluster.start(one, disks[at]);
+  const cold = withColdStart(view, restarted, 2);
+  cluster.show(cold);
+  setWallets(cluster, true, a2);
+  cluster.pass(500);
+  expect(findEmptyWallets(cluster.replica(b2), cold)).toEqual([]);
+  cluster.take(b2, { kind: "permit-read", absent: [c.member] });
+  expect(findEmptyWallets(cluster.replica(b2), cold)).toEqual([a.member]);
 });

@@ -312,6 +312,15 @@ test("13.10 a split vote is resolved although all voters are leaving", () => {
   expect(cluster.findActive([b, c])).toHaveLength(1);
 });
 
+test("13.10 a split vote is resolved although a member has not read that it is leaving", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.show({ ...cluster.chain.view, departing: [b.member] }, c);
+  cluster.run(4_000);
+  expect(cluster.findActive([b, c])).toEqual([b]);
+});
+
 test("13.10 members that remember different failed leaders vote for the same successor at once", () => {
   const cluster = createElectingCluster([a, b, c]);
   cluster.enable();
