@@ -146,3 +146,18 @@ test("10.13 a permit omits a removed member that responds with a made-up log", (
   permit(cluster, [a, b2], [c]);
   expect(runUntilServing(cluster, removed, [a, b2])).toBeDefined();
 });
+
+test("10.13 a leader with a made-up log is voted out, and leaves the permit to its successor", () => {
+  const cluster = createServingCluster([a, b, c]);
+  const [, ...disks] = [a, b, c].map(cluster.crash);
+  cluster.start(a2, {
+    promised: null,
+    snapshot: null,
+    entries: makeEntries([[1, termStart([a])]]),
+  });
+  for (const [at, one] of [b2, c2].entries()) cluster.start(one, disks[at]);
+  permit(cluster, [a2, b2, c2], [a]);
+  const isServing = () => cluster.replica(b2).leadership?.stage === "active";
+  const resumed = runWithContract(cluster, view, 20_000, () => [a2, b2, c2], isServing);
+  expect([isServing(), resumed.beginnings.length]).toEqual([true, 2]);
+});
