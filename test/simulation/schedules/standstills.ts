@@ -112,6 +112,27 @@ const onlyLogHasEmptyWallet: Schedule = (set) => {
   expectServes(stage, [b, c], ["fund the wallets"]);
 };
 
+/** B cannot take over, and keeps resigning in favour of D, while C and E, which do not hear it, vote for C. */
+const resignationReachesOneMember: Schedule = (set) => {
+  const stage = setElectingStage(set, 5);
+  stage.crash(a);
+  stage.part([b, d], [c, e]);
+  stage.elect(b);
+  stage.world.chain.halt(true);
+  stage.run(80);
+  expectServes(stage, [c, d, e]);
+};
+
+/** A and B pass the mandate back and forth, each time before D and E have voted, if these wait too long. */
+const minorityHandsOver: Schedule = (set) => {
+  const stage = setElectingStage(set, 5, { coldStart: "majority" });
+  stage.part([a, b], [c, d, e]);
+  const disks = [d, e].map((site) => [site, stage.crash(site)] as const);
+  stage.run(20);
+  for (const [site, disk] of disks) stage.start(site, disk);
+  expectServes(stage, [c, d, e]);
+};
+
 export const standstillSchedules: Readonly<Record<string, Schedule>> = {
   "a member restarts while a lost one is being removed": restartDuringRemoval,
   "a member that is a snapshot behind stands while the chain is halted": laggardStands,
@@ -121,4 +142,6 @@ export const standstillSchedules: Readonly<Record<string, Schedule>> = {
   "one member is down and another restarts while the chain is halted": restartsWithoutChain,
   "the only member that has kept the log cannot pay for the cold start": onlyLogHasEmptyWallet,
   "the leader of restarted members reaches only one of them": leaderReachesOneMember,
+  "a resignation reaches only one member of the majority": resignationReachesOneMember,
+  "a minority hands over while members of the majority restart": minorityHandsOver,
 };

@@ -45,6 +45,17 @@ export function resolveSplitVote(
   return reachable.find(({ boot }) => boot.member !== self)?.boot.member ?? self;
 }
 
+/** Members that do not hear a resigning leader choose for themselves. Those that hear it join them if they can do without it. */
+export function resolveSplitResignation(
+  replica: Replica,
+  view: ContractView,
+  requested: MemberId,
+): MemberId {
+  const isLeader = view.leader === replica.setup.self.member;
+  const needsLeader = listReachable(replica, view).length < quorumSize(view.roster.members.length);
+  return isLeader || needsLeader ? requested : resolveSplitVote(replica, view, requested);
+}
+
 /**
  * The greatest log, and then the lowest slot. Members of older releases go by the slot alone, so if one of them stands,
  * all must do the same.
