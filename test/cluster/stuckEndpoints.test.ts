@@ -48,7 +48,8 @@ afterAll(() => {
 const cluster = useCluster({
   production: true,
   adaptNode(number, command) {
-    const urls = `${command.env.RPC_URLS}`.split(",").map((url, provider) => {
+    const { RPC_URLS = "" } = command.env;
+    const urls = RPC_URLS.split(",").map((url, provider) => {
       const path = `/${number - 1}/${provider}`;
       upstreams.set(path, url);
       return `http://127.0.0.1:${ports[provider]}${path}`;
