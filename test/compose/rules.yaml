@@ -82,7 +82,7 @@ tests:
           - exp_labels: { severity: critical, job: dstack-cluster }
             exp_annotations:
               summary: "Fewer than a quorum of the nodes are up: 1"
-              description: Start the others. After a full outage the cluster waits until all members are back.
+              description: Start the others. After a full outage the cluster waits for all members that are not suspended.
       - eval_time: 7m
         alertname: AttestationRefused
         exp_alerts:
