@@ -1,6 +1,9 @@
 /** A node whose host shows it a made-up cluster, among members that know the real one. */
+
 import assert from "node:assert/strict";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
+import { coldStart } from "../contract/mandates.ts";
+import { fastDigest } from "../digest.ts";
 import { withOwnBeginning } from "../faults/lies.ts";
 import { injectMadeUpCluster } from "../faults/madeUp.ts";
 import type { FakeViewKind } from "../faults/plan.ts";
@@ -101,7 +104,13 @@ export function coldStartBehindAnother(set: SetStage): void {
   heal();
   stage.elect(c);
   disks.forEach((disk, site) => void stage.start(site, disk));
-  stage.until("a cold start", () => chain.head().coldMandate > 0);
+  // The others vote C out, but its request reaches the chain first.
+  const { mandate, beginnings } = chain.head();
+  const bootKeys = [a, b, c, d].map((site) => stage.process(site).boot.bootKey);
+  const former = beginnings[0] ?? assert.fail("there is no genesis");
+  const request = { sender: stage.process(c).boot.member, mandate, bootKeys, former };
+  stage.mine({ name: "cold start", call: coldStart(request, fastDigest) });
+  assert(chain.head().coldMandate > 0);
   const endpoint = chain.endpoints[c] ?? assert.fail("there is no site of C");
   endpoint.lie = withOwnBeginning;
   stage.run(50);
