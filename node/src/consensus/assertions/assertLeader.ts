@@ -72,7 +72,7 @@ function assertTakeover(
     throw new BrokenInvariant("promiseQuorum", { term, promises: promising.length });
 }
 
-/** Who counts is taken from before the step, because the commit itself may change that. */
+/** Counts the boots that were valid before the step, because the commit itself may replace one. */
 function assertCommit(
   before: Replica,
   previous: Leading,
