@@ -5,6 +5,7 @@ import {Certificates} from "./Certificates.sol";
 import {ICheckpointViews} from "./interfaces/ICheckpointViews.sol";
 import {ICheckpoints} from "./interfaces/ICheckpoints.sol";
 import {IMandates} from "./interfaces/IMandates.sol";
+import {INodeAccess} from "./interfaces/INodeAccess.sol";
 import {IRoster} from "./interfaces/IRoster.sol";
 import {Anchor, Checkpoint} from "./interfaces/MembershipTypes.sol";
 import {TypedData} from "./libraries/TypedData.sol";
@@ -23,7 +24,7 @@ abstract contract CheckpointViews is Certificates, ICheckpointViews {
         uint256 signerBitmap,
         bytes calldata signatures
     ) external view {
-        // There is no roster before mandate 1, and so no quorum.
+        // There is no roster before a genesis, and so no quorum.
         require(_cluster.mandate != 0, IMandates.NotStarted());
         _requireNewest(checkpoint.beginning);
         _requireCertificate(TypedData.checkpointDigest(checkpoint), signerBitmap, signatures);
@@ -53,6 +54,7 @@ abstract contract CheckpointViews is Certificates, ICheckpointViews {
         uint256 tokenId = wallet.tokenId;
         require(tokenId != 0, IRoster.NotRegistered(signer));
         require(!_tokens[tokenId].revoked, IMandates.MemberRevoked(wallet.slot));
+        require(!_isVoid(tokenId), INodeAccess.TokenVoid(tokenId));
         // A former member's key must not cost a buyer its token, or a later node its seat.
         require(
             _tokens[tokenId].generation == wallet.tokenGeneration,
@@ -64,8 +66,9 @@ abstract contract CheckpointViews is Certificates, ICheckpointViews {
     /// @dev Accepts the newest beginning, or its hash together with an earlier one for a log that
     /// began there. So a signature under a log that a host made up is not valid here.
     function _requireNewest(bytes32 beginning) private view {
-        uint256 position = _beginnings.length - 1;
-        bytes32 newest = _beginnings[position];
+        bytes32[] storage beginnings = _beginnings();
+        uint256 position = beginnings.length - 1;
+        bytes32 newest = beginnings[position];
         if (beginning == newest || _isPairedWithEarlier(position, beginning)) return;
         revert ICheckpoints.StaleBeginning(beginning, newest);
     }
@@ -74,7 +77,7 @@ abstract contract CheckpointViews is Certificates, ICheckpointViews {
     /// first, because their number is quadratic in the number of beginnings.
     function _isLogName(bytes32 name) private view returns (bool) {
         if (_isBeginning(name)) return true;
-        for (uint256 i = _beginnings.length; i != 0; --i) {
+        for (uint256 i = _beginnings().length; i != 0; --i) {
             if (_isPairedWithEarlier(i - 1, name)) return true;
         }
         return false;
@@ -82,9 +85,10 @@ abstract contract CheckpointViews is Certificates, ICheckpointViews {
 
     /// @dev Whether `name` is the hash of the beginning at this position and an earlier one.
     function _isPairedWithEarlier(uint256 position, bytes32 name) private view returns (bool) {
-        bytes32 later = _beginnings[position];
+        bytes32[] storage beginnings = _beginnings();
+        bytes32 later = beginnings[position];
         while (position != 0) {
-            if (sha256(abi.encode(later, _beginnings[--position])) == name) return true;
+            if (sha256(abi.encode(later, beginnings[--position])) == name) return true;
         }
         return false;
     }

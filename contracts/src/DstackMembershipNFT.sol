@@ -14,6 +14,7 @@ import {IERC5192} from "./interfaces/IERC5192.sol";
 import {Configuration} from "./interfaces/MembershipTypes.sol";
 import {MembershipViews} from "./MembershipViews.sol";
 import {PrivateGrants} from "./PrivateGrants.sol";
+import {Recoveries} from "./Recoveries.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 import {RosterState} from "./RosterState.sol";
 import {TokenRenderer} from "./TokenRenderer.sol";
@@ -32,14 +33,15 @@ import {TokenRenderer} from "./TokenRenderer.sol";
 /// endpoints and leaves by itself. A quorum of members can end a mandate, or mark a member for
 /// removal. The leader hands over, admits, removes marked members, and makes a cold start after a
 /// full outage. The owner mints, keeps the allow-lists, revokes, and permits a cold start without
-/// some members. So it can stop members and keep out new ones, but has no call that names a leader,
-/// adds a member or changes a roster. Its guardian can only give and withdraw such permits.
+/// some members. So it can stop members and keep out new ones, but has no call that names a leader
+/// or adds a member. Its guardian can only give and withdraw such permits. The owner can also declare
+/// a recovery, which ends all memberships at once, and rolls the cluster back to a backup in public.
 ///
 /// THE OWNER IS STILL TRUSTED: it decides which code gets the app's keys. A node's wallet is
 /// derived from these keys and a secret on its disk. So allowed code can act as any member whose
 /// disk it can read, and can join as a new node. The owner also names the KMS roots that vouch for
 /// members, so with a root of its own it could register nodes that run in no enclave.
-contract DstackMembershipNFT is AppAuthorization, ColdStarts, PrivateGrants {
+contract DstackMembershipNFT is AppAuthorization, Recoveries, ColdStarts, PrivateGrants {
     /// @notice Nodes and commands read this first, to know which functions and formats apply. It is
     /// also the version of the EIP-712 domain in which members sign.
     uint256 public constant VERSION = 2;

@@ -3,6 +3,7 @@ pragma solidity 0.8.37;
 
 import {EnumerableSet} from "@openzeppelin/contracts/utils/structs/EnumerableSet.sol";
 import {PrivateGrant} from "./interfaces/IPrivateGrants.sol";
+import {Recovery} from "./interfaces/IRecoveries.sol";
 import {Anchor} from "./interfaces/MembershipTypes.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 
@@ -11,8 +12,8 @@ import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 abstract contract MembershipStorage {
     using SlotBitmap for uint256;
 
-    /// @dev One storage slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 + 5 + 1 bytes. Counts reach 256, so they
-    /// need two bytes.
+    /// @dev One storage slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 + 5 + 1 + 1 bytes. Counts reach 256, so
+    /// they need two bytes.
     struct Cluster {
         uint64 mandate;
         uint64 coldMandate;
@@ -25,6 +26,7 @@ abstract contract MembershipStorage {
         uint40 coldStartsRefilledAt;
         /// False if `_permit.absentSlots` is used up or empty. It saves a cold start two slots.
         bool hasPermit;
+        uint8 recoveryCount;
     }
 
     /// @dev A registered node. The first slot: 20 + 8 + 1 bytes.
@@ -84,7 +86,17 @@ abstract contract MembershipStorage {
         uint32 oldestEpoch;
     }
 
+    /// @dev The active members at the time of a recovery.
+    struct FormerRoster {
+        uint256 slots;
+        uint256 revokedSlots;
+        mapping(uint8 slot => address) wallets;
+    }
+
     uint64 internal _lastTokenId;
+    /// @dev These two repeat fields of the newest recovery, and are 0 if there is none.
+    uint64 internal _lastVoidTokenId;
+    uint64 internal _abandonedMandate;
     mapping(uint256 tokenId => Token) internal _tokens;
     mapping(uint256 tokenId => string) internal _nodeNames;
     mapping(address wallet => Wallet) internal _wallets;
@@ -96,9 +108,10 @@ abstract contract MembershipStorage {
     uint256 internal _pendingSlots;
     /// @dev A subset of the active slots.
     uint256 internal _revokedSlots;
+    /// @dev A free slot may still have the record of a node from before a recovery.
     mapping(uint8 slot => Seat) internal _seats;
-    /// @dev Grows by one with the genesis and with each cold start.
-    bytes32[] internal _beginnings;
+    /// @dev Grows by one with the genesis and with each cold start. A recovery starts a new list.
+    mapping(uint256 recoveryCount => bytes32[]) internal _beginningsAfter;
     /// @dev Keyed by mandate, so that no vote can count in another one.
     mapping(uint64 mandate => uint256 bitmap) internal _voters;
     Anchor internal _anchor;
@@ -124,6 +137,23 @@ abstract contract MembershipStorage {
     PrivateGrant[] internal _privateGrants;
     mapping(address appId => mapping(bytes32 composeHash => bool)) internal _isGrantRecorded;
 
+    mapping(uint256 number => Recovery) internal _recoveries;
+    mapping(uint256 number => FormerRoster) internal _formerRosters;
+
+    /// @dev The beginnings that no recovery has abandoned.
+    function _beginnings() internal view returns (bytes32[] storage) {
+        return _beginningsAfter[_cluster.recoveryCount];
+    }
+
+    /// @dev The mandate alone does not show this, because it is 0 again after a recovery.
+    function _hasEverStarted() internal view returns (bool) {
+        return _cluster.mandate != 0 || _cluster.recoveryCount != 0;
+    }
+
+    function _isVoid(uint256 tokenId) internal view returns (bool) {
+        return tokenId != 0 && tokenId <= _lastVoidTokenId;
+    }
+
     function _quorum() internal view returns (uint256) {
         // Unchecked: there are at most 256 members.
         unchecked {
@@ -148,8 +178,9 @@ abstract contract MembershipStorage {
 
     /// @dev Searches from the newest beginning, which nearly always matches.
     function _isBeginning(bytes32 beginning) internal view returns (bool) {
-        for (uint256 i = _beginnings.length; i != 0; --i) {
-            if (_beginnings[i - 1] == beginning) return true;
+        bytes32[] storage beginnings = _beginnings();
+        for (uint256 i = beginnings.length; i != 0; --i) {
+            if (beginnings[i - 1] == beginning) return true;
         }
         return false;
     }

@@ -7,6 +7,7 @@ import {CheckpointViews} from "./CheckpointViews.sol";
 import {IERC5192} from "./interfaces/IERC5192.sol";
 import {IMembershipViews} from "./interfaces/IMembershipViews.sol";
 import {PrivateGrant} from "./interfaces/IPrivateGrants.sol";
+import {FormerMember, IRecoveries, Recovery} from "./interfaces/IRecoveries.sol";
 import {
     ClusterView,
     Member,
@@ -33,7 +34,7 @@ contract MembershipViews is KmsViews, RegistrationChecks, CheckpointViews, IMemb
             leader: _cluster.leader,
             coldMandate: _cluster.coldMandate,
             genesisSize: _cluster.genesisSize,
-            beginnings: _beginnings,
+            beginnings: _beginnings(),
             members: _membersIn(_activeSlots)
         });
     }
@@ -113,6 +114,35 @@ contract MembershipViews is KmsViews, RegistrationChecks, CheckpointViews, IMemb
     }
 
     /// @inheritdoc IMembershipViews
+    function recoveries() external view returns (Recovery[] memory all) {
+        all = new Recovery[](_cluster.recoveryCount);
+        for (uint256 i = 0; i < all.length; ++i) {
+            all[i] = _recoveries[i + 1];
+        }
+    }
+
+    /// @inheritdoc IMembershipViews
+    function abandonedCluster(uint64 number)
+        external
+        view
+        returns (bytes32[] memory beginnings, FormerMember[] memory members)
+    {
+        require(
+            number != 0 && number <= _cluster.recoveryCount, IRecoveries.UnknownRecovery(number)
+        );
+        beginnings = _beginningsAfter[uint256(number) - 1];
+        FormerRoster storage former = _formerRosters[number];
+        uint256 slots = former.slots;
+        members = new FormerMember[](slots.count());
+        for (uint256 i = 0; i < members.length; ++i) {
+            uint8 slot = slots.lowest();
+            slots = slots.withoutLowest();
+            members[i] =
+                FormerMember(slot, former.wallets[slot], former.revokedSlots.contains(slot));
+        }
+    }
+
+    /// @inheritdoc IMembershipViews
     function creationBlock() external view returns (uint64) {
         return _creationBlock;
     }
@@ -135,6 +165,7 @@ contract MembershipViews is KmsViews, RegistrationChecks, CheckpointViews, IMemb
     function tokenFor(address wallet) external view returns (uint256 tokenId) {
         Wallet storage known = _wallets[wallet];
         tokenId = known.tokenId;
+        if (_isVoid(tokenId)) return 0;
         if (known.seat != 0 || _serves(tokenId, wallet)) return tokenId;
         tokenId = _lastTokenId;
         while (tokenId != 0 && !_serves(tokenId, wallet)) --tokenId;
@@ -148,6 +179,11 @@ contract MembershipViews is KmsViews, RegistrationChecks, CheckpointViews, IMemb
     /// @inheritdoc IMembershipViews
     function isRevoked(uint256 tokenId) external view returns (bool) {
         return _tokens[tokenId].revoked;
+    }
+
+    /// @inheritdoc IMembershipViews
+    function isVoid(uint256 tokenId) external view returns (bool) {
+        return _isVoid(tokenId);
     }
 
     /// @inheritdoc IMembershipViews
@@ -213,7 +249,7 @@ contract MembershipViews is KmsViews, RegistrationChecks, CheckpointViews, IMemb
 
     function _serves(uint256 tokenId, address wallet) private view returns (bool) {
         Token storage token = _tokens[tokenId];
-        if (tokenId == 0 || token.revoked || token.seat != 0) return false;
+        if (tokenId <= _lastVoidTokenId || token.revoked || token.seat != 0) return false;
         return nodeWalletOf(tokenId) == wallet;
     }
 

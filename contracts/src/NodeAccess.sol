@@ -65,6 +65,7 @@ abstract contract NodeAccess is MembershipStorage, ERC721, Ownable2Step, IERC490
     function _requireIdleAndHeld(uint256 tokenId) private view {
         require(_requireOwned(tokenId) == msg.sender, NotTokenHolder(tokenId, msg.sender));
         require(!_tokens[tokenId].revoked, TokenRevoked(tokenId));
+        require(!_isVoid(tokenId), TokenVoid(tokenId));
         require(_tokens[tokenId].seat == 0, TokenInUse(tokenId));
     }
 }

@@ -51,9 +51,12 @@ abstract contract RegistrationChecks is MembershipStorage, IRegistrationChecks {
         address nodeWallet = nodeWalletOf(tokenId);
         require(nodeWallet == wallet, IRoster.NotNodeWallet(tokenId, wallet, nodeWallet));
         require(!_tokens[tokenId].revoked, INodeAccess.TokenRevoked(tokenId));
+        require(!_isVoid(tokenId), INodeAccess.TokenVoid(tokenId));
         require(_tokens[tokenId].seat == 0, INodeAccess.TokenInUse(tokenId));
-        require(!_tokens[_wallets[wallet].tokenId].revoked, IRoster.WalletRevoked(wallet));
-        require(_wallets[wallet].seat == 0, IRoster.WalletInUse(wallet));
+        Wallet storage known = _wallets[wallet];
+        require(!_tokens[known.tokenId].revoked, IRoster.WalletRevoked(wallet));
+        require(!_isVoid(known.tokenId), IRoster.WalletAbandoned(wallet));
+        require(known.seat == 0, IRoster.WalletInUse(wallet));
         require(
             !_tokens[_instances[instanceId].tokenId].revoked,
             INodeAccess.InstanceRevoked(instanceId)

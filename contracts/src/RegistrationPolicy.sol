@@ -43,7 +43,7 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
             for (uint256 i = position + 1; i < count; ++i) {
                 _kmsRoots[i - 1] = _kmsRoots[i];
             }
-            if (position == 0 && _cluster.mandate != 0) ++_kmsGeneration;
+            if (position == 0 && _hasEverStarted()) ++_kmsGeneration;
         }
         _kmsRoots.pop();
         emit KmsRootRemoved(root);
@@ -64,7 +64,7 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
                 oldest <= current && current - oldest < APP_EPOCHS_MAX,
                 InvalidAppEpochs(oldest, current)
             );
-            if (oldest != _app.oldestEpoch && _cluster.mandate != 0) ++_kmsGeneration;
+            if (oldest != _app.oldestEpoch && _hasEverStarted()) ++_kmsGeneration;
         }
         _app.oldestEpoch = oldest;
         _app.epoch = current;
@@ -91,6 +91,6 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     /// @dev Members accept only keys of the roots and app that the contract names. So replacing them
     /// later would exclude all of them.
     function _requireNotStarted() private view {
-        require(_cluster.mandate == 0, AlreadyStarted());
+        require(!_hasEverStarted(), AlreadyStarted());
     }
 }

@@ -9,7 +9,7 @@ import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 
 /// @title NFT registration, departure and revocation of nodes
-/// @notice Before mandate 1 every registered node is an active member; later ones wait as pending.
+/// @notice Before a genesis every registered node is an active member; later ones wait as pending.
 /// The set of active members never changes within a mandate.
 abstract contract Roster is RegistrationPolicy {
     using SlotBitmap for uint256;
@@ -90,14 +90,18 @@ abstract contract Roster is RegistrationPolicy {
 
     /// @dev Frees the slot and its token, wallet and instance. Revocations stay.
     function _freeSeat(uint8 slot) internal returns (uint256 tokenId) {
-        Seat storage seat = _seats[slot];
+        tokenId = _release(_seats[slot]);
+        delete _seats[slot];
+        emit MetadataUpdate(tokenId);
+    }
+
+    /// @dev Frees the seat's token, wallet and instance, but does not erase its record.
+    function _release(Seat storage seat) internal returns (uint256 tokenId) {
         tokenId = seat.tokenId;
         delete _tokens[tokenId].seat;
         delete _wallets[seat.wallet].seat;
         delete _instances[seat.instanceId].seat;
-        delete _seats[slot];
         emit IERC5192.Unlocked(tokenId);
-        emit MetadataUpdate(tokenId);
     }
 
     function _revoke(uint256 tokenId) internal {
@@ -129,7 +133,7 @@ abstract contract Roster is RegistrationPolicy {
         emit MetadataUpdate(seat.tokenId);
     }
 
-    /// @dev Removes a node that is in no roster: a pending one, or any node before mandate 1.
+    /// @dev Removes a node that is in no roster: a pending one, or any node before a genesis.
     function _drop(uint8 slot) internal {
         if (_cluster.mandate == 0) {
             _activeSlots = _activeSlots.excluding(slot);
@@ -154,6 +158,7 @@ abstract contract Roster is RegistrationPolicy {
         taken_.wallet = msg.sender;
         // Casts of token ids are safe: ids are counted in a uint64.
         taken_.tokenId = uint64(tokenId);
+        taken_.departing = false;
         taken_.bootKey = record.bootKey;
         taken_.quoteHash = record.quoteHash;
         taken_.instanceId = record.instanceId;
@@ -178,7 +183,11 @@ abstract contract Roster is RegistrationPolicy {
 
     function _startGenesis() private {
         uint256 slots = _activeSlots;
+        // No mandate's number is used twice, so no vote or signature outlives a recovery.
+        _cluster.mandate = _abandonedMandate;
         uint64 first = _startMandate(slots.lowest(), MandateReason.Genesis);
+        // Members treat a later genesis as a cold start that follows the empty log.
+        if (first != 1) _cluster.coldMandate = first;
         bytes32[] memory bootKeys = new bytes32[](_cluster.memberCount);
         for (uint256 i = 0; i < bootKeys.length; ++i) {
             bootKeys[i] = _seats[slots.lowest()].bootKey;

@@ -12,8 +12,11 @@ abstract contract RosterState is NodeAccess, IRoster {
     bytes32 internal constant EXCUSED = bytes32(type(uint256).max);
 
     constructor(Configuration memory configuration) {
-        uint16 genesisSize = configuration.genesisSize;
-        uint16 maxMembers_ = configuration.maxMembers;
+        _setSizes(configuration.genesisSize, configuration.maxMembers);
+        _creationBlock = uint64(block.number);
+    }
+
+    function _setSizes(uint16 genesisSize, uint16 maxMembers_) internal {
         require(
             genesisSize != 0 && genesisSize <= maxMembers_ && maxMembers_ <= SLOT_COUNT,
             InvalidSizes(genesisSize, maxMembers_)
@@ -21,7 +24,6 @@ abstract contract RosterState is NodeAccess, IRoster {
 
         _cluster.genesisSize = genesisSize;
         _cluster.maxMembers = maxMembers_;
-        _creationBlock = uint64(block.number);
         emit SizesSet(genesisSize, maxMembers_);
     }
 
@@ -40,7 +42,7 @@ abstract contract RosterState is NodeAccess, IRoster {
     /// keys. The mandate tells apart two cold starts with the same boots.
     function _begin(bytes32 former, uint64 mandate_, bytes32[] memory bootKeys) internal {
         // encodePacked: replicas hash the same bytes. All parts but the last have fixed lengths.
-        _beginnings.push(sha256(abi.encodePacked(former, mandate_, bootKeys)));
+        _beginnings().push(sha256(abi.encodePacked(former, mandate_, bootKeys)));
     }
 
     function _requireRegistered(address wallet) internal view returns (uint8 slot) {

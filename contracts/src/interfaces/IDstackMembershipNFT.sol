@@ -11,6 +11,7 @@ import {IKmsViews} from "./IKmsViews.sol";
 import {IMembershipViews} from "./IMembershipViews.sol";
 import {INodeAccess} from "./INodeAccess.sol";
 import {IPrivateGrants} from "./IPrivateGrants.sol";
+import {IRecoveries} from "./IRecoveries.sol";
 import {IRegistrationChecks} from "./IRegistrationChecks.sol";
 import {IRegistrationPolicy} from "./IRegistrationPolicy.sol";
 import {IRoster} from "./IRoster.sol";
@@ -25,6 +26,7 @@ interface IDstackMembershipNFT is
     IMandates,
     IColdStarts,
     IPrivateGrants,
+    IRecoveries,
     IRegistrationChecks,
     IMembershipViews,
     ICheckpoints,

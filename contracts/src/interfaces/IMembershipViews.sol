@@ -4,6 +4,7 @@ pragma solidity 0.8.37;
 import {IERC5267} from "@openzeppelin/contracts/interfaces/IERC5267.sol";
 import {IERC5192} from "./IERC5192.sol";
 import {PrivateGrant} from "./IPrivateGrants.sol";
+import {FormerMember, Recovery} from "./IRecoveries.sol";
 import {ClusterView, Member, NodeView, TokenView} from "./MembershipTypes.sol";
 
 /// @title The read-only functions that `MembershipViews` implements
@@ -20,7 +21,7 @@ interface IMembershipViews is IERC5192, IERC5267 {
     /// @notice A wallet's standing, slot and token.
     function nodeOf(address wallet) external view returns (NodeView memory);
 
-    /// @notice The current mandate; 0 before the genesis is complete.
+    /// @notice The current mandate; 0 until the genesis is complete, and again after a recovery.
     function mandate() external view returns (uint64);
 
     /// @notice The size of a majority of the roster.
@@ -49,6 +50,16 @@ interface IMembershipViews is IERC5192, IERC5267 {
     /// @notice Whether the workload is in `privateGrants`.
     function isGrantRecorded(address app, bytes32 composeHash) external view returns (bool);
 
+    /// @notice All recoveries that the owner has declared, oldest first.
+    function recoveries() external view returns (Recovery[] memory);
+
+    /// @notice The beginnings and the roster that a recovery ended, ordered as in `cluster`. Both
+    /// are empty if no cluster had formed since the recovery before.
+    function abandonedCluster(uint64 number)
+        external
+        view
+        returns (bytes32[] memory beginnings, FormerMember[] memory members);
+
     /// @notice The value of `block.number` when this contract was created.
     function creationBlock() external view returns (uint64);
 
@@ -65,13 +76,16 @@ interface IMembershipViews is IERC5192, IERC5267 {
     /// @notice Whether the token was revoked.
     function isRevoked(uint256 tokenId) external view returns (bool);
 
+    /// @notice Whether the token was minted before a recovery, and so admits no node.
+    function isVoid(uint256 tokenId) external view returns (bool);
+
     /// @notice How many tokens have been minted.
     function totalMinted() external view returns (uint256);
 
     /// @notice The same as `totalMinted`, because tokens cannot be burnt.
     function totalSupply() external view returns (uint256);
 
-    /// @notice The leader's wallet; zero before mandate 1.
+    /// @notice The leader's wallet; zero while the mandate is 0.
     function currentLeader() external view returns (address);
 
     /// @notice The size of the roster, including revoked and departing members.

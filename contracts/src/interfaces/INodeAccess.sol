@@ -19,6 +19,8 @@ interface INodeAccess {
     error TokenInUse(uint256 tokenId);
     /// @notice The token was revoked.
     error TokenRevoked(uint256 tokenId);
+    /// @notice The token was minted before a recovery.
+    error TokenVoid(uint256 tokenId);
     /// @notice The instance is registered already.
     error InstanceInUse(bytes20 instanceId);
     /// @notice The token that the instance was last registered with is revoked.

@@ -49,6 +49,8 @@ interface IRoster {
     error WalletInUse(address wallet);
     /// @notice The token that the wallet was last registered with is revoked.
     error WalletRevoked(address wallet);
+    /// @notice The wallet was registered before a recovery. The node needs a new disk.
+    error WalletAbandoned(address wallet);
     /// @notice The instance id must not be zero.
     error ZeroInstanceId();
     /// @notice The boot key, an Ed25519 public key, must not be zero.

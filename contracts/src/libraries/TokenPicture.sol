@@ -19,6 +19,7 @@ library TokenPicture {
         /// Printable, not empty and not escaped.
         string name;
         TokenStanding standing;
+        string label;
     }
 
     /// @dev The parts of the picture that depend on the standing.
@@ -148,7 +149,7 @@ library TokenPicture {
             "fill='"
         );
         string memory standing =
-            string.concat(style.colour, "'>", style.label, "</tspan>", caption, "</text>");
+            string.concat(style.colour, "'>", subject.label, "</tspan>", caption, "</text>");
         return string.concat(
             name,
             standing,

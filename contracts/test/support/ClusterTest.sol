@@ -5,6 +5,7 @@ import {TestBase} from "forge-std/Base.sol";
 import {StdAssertions} from "forge-std/StdAssertions.sol";
 import {StdUtils} from "forge-std/StdUtils.sol";
 import {IDstackMembershipNFT} from "../../src/interfaces/IDstackMembershipNFT.sol";
+import {RecoveryRequest} from "../../src/interfaces/IRecoveries.sol";
 import {
     Checkpoint,
     ClusterView,
@@ -104,6 +105,34 @@ abstract contract ClusterTest is TestBase, StdAssertions, StdUtils {
         bytes32[] memory bootKeys = coldBootKeys(boots, nft.cluster().members.length);
         vm.prank(wallets(0));
         nft.coldStart(mandate, bootKeys, newest);
+    }
+
+    /// @notice A valid request for the next recovery.
+    function recoveryRequest(uint16 genesisSize) internal view returns (RecoveryRequest memory) {
+        return RecoveryRequest({
+            number: uint64(nft.recoveries().length + 1),
+            checkpoint: Checkpoint("beginning", 40, "log root", "state hash"),
+            revision: 30,
+            backupTimeMs: 1_799_000_000_000,
+            lostKeys: 2,
+            ticketHash: "ticket hash",
+            genesisSize: genesisSize,
+            expiry: uint64(vm.getBlockTimestamp() + 30 days)
+        });
+    }
+
+    function declareRecovery(uint16 genesisSize) internal {
+        RecoveryRequest memory request = recoveryRequest(genesisSize);
+        vm.prank(OWNER);
+        nft.declareRecovery(request);
+    }
+
+    /// @notice A recovery whose members are node `first` and the nodes after it.
+    function recoverWith(uint256 first, uint16 size) internal {
+        declareRecovery(size);
+        for (uint256 i = first; i < first + size; ++i) {
+            mintAndRegister(i);
+        }
     }
 
     function coldBootKeys(string memory boots, uint256 count)

@@ -3,7 +3,7 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
 
-test("the followed events are the contract's current events, except those for wallets and grants, plus six that only version 1 had", () => {
+test("the followed events are the contract's current events, except those for wallets, grants and recoveries, plus six that only version 1 had", () => {
   const followed = eventsByTopic(membershipEvents);
   // A report stores the list, so members of two releases must not differ in it.
   const leftOut = [
@@ -12,6 +12,7 @@ test("the followed events are the contract's current events, except those for wa
     "MetadataUpdate",
     "Unlocked",
     "PrivateGrantRecorded",
+    "RecoveryDeclared",
   ];
   const current = eventsByTopic(
     membershipAbi.filter((item) => item.type === "event" && !leftOut.includes(item.name)),
