@@ -19,7 +19,7 @@ import { type MemberFormats, trackMemberFormats } from "./state/memberFormats.ts
 import { createReplicated, type Replicated } from "./state/replicated.ts";
 
 export type MemberStoreOptions = MemberOptions &
-  Pick<Member, "chainView" | "peers"> & {
+  Pick<Member, "chainView" | "recovery" | "peers"> & {
     readonly onInternalError: (error: unknown) => void;
     /**
      * The runner needs the state, but the state's files, leases and formats also need the runner. They call this only

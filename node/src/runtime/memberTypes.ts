@@ -132,6 +132,9 @@ export type Member = {
   bootsInUse(): ReadonlySet<BootKey>;
   readonly chainView: ContractStatus["chainView"];
   readonly removal: ContractStatus["removal"];
+  readonly recovery: ContractStatus["recovery"];
+  /** Whether this member's log belongs to a cluster that a recovery has ended. */
+  isAbandoned(): boolean;
   readonly unrecordedSinceMs: UnrecordedLog["sinceMs"];
   disk(): JournalHealth;
   /** Whether this boot has rejoined, and has applied everything that the member's earlier boots knew. */

@@ -74,6 +74,14 @@ export type NodeStatus = {
   readonly unrecorded?: Unrecorded;
   /** Present while this node's log shows members as suspended. */
   readonly suspended?: readonly SuspendedMember[];
+  /** The contract's newest recovery, with the revision and the time of its backup. */
+  readonly recovery?: {
+    readonly number: number;
+    /** Whether this member has the recovered state. Until then it serves no client. */
+    readonly isComplete: boolean;
+    readonly revision: number;
+    readonly backupTimeMs: number;
+  };
   readonly members: number | null;
   readonly quorum: number | null;
   readonly lastIndex: number | null;

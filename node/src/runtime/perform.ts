@@ -4,6 +4,7 @@ import type { FetchFiles, Halt, Note } from "../consensus/effect.ts";
 import type { Input } from "../consensus/input.ts";
 import type { Hash } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
+import { maySignCheckpoint } from "../stateMachine/backup/recovery.ts";
 import type { Calls } from "./calls/calls.ts";
 import type { ForwardedWrites } from "./calls/forwardedWrites.ts";
 import type { ContractRequester } from "./contract/contractRequests.ts";
@@ -169,6 +170,7 @@ function createSigner(
       halter.onDivergence(checkpoint, ownHash);
       return;
     }
+    if (!replicated.read((_store, _moment, lookup) => maySignCheckpoint(lookup, index))) return;
     signCheckpoint(checkpoint).then(
       (signature) => {
         if (halter.isHalted()) return;

@@ -1,5 +1,6 @@
 /** The runtime's interfaces to the outside. Adapters implement them, and `startup/` connects them. */
 
+import type { DeclaredRecovery } from "../stateMachine/backup/recovery.ts";
 import type { Checkpoint, SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { Omission, Promised, Write } from "../consensus/effect.ts";
 import type { Message } from "../consensus/message.ts";
@@ -107,6 +108,8 @@ export type ChainView = {
   readonly owner: string;
   /** Workloads that the owner allows to use the store. One with several roles is listed once per role. */
   readonly workloads: readonly WorkloadRole[];
+  /** The newest recovery; absent if there was none. */
+  readonly recovery?: DeclaredRecovery | undefined;
   readonly block: Block;
 };
 

@@ -10,6 +10,11 @@ import type { SharedSecrets } from "../runtime/secrets/sharedSecrets.ts";
 import { sha256Bytes } from "../storage/digest.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
+const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
+const abandonedFunction = AbiFunction.fromAbi(membershipAbi, "abandonedCluster");
+/** As in the contract. */
+const recoveriesMax = 64n;
+
 /** @throws RecipientError, so that a mistake shows at the start, and not at the first backup */
 export async function createBackupParts(
   { config, services, nodeState }: NodeContext,
@@ -37,10 +42,15 @@ export async function createBackupParts(
   const privateSeal = createPrivateSeal({ secrets, recipients: privateBackupRecipients, signers });
 
   async function hasGenesis(contract: string, genesis: string): Promise<boolean> {
-    const cluster = AbiFunction.fromAbi(membershipAbi, "cluster");
-    const result = await nodeState.chain?.callContract(contract, AbiFunction.encodeData(cluster));
+    const { chain } = nodeState;
     // Searching needs no decoding, so it works with every version of the contract, and with any other code there.
-    return result?.toLowerCase().includes(genesis.slice(2)) ?? false;
+    let result = await chain?.callContract(contract, AbiFunction.encodeData(clusterFunction));
+    for (let number = 1n; !result?.toLowerCase().includes(genesis.slice(2)); number += 1n) {
+      if (result == null || result === "0x" || number > recoveriesMax) return false;
+      const data = AbiFunction.encodeData(abandonedFunction, [number]);
+      result = await chain?.callContract(contract, data);
+    }
+    return true;
   }
 
   const shared = { service, nodeState, services, privateSeal, sha256: sha256Bytes };

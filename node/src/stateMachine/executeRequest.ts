@@ -8,8 +8,7 @@ import { getErrorMessage } from "../errors.ts";
 import { encodeLatin1 } from "../store/codec.ts";
 import type { Steps } from "../store/steps.ts";
 import { ValueUnavailableError } from "../store/storedValues.ts";
-import { isRestoring, restoringReason } from "./backup/progress.ts";
-import { type RestoreOptions, runsDuringRestore } from "./backup/restore.ts";
+import { findClosedReason, type RestoreOptions } from "./backup/restore.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
 import { MalformedError } from "./etcd/wire.ts";
 import { handle } from "./handlers.ts";
@@ -44,9 +43,8 @@ export function* executeRequest(
   stage: "run" | "admit" = "run",
 ): Steps<Outcome> {
   // Members refuse these requests themselves, but one may not know of the restore yet.
-  if (isRestoring(transaction.lookup) && !runsDuringRestore(request.service)) {
-    return { kind: "refused", fault: { code: "command.failed", reason: restoringReason } };
-  }
+  const reason = findClosedReason(transaction.lookup, request.service);
+  if (reason !== null) return { kind: "refused", fault: { code: "command.failed", reason } };
   const { sha256, findLegacyRecord } = options;
   const identity = identifyRequest(transaction, request, options);
   const { idempotencyKey: key } = request;

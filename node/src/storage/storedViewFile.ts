@@ -26,7 +26,6 @@ export type StoredViewFile = {
   save(stored: StoredView): Promise<void>;
 };
 
-const format = 1;
 const purpose = "dstack-cluster/stored-view";
 
 const walletSchema = z.string().transform(memberId);
@@ -45,6 +44,26 @@ const recordSchema = memberSchema.extend({
   revoked: z.boolean(),
   departing: z.boolean(),
 });
+const checkpointSchema = z.object({
+  beginning: z.string(),
+  index: z.number(),
+  logRoot: z.string(),
+  stateHash: z.string(),
+});
+const recoverySchema = z.object({
+  number: z.number(),
+  checkpoint: checkpointSchema,
+  revision: z.number(),
+  backupTimeMs: z.number(),
+  lostKeys: z.number(),
+  ticketHash: z.string(),
+  genesisSize: z.number(),
+  abandonedAnchor: checkpointSchema.extend({ blockNumber: z.number() }).nullable(),
+  lastMandate: z.number(),
+  lastTokenId: z.number(),
+  block: z.number(),
+  timeMs: z.number(),
+});
 const viewSchema = z.object({
   view: z.object({
     mandate: mandateSchema,
@@ -58,7 +77,9 @@ const viewSchema = z.object({
     pending: z.array(memberSchema),
     confirmed: z.boolean(),
     anchor: z.object({ beginning: hashSchema, index: z.number(), logRoot: hashSchema }).nullable(),
+    recoveries: z.number().exactOptional(),
   }),
+  recovery: recoverySchema.optional(),
   members: z.array(recordSchema),
   pending: z.array(recordSchema),
   owner: z.string(),
@@ -85,7 +106,8 @@ const admissionSchema = z.object({
   }),
 });
 const fileSchema = z.object({
-  format: z.literal(format),
+  /** Format 2 has a recovery, which earlier releases would ignore. */
+  format: z.literal([1, 2]),
   chainId: z.number(),
   contract: z.string(),
   contractVersion: z.number(),
@@ -118,7 +140,7 @@ export function openStoredViewFile(options: {
     if (json === undefined)
       return { problem: "the file stored-view is damaged, or belongs to another wallet" };
     const parsed = fileSchema.safeParse(json);
-    if (!parsed.success) return { problem: `the file stored-view is not in format ${format}` };
+    if (!parsed.success) return { problem: "the file stored-view is not in format 1 or 2" };
     const { format: _, ...stored } = parsed.data;
     return stored;
   }
@@ -127,6 +149,7 @@ export function openStoredViewFile(options: {
     const content = stringifyWithBigints({ ...stored, view: { ...stored.view, block: null } });
     if (content === savedContent) return;
     try {
+      const format = stored.view.recovery === undefined ? 1 : 2;
       const signed = signJson(signer, purpose, { format, ...stored });
       await writeDurably(path, signed, { partialPath: `${path}.new` });
       savedContent = content;

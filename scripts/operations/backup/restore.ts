@@ -4,6 +4,7 @@
  * The members stage the records in files, and then switch to them. A cluster with members that cannot do that replays
  * the records through its log.
  */
+import type { Endorsement } from "../../../node/src/runtime/backup/format.ts";
 import type { SwitchStatus } from "../../../node/src/runtime/backup/stagedRestore.ts";
 import type { RestoreStatus } from "../../../node/src/stateMachine/backup/commands.ts";
 import { attachmentKey } from "../../../node/src/stateMachine/etcd/leases.ts";
@@ -16,6 +17,8 @@ export type RestoreOptions = {
   readonly bump: number;
   /** Whether to discard an unfinished restore. */
   readonly startsOver: boolean;
+  /** Only for a recovery. */
+  readonly endorsement?: Endorsement | undefined;
   /** Called with the number of items that are written, first when the cluster has accepted the restore. */
   readonly onPosition?: (position: number) => void;
   /** Called when all items are written. If it resolves to false, the restore stays unfinished. */
@@ -77,13 +80,14 @@ export async function restoreSource(
 async function begin(
   send: Send,
   source: RestoreSource,
-  { bump, startsOver }: RestoreOptions,
+  { bump, startsOver, endorsement }: RestoreOptions,
 ): Promise<RestoreStatus> {
   const request = { ...source.request, bump, startsOver };
   const itemCount = source.hashedRecords.length + request.itemCount;
   const staged = { recordCount: countRecords(source), signed: source.signed };
   try {
-    const status = await send("/staged", { ...request, itemCount, staged, seal: source.sealed });
+    const signatures = { seal: source.sealed, endorsement };
+    const status = await send("/staged", { ...request, itemCount, staged, ...signatures });
     // This resumes a replay, in which members check nothing.
     if (status.phase === undefined && !status.isFinished) await source.checkStateHash?.();
     return status;

@@ -21,6 +21,7 @@ import { lagRetryDelaysMs } from "../endpoints/retries.ts";
 import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import { createBlockCache } from "./blockCache.ts";
+import { createRecoveryReader } from "./recoveries.ts";
 import { createViewCalls, hexSchema } from "./viewCalls.ts";
 import { readWorkloads, workloadsContract } from "./workloads.ts";
 
@@ -89,6 +90,7 @@ export function createContractReader(
 ): ContractReader {
   const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
   const snapshots = createBlockCache<Snapshot>();
+  const readRecovery = createRecoveryReader(endpoint, contract);
   let lastSnapshot: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
@@ -116,13 +118,18 @@ export function createContractReader(
       ),
       readWorkloads(createViewCalls(endpoint, workloadsContract), contract, blockSelector),
     ]);
-    const results = [cluster, pending, anchor, owner, workloads];
+    const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
+    const recovery = await readRecovery(state.view, blockSelector);
+    const results = [cluster, pending, anchor, owner, workloads, recovery];
     const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
-    const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
+    const recovered = recovery && {
+      recovery,
+      view: { ...state.view, recoveries: recovery.number },
+    };
     return {
-      state: { ...state, owner, workloads, block },
+      state: { ...state, ...recovered, owner, workloads, block },
       parentHash: header.parentHash,
       text,
     };

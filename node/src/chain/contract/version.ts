@@ -19,6 +19,8 @@ import { toChainError } from "./refusal.ts";
 export const newestContractVersion = 2;
 /** From this revision on, the contract lists what it allows and the past private grants, so nobody needs its old events. */
 export const listsRevision = 3;
+/** From this revision on, the owner can declare a recovery. */
+export const recoveryRevision = 3;
 
 export type ContractIdentity =
   | { readonly version: number }

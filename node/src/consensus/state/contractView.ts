@@ -26,4 +26,6 @@ export type ContractView = {
   readonly confirmed: boolean;
   /** The newest checkpoint on the chain; null if there is none. */
   readonly anchor: Anchor | null;
+  /** The number of recoveries that the owner has declared; absent if there was none. */
+  readonly recoveries?: number;
 };

@@ -10,6 +10,7 @@ import {
   recordBackupService,
 } from "../../stateMachine/backup/lastBackup.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
+import { readCompletedRecovery } from "../../stateMachine/backup/recovery.ts";
 import { isSwitchDue } from "../../stateMachine/backup/switchToStaged.ts";
 import { readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { createLookup, isEnabled } from "../../stateMachine/etcd/rights.ts";
@@ -61,7 +62,7 @@ export type Backups = {
 };
 
 export type BackupsOptions = {
-  readonly service: Pick<NodeApi, "command" | "query" | "getServiceContext" | "timeMs">;
+  readonly service: Pick<NodeApi, "command" | "query" | "store" | "getServiceContext" | "timeMs">;
   readonly nodeState: NodeState;
   readonly services: readonly AnyService[];
   readonly recipients: readonly string[];
@@ -88,10 +89,12 @@ export function createBackups(options: BackupsOptions): Backups {
       openCount += 1;
       try {
         const state = await (request.isLastSigned === true ? readLastSigned : readState)(options);
-        const sealedState = await sealPrivateState(options, state).catch((error: unknown) => {
-          state.release();
-          throw error;
-        });
+        const sealedState = await sealPrivateState(options, await endorse(options, state)).catch(
+          (error: unknown) => {
+            state.release();
+            throw error;
+          },
+        );
         let isClosed = false;
         return encodeState({ ...options, ...request }, sealedState, () => {
           if (isClosed) return;
@@ -113,7 +116,10 @@ export function createBackups(options: BackupsOptions): Backups {
 }
 
 type Details = Omit<BackupHeader, "certified"> &
-  Pick<BackupSummary, "newestRevision"> & { readonly fileNames: readonly string[] };
+  Pick<BackupSummary, "newestRevision"> & {
+    readonly fileNames: readonly string[];
+    readonly recoveries: number;
+  };
 
 async function readState(options: BackupsOptions): Promise<SignedState<Details>> {
   const { service, nodeState } = options;
@@ -147,9 +153,10 @@ async function readState(options: BackupsOptions): Promise<SignedState<Details>>
 
 async function readLastSigned(options: BackupsOptions): Promise<SignedState<Details>> {
   const { service, nodeState } = options;
-  const newest = await service.query("uncommitted", (store, moment, lookup, { index }) => {
+  const newest = await service.store.read("uncommitted", (store, moment, lookup) => {
     // The restored users are not readable yet, so the caller's permission was checked without them.
     if (isSwitchDue(store, moment.system)) throw refuseUnfinishedRestore();
+    const index = nodeState.member?.runner.replica().log.last.index ?? 0;
     return { hasPermissions: isEnabled(lookup), newestRevision: moment.data, index };
   });
   if (nodeState.member === null) {
@@ -181,6 +188,7 @@ function* readDetails(
     compacted: moment.compacted,
     index: readIndexOffset(lookup) + known.index,
     hasPermissions: known.hasPermissions || isEnabled(lookup),
+    recoveries: readCompletedRecovery(lookup)?.number ?? 0,
     services: services.map(({ name }) => name),
     fileNames: yield* uploader?.options.uploads?.list(tables as never, known.time) ?? listNoFiles(),
   };
@@ -194,6 +202,18 @@ function refuseUnfinishedRestore(): CallError {
 function* listNoFiles(): Steps<readonly string[]> {
   yield;
   return [];
+}
+
+/** A rotation can leave the key unavailable. The backup is then still of use under a new contract. */
+async function endorse(
+  { privateSeal }: BackupsOptions,
+  state: SignedState<Details>,
+): Promise<SignedState<Details>> {
+  const { extra, certified } = state;
+  const endorsement = await privateSeal
+    .endorse({ ...extra, certified }, extra.recoveries)
+    .catch(() => undefined);
+  return { ...state, extra: { ...extra, endorsement } };
 }
 
 type SealedState = SignedState<Details> & Pick<BackupContent, "sealed">;
@@ -226,7 +246,7 @@ function encodeState(
   { certified, system, data, sealed, extra }: SealedState,
   close: () => void,
 ): OpenBackup {
-  const { fileNames, newestRevision, ...details } = extra;
+  const { fileNames, newestRevision, recoveries: _, ...details } = extra;
   const header = { ...details, certified };
   const missingFiles: string[] = [];
   const hash = createHash("sha256");
@@ -274,6 +294,7 @@ function encodeState(
       recipients,
       bytes,
       ...(header.private && { private: header.private }),
+      isEndorsed: header.endorsement !== undefined,
       sha256: hash.copy().digest("hex"),
     }),
     lostKeys,

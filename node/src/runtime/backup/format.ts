@@ -21,7 +21,7 @@
  * With `hidden` and `leaves`, the state's hash can be computed without opening anything.
  *
  * The members' signatures cover all records through the state's hash, and all files through their names, which are
- * hashes too. They do not cover the rest of the header.
+ * hashes too. They do not cover the rest of the header, but the `endorsement` covers the fields that a recovery acts on.
  */
 
 import { z } from "zod";
@@ -87,6 +87,15 @@ export type Seal = Readonly<z.output<typeof sealSchema>>;
 const sealedSummarySchema = sealSchema.extend({ records: count, keys: count, memoryBytes: count });
 export type SealedSummary = Readonly<z.output<typeof sealedSummarySchema>>;
 
+/** A member's signature with the app's key. A recovery needs it (privateSeal.ts). */
+export const endorsementSchema = sealSchema.pick({ signer: true, signature: true }).extend({
+  /** The number of the last recovery before the backup; 0 if there was none. */
+  recoveries: count,
+  /** Names the KMS root and the app epoch that the signer derives from. */
+  keySource: z.string().max(66),
+});
+export type Endorsement = Readonly<z.output<typeof endorsementSchema>>;
+
 export const headerSchema = z.object({
   /** When the state was read, in milliseconds since the Unix epoch. */
   time: count.max(8.64e15),
@@ -105,6 +114,8 @@ export const headerSchema = z.object({
   block: count,
   certified: z.object(certifiedShape),
   private: sealedSummarySchema.optional(),
+  /** Absent before 0.5.0, whose readers ignore it, and if the member lacked the key. */
+  endorsement: endorsementSchema.optional(),
 });
 export type BackupHeader = Readonly<z.output<typeof headerSchema>>;
 
@@ -126,6 +137,8 @@ export const summarySchema = z.object({
   bytes: count,
   /** Absent if the state has no private records. `keys` above does not include them. */
   private: sealedSummarySchema.optional(),
+  /** Whether a recovery can use the file. Absent before 0.5.0. */
+  isEndorsed: z.boolean().optional(),
   /** The hash of the stored file, in hex. */
   sha256: z.string(),
 });

@@ -5,13 +5,16 @@
  * Private records are encrypted with age, to this cluster and to the clusters in `PRIVATE_BACKUP_RECIPIENTS`. Anybody can
  * encrypt to those keys, so the member also signs the state's hash with Ed25519. A restore opens the records only under a
  * signature that it trusts, and uses them only if all records together have that hash.
+ *
+ * With the same key, a member endorses every backup. A recovery restores only a state that its own app has endorsed.
  */
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import { getErrorMessage } from "../../errors.ts";
+import type { DeclaredCheckpoint } from "../../stateMachine/backup/recovery.ts";
 import { CallError } from "../calls/calls.ts";
 import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
 import { createEncrypter } from "./encrypt.ts";
-import type { Seal } from "./format.ts";
+import type { BackupHeader, Endorsement, Seal } from "./format.ts";
 
 export type PrivateSealOptions = {
   /** Its functions reject while the secrets are not available. */
@@ -33,6 +36,18 @@ export type SealStatement = {
   };
 };
 
+/** The fields of a backup's header that its endorsement covers. */
+export type EndorsedHeader = Pick<
+  BackupHeader,
+  "time" | "revision" | "index" | "clusterVersion" | "endorsement"
+> & {
+  readonly certified: {
+    readonly chainId: number;
+    readonly contract: string;
+    readonly checkpoint: DeclaredCheckpoint;
+  };
+};
+
 export type SealKeys = {
   /** For `PRIVATE_BACKUP_RECIPIENTS` of a cluster whose private state this one is to restore. */
   readonly recipient: string;
@@ -50,6 +65,9 @@ export type PrivateSeal = {
   createSealer(statement: SealStatement): Promise<Sealer>;
   /** @returns why this cluster cannot restore the private state; null if it can */
   findObstacle(seal: Seal, statement: SealStatement): Promise<string | null>;
+  endorse(header: EndorsedHeader, recoveries: number): Promise<Endorsement>;
+  /** @returns null if this app has endorsed the header, with the key that new members would get */
+  findEndorsementProblem(header: EndorsedHeader): Promise<string | null>;
   /** @returns null if the bytes are damaged, or are not encrypted to this cluster */
   decrypt(sealed: Uint8Array): Promise<Uint8Array | null>;
 };
@@ -104,9 +122,23 @@ export function createPrivateSeal(options: PrivateSealOptions): PrivateSeal {
       if (seal.signer !== own.signer && !otherSigners.includes(seal.signer)) {
         return `this cluster does not trust the signer of the backup's private state: deploy it with the old cluster's key in PRIVATE_BACKUP_SIGNERS, which according to the file is ${seal.signer}`;
       }
-      return isSigned(seal, statement)
+      return isSigned(seal, encodeStatement(statement))
         ? null
         : "the backup is damaged or forged: the signature of its private state is wrong";
+    },
+    async endorse(header, recoveries) {
+      const { secret, root = "" } = await secrets.current(paths.signer).catch(rethrowAsUnavailable);
+      const [key, fields] = [toSigningKey(secret), { recoveries, keySource: root }];
+      const signature = sign(null, encodeEndorsed(header, fields), key).toString("hex");
+      return { signer: formatSigner(key), signature, ...fields };
+    },
+    async findEndorsementProblem(header) {
+      if (header.endorsement === undefined) return "no member has endorsed this backup";
+      if (header.endorsement.signer !== formatSigner(toSigningKey(await readSecret(paths.signer))))
+        return "another key has endorsed the backup: expected a backup of this cluster, from after the last rotation of its keys";
+      return isEndorsed(header)
+        ? null
+        : "no member has endorsed a backup with this checkpoint, revision and time: expected those of an unchanged file";
     },
     async decrypt(sealed) {
       const { Decrypter } = await import("age-encryption");
@@ -117,16 +149,36 @@ export function createPrivateSeal(options: PrivateSealOptions): PrivateSeal {
   };
 }
 
+/** Checks the signature, but not whose it is. */
+export function isEndorsed(header: EndorsedHeader): boolean {
+  const { endorsement } = header;
+  return endorsement !== undefined && isSigned(endorsement, encodeEndorsed(header, endorsement));
+}
+
+function encodeEndorsed(
+  { certified, time, revision, index, clusterVersion }: EndorsedHeader,
+  { recoveries, keySource }: Pick<Endorsement, "recoveries" | "keySource">,
+): Buffer {
+  const { chainId, contract, checkpoint } = certified;
+  const statement = [
+    "dstack-cluster/backup-endorsement/v1",
+    [chainId, contract, recoveries, keySource],
+    [checkpoint.beginning, checkpoint.index, checkpoint.logRoot, checkpoint.stateHash],
+    [time, revision, index, clusterVersion],
+  ];
+  return Buffer.from(JSON.stringify(statement));
+}
+
 function encodeStatement({ stateHash, index, cluster }: SealStatement): Buffer {
   const { chainId, contract, genesis } = cluster;
   const domain = "dstack-cluster/private-backup/v1";
   return Buffer.from(JSON.stringify([domain, chainId, contract, genesis, index, stateHash]));
 }
 
-function isSigned({ signer, signature }: Seal, statement: SealStatement): boolean {
+function isSigned({ signer, signature }: Seal | Endorsement, message: Buffer): boolean {
   const der = Buffer.from(derPrefixes.ed25519Public + signer, "hex");
   const key = createPublicKey({ key: der, format: "der", type: "spki" });
-  return verify(null, encodeStatement(statement), key, Buffer.from(signature, "hex"));
+  return verify(null, message, key, Buffer.from(signature, "hex"));
 }
 
 function toIdentity(secret: string) {

@@ -16,8 +16,12 @@ import {
   type RestorePlan,
   readProgress,
 } from "../../stateMachine/backup/progress.ts";
+import { isDeclaredTicket } from "../../stateMachine/backup/recovery.ts";
+import { describeOtherBackup } from "../../stateMachine/backup/recoveryChecks.ts";
 import {
   newestVersion,
+  ownersVersion,
+  readClusterVersion,
   restoreVersion,
   stagedRestoreVersion,
 } from "../../stateMachine/clusterVersion.ts";
@@ -26,7 +30,8 @@ import { CallError } from "../calls/calls.ts";
 import type { NodeApi } from "../nodeApi.ts";
 import { hashSchema, hexSchema } from "../proofs/certified.ts";
 import { requireClusterVersion } from "../state/membersBehind.ts";
-import { type Seal, sealSchema } from "./format.ts";
+import { planDeclaredRestore } from "./declaredRestore.ts";
+import { endorsementSchema, sealSchema } from "./format.ts";
 import { requireRoom } from "./restoreLimits.ts";
 import {
   createStagedRestore,
@@ -65,17 +70,20 @@ export const stagedRequestSchema = restoreRequestSchema.extend({
   }),
   /** Present if the batches include sealed ones. */
   seal: sealSchema.optional(),
+  /** Present in a recovery. */
+  endorsement: endorsementSchema.optional(),
 });
 
 type BeginRequest = RestoreRequest &
-  Pick<RestorePlan, "staged"> & { readonly seal?: Seal | undefined };
+  Pick<RestorePlan, "staged"> &
+  Pick<z.output<typeof stagedRequestSchema>, "seal" | "endorsement">;
 
 /** `isAllowed` is the setting of this member. */
 export type RestoreInspection = RestoreReadiness & { readonly isAllowed: boolean };
 
 /** All functions throw CallError, and `inspect` and `begin` also throw MembersBehindError. */
 export type Restores = StagedRestore & {
-  /** Whether this is the ticket of the cluster's restore. The leader decides whether that is enough. */
+  /** Whether this is the ticket of the cluster's restore. The leader decides whether that is enough. A recovery refuses any other. */
   acceptsTicket(ticket: string): Promise<boolean>;
   inspect(caller: string | null): Promise<RestoreInspection>;
   begin(restorer: Restorer, request: BeginRequest): Promise<RestoreStatus>;
@@ -125,34 +133,33 @@ export function createRestores(options: RestoresOptions): Restores {
 
   return {
     ...createStagedRestore(options, send),
-    acceptsTicket: (ticket) =>
-      service.store.read("linearizable", (_store, _moment, lookup) => {
-        const progress = readProgress(lookup) ?? readProgress(lookup, finishedKey);
-        return progress?.ticketHash === options.sha256(Buffer.from(ticket, "latin1"));
-      }),
+    async acceptsTicket(ticket) {
+      const ticketHash = options.sha256(Buffer.from(ticket, "latin1"));
+      const progress = await service.store.read(
+        "linearizable",
+        (_store, _moment, lookup) => readProgress(lookup) ?? readProgress(lookup, finishedKey),
+      );
+      const recovery = nodeState.member?.recovery() ?? null;
+      if (recovery === null) return progress?.ticketHash === ticketHash;
+      if (isDeclaredTicket(recovery, ticketHash)) return true;
+      throw refusal(describeOtherBackup(recovery));
+    },
     async inspect(caller) {
       requireRestoreVersion();
       const readiness = await execute<RestoreReadiness>(caller, inspectCommand);
       return { ...readiness, isAllowed: allowsRestore(options) };
     },
     async begin({ caller, ticket }, request) {
-      const { revision, index, bump, itemCount, permissions, startsOver, staged } = request;
+      const { permissions, startsOver, staged, clusterVersion } = request;
+      if (clusterVersion > newestVersion) {
+        throw refusal(
+          `the backup is from cluster version ${clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`,
+        );
+      }
+      const declared = await planRecovery(options, request);
       requireRestoreVersion(staged === undefined ? restoreVersion : stagedRestoreVersion);
-      const obstacle = findObstacle(options, request) ?? (await checkSeal(options, request));
-      if (obstacle !== null)
-        throw new CallError({ code: "command.refused", reason: obstacle }, obstacle);
+      const plan = declared ?? (await planRestore(options, request));
       requireRoom(service.store.size(), request);
-      const origin = await compareClusters(options, request.cluster);
-      const plan = {
-        revision,
-        index,
-        bump,
-        itemCount,
-        services: request.services,
-        origin,
-        staged,
-        ...(request.seal && { hasPrivateState: true as const }),
-      };
       return await send(caller, { ticket, step: "begin", plan, permissions, startsOver });
     },
     write: ({ caller, ticket }, { position, count, records }) =>
@@ -179,15 +186,41 @@ function allowsRestore({ isAllowed, nodeState }: RestoresOptions): boolean {
   return isAllowed || nodeState.attestationRoot === "other";
 }
 
-/** @returns why this cluster cannot take the backup; null if it can */
-function findObstacle(options: RestoresOptions, request: RestoreRequest): string | null {
-  if (!allowsRestore(options)) {
-    return "this member does not allow a restore: deploy the new cluster with ALLOW_RESTORE=on";
+/** @returns null unless the contract has a recovery */
+async function planRecovery(
+  { nodeState: { member, chain }, privateSeal }: RestoresOptions,
+  request: BeginRequest,
+): Promise<RestorePlan | null> {
+  const recovery = member?.recovery() ?? null;
+  if (member === null || chain === null || recovery === null) {
+    if (request.endorsement === undefined) return null;
+    throw refusal("this member's contract has no recovery: expected a member of the new cluster");
   }
-  if (request.clusterVersion > newestVersion) {
-    return `the backup is from cluster version ${request.clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`;
+  if (
+    member.replicated.read(readClusterVersion) < Math.max(ownersVersion, request.clusterVersion)
+  ) {
+    const reason =
+      "the new members have not agreed on their version yet: all of them have to run the backup's release or a later one";
+    throw new CallError({ code: "node.unavailable", reason }, reason);
   }
-  return null;
+  const plan = await planDeclaredRestore({ recovery, cluster: chain, privateSeal }, request);
+  if ("problem" in plan) throw refusal(plan.problem);
+  return plan;
+}
+
+async function planRestore(options: RestoresOptions, request: BeginRequest): Promise<RestorePlan> {
+  const obstacle = allowsRestore(options)
+    ? await checkSeal(options, request)
+    : "this member does not allow a restore: deploy the new cluster with ALLOW_RESTORE=on";
+  if (obstacle !== null) throw refusal(obstacle);
+  const { revision, index, bump, itemCount, services, staged, seal } = request;
+  const origin = await compareClusters(options, request.cluster);
+  const plan = { revision, index, bump, itemCount, services, origin, staged };
+  return seal === undefined ? plan : { ...plan, hasPrivateState: true };
+}
+
+function refusal(reason: string): CallError {
+  return new CallError({ code: "command.refused", reason }, reason);
 }
 
 /**

@@ -6,11 +6,11 @@ import type { Boot } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { ReadPoint } from "../../framework/service.ts";
 import {
-  isRestoring,
+  progressKey,
   readIndexOffset,
   restoringReason,
 } from "../../stateMachine/backup/progress.ts";
-import { runsDuringRestore } from "../../stateMachine/backup/restore.ts";
+import { findClosedReason } from "../../stateMachine/backup/restore.ts";
 import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { encodeRequest, type Request } from "../../stateMachine/request.ts";
 import { type EffectsReport, effectsService } from "../hosting/effectsReport.ts";
@@ -101,7 +101,10 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     },
     async query(consistency, request) {
       const query = withCallFaults(request);
-      if (consistency === "uncommitted") return readUncommitted(query);
+      if (consistency === "uncommitted") {
+        refuseDuringRestore(requireMember(nodeState));
+        return readUncommitted(query);
+      }
       const isLocal = consistency === "local";
       const member = isLocal ? requireCaughtUp(nodeState) : await catchUp();
       return await clientWork.run(() => {
@@ -236,7 +239,7 @@ async function executeOrForward(
 ): Promise<CommandResult> {
   const member = requireMember(options.nodeState);
   refuseOnChainLag(options, member);
-  if (!runsDuringRestore(request.service)) refuseDuringRestore(member);
+  refuseDuringRestore(member, request.service);
   if (leads(member.runner.replica())) return await member.execute(request, signal);
   if (forwardAs !== undefined) return await forwardAs(request);
   const replica = member.runner.replica();
@@ -338,7 +341,10 @@ function queryUncommitted<Value>(options: NodeApiOptions, query: Query<Value>): 
   const member = requireMember(options.nodeState);
   // Uncommitted entries cannot be read on top of a half-applied entry, and the state before that entry may be very old.
   if (!member.replicated.isFullyApplied()) requireCaughtUp(options.nodeState);
-  const replica = refuseDuringRestore(member).runner.replica();
+  // A member that a recovery has closed still checks root's password, and exports its last signed state.
+  if (member.replicated.read((_store, _moment, lookup) => lookup(progressKey)) !== null)
+    throw unavailableError(restoringReason);
+  const replica = member.runner.replica();
   const { index, term } = replica.log.last;
   const readPoint = { ...getReadPoint(member, "uncommitted"), index, term };
   return member.replicated.readUncommitted(replica, (...store) => query(...store, readPoint));
@@ -452,9 +458,12 @@ function requireCaughtUp(nodeState: NodeState): Member {
   );
 }
 
-function refuseDuringRestore(member: Member): Member {
-  if (!member.replicated.read((_store, _moment, lookup) => isRestoring(lookup))) return member;
-  throw unavailableError(restoringReason);
+function refuseDuringRestore(member: Member, service?: string): Member {
+  const reason = member.replicated.read((_store, _moment, lookup) =>
+    findClosedReason(lookup, service),
+  );
+  if (reason === null) return member;
+  throw unavailableError(reason);
 }
 
 function refuseOnChainLag({ chainLagMsMax, nowMs }: NodeApiOptions, member: Member): void {

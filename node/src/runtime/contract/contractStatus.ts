@@ -1,5 +1,6 @@
 /** What this process knows about the contract: the newest view, and whether the contract has removed this member. */
 import type { Mandate, MemberId } from "../../consensus/state/ids.ts";
+import type { KnownRecovery } from "../../stateMachine/backup/recovery.ts";
 import type { ChainView, MemberRecord } from "../ports.ts";
 
 export type LatestView = {
@@ -15,6 +16,8 @@ export type ContractStatus = {
   chainView(): LatestView | null;
   /** null while the contract lists this member, and also if it has never listed it. */
   removal(): Removal | null;
+  /** The contract's newest recovery; null if it has none. */
+  recovery(): KnownRecovery | null;
 };
 
 export type Removal = {
@@ -28,13 +31,22 @@ export type Removal = {
 export function createContractStatus(self: MemberId): ContractStatus {
   let newest: LatestView | null = null;
   let removal: Removal | null = null;
+  let joined: KnownRecovery | null = null;
+  let recovery: KnownRecovery | null = null;
   return {
     record(latest) {
+      const declared = latest.view.recovery ?? null;
+      if (findListing(latest.view, self) !== null)
+        joined = declared && { ...declared, isJoined: true };
+      // An endpoint that lags must not open a new member. A declaration that the chain takes back opens the old ones.
+      const isLater = declared !== null && declared.number > (joined?.number ?? 0);
+      recovery = isLater ? { ...declared, isJoined: false } : joined;
       removal = detectRemoval(removal, newest?.view ?? null, latest.view, self);
       newest = latest;
     },
     chainView: () => newest,
     removal: () => removal,
+    recovery: () => recovery,
   };
 }
 

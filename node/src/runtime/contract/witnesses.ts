@@ -145,7 +145,7 @@ function countHolders(witnesses: readonly ViewStatement[], entry: MachineAdmissi
  * Covers whom a node trusts, and which logs count. It leaves out what members read at different times, and safety does
  * not depend on: the mandate, the leader, the addresses and the anchor, which only a cold start uses.
  */
-function hashView({ view, members, pending, owner, workloads }: ChainView): string {
+function hashView({ view, members, pending, owner, workloads, recovery }: ChainView): string {
   const describe = ({ slot, id, instanceId, bootKey, revoked }: MemberRecord) => [
     slot,
     id,
@@ -155,6 +155,7 @@ function hashView({ view, members, pending, owner, workloads }: ChainView): stri
   ];
   const roles = workloads.map(({ user, role }) => [user, role]);
   const parts = [members.map(describe), pending.map(describe), view.beginnings, owner, roles];
+  if (recovery !== undefined) parts.push(JSON.stringify(recovery, sortKeys));
   return hash("sha256", JSON.stringify(parts));
 }
 

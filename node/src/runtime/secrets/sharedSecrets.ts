@@ -8,6 +8,8 @@ export type CurrentSecret = {
   readonly secret: string;
   /** How often the cluster has replaced its secrets. */
   readonly generation: number;
+  /** The keyring's name for the KMS root and the app epoch that it derives from. */
+  readonly root?: string;
 };
 
 /** Rejects if the secret is not available at the moment. */
@@ -35,7 +37,7 @@ export function createSharedSecrets({
       const secret =
         (await keyring.get(root, path)) ??
         (await exchange.fetch({ root, path }).then(() => keyring.get(root, path)));
-      if (secret !== null) return { secret, generation };
+      if (secret !== null) return { secret, generation, root };
       throw new Error(
         `the secret ${path} comes from the KMS root or app key ${root}, which dstack has replaced, and no connected member has it: ` +
           "`dstack-cluster doctor` names the command that completes the rotation",

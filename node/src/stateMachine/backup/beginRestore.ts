@@ -93,11 +93,12 @@ export function* beginRestore(
   transaction.put("system", indexOffsetKey, toBytes(String(plan.index + plan.bump)));
   const { revision } = transaction.store.system;
   const staging = { id: revision, revision, end: { fileNumber: 0, offset: 0 }, bytes: 0 };
+  const keepsUsers = plan.origin.recovery === undefined && isEnabled(transaction.lookup);
   return {
     ...plan,
     ...(plan.staged && { staging }),
     ticketHash,
-    keptUsers: isEnabled(transaction.lookup) ? listOperators(transaction) : null,
+    keptUsers: keepsUsers ? listOperators(transaction) : null,
     position: 0,
     renumbered: 0,
     adaptedServices: null,

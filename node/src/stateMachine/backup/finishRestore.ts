@@ -62,6 +62,7 @@ function raiseRevision(
     contract: origin.contract,
     time: transaction.position.timeMs,
     ...(staged?.signed && { stateHash: staged.signed.stateHash, lostKeys: lostCount }),
+    ...(origin.recovery && { recovery: origin.recovery.number }),
   };
   const modRevision = Math.max(revision + bump, transaction.revision);
   const revisions = { createRevision: modRevision, modRevision, version: 1 };

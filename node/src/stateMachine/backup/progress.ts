@@ -1,6 +1,7 @@
 /** The internal keys that record a restore. While one is in progress, the cluster serves nothing else. */
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
+import { awaitedRecoveryKey } from "./recovery.ts";
 
 type Lookup = (key: Bytes) => Bytes | null;
 
@@ -12,6 +13,8 @@ export type RestoreOrigin = {
   readonly isSameChain: boolean;
   /** If it is, the secrets and wallets that derive from the app's key are the same too. */
   readonly isSameContract: boolean;
+  /** Present if the contract's owner has rolled the cluster back to this backup. The first recovery has the number 1. */
+  readonly recovery?: { readonly number: number; readonly backupTimeMs: number };
 };
 
 /** What is known about a backup before its first record is written. */
@@ -54,7 +57,7 @@ export type Staging = {
 export type RestoreProgress = RestorePlan & {
   /** SHA-256 of the ticket, a secret that only the holders of this backup know. */
   readonly ticketHash: string;
-  /** The users that the backup does not replace; null if permissions were off when the restore began. */
+  /** The users that the backup does not replace; null in a recovery, and if permissions were off when the restore began. */
   readonly keptUsers: readonly string[] | null;
   /** The number of records and files that are written. */
   readonly position: number;
@@ -94,8 +97,9 @@ export const indexOffsetKey = toBytes("restore/indexOffset");
 export const restoringReason =
   "a restore is in progress: wait for it, or run `dstack-cluster restore` again if it was interrupted";
 
+/** Also true while the member is closed for a recovery. */
 export function isRestoring(lookup: Lookup): boolean {
-  return lookup(progressKey) !== null;
+  return lookup(progressKey) !== null || lookup(awaitedRecoveryKey) !== null;
 }
 
 export function readProgress(lookup: Lookup, key = progressKey): RestoreProgress | null {

@@ -8,14 +8,14 @@
  * From the first command to the last, the cluster refuses its clients, and runs no timers, effects or lease expiries.
  */
 
-import { type Interval, singleKey } from "../../store/bytes.ts";
+import { type Interval, singleKey, toBytes } from "../../store/bytes.ts";
 import { encodeLatin1 } from "../../store/codec.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
 import { toUtf8 } from "../../store/utf8.ts";
 import { readClusterVersion, restoreVersion } from "../clusterVersion.ts";
-import { isEnabled } from "../etcd/rights.ts";
+import { isEnabled, type Lookup } from "../etcd/rights.ts";
 import type { Handlers, Outcome } from "../handlerTypes.ts";
 import { widenLargeShares } from "../owners/setShare.ts";
 import { isFull, type Quota } from "../quota.ts";
@@ -38,7 +38,16 @@ import {
   type RestoreProgress,
   readProgress,
   replacedKey,
+  restoringReason,
 } from "./progress.ts";
+import {
+  awaitedRecoveryKey,
+  type CompletedRecovery,
+  completedRecoveryKey,
+  readAwaitedRecovery,
+  recoveringReason,
+} from "./recovery.ts";
+import { findRecoveryRefusal } from "./recoveryChecks.ts";
 import { requestSwitch, stageBatch } from "./staging.ts";
 import { writeRecords } from "./writeRecords.ts";
 
@@ -50,21 +59,25 @@ export type RestoreOptions = Quota & {
   readonly automaticKeys?: readonly Interval[] | undefined;
 };
 
-/** The operator has to be able to sign in, and members to finish an upgrade. */
-const servicesDuringRestore = [
-  restoreService,
-  "etcd/auth-secret",
-  "cluster-version",
-  "member-formats",
-];
+/** Members have to be able to finish an upgrade. */
+const servicesDuringRecovery = [restoreService, "cluster-version", "member-formats"];
+/** The operator has to sign in. In a recovery nobody may, because the token would outlast the empty cluster's users. */
+const servicesDuringRestore = [...servicesDuringRecovery, "etcd/auth-secret"];
 
 const unswitchedReason =
   "this restore is staged: expected its batches, and then the switch to them";
 const fullNote =
   "The store is full, so the alarm NOSPACE is raised and puts are refused. Delete keys, or give the members more memory or disk space.";
 
-export function runsDuringRestore(service: string): boolean {
-  return servicesDuringRestore.includes(service);
+/**
+ * @param service that of a command; none for a read
+ * @returns why a restore or a recovery rules out the call; null if nothing does
+ */
+export function findClosedReason(lookup: Lookup, service = ""): string | null {
+  if (lookup(awaitedRecoveryKey) !== null)
+    return servicesDuringRecovery.includes(service) ? null : recoveringReason;
+  if (lookup(progressKey) === null) return null;
+  return servicesDuringRestore.includes(service) ? null : restoringReason;
 }
 
 export function* restore(
@@ -81,19 +94,33 @@ export function* restore(
   const isSameBackup = current?.ticketHash === ticketHash;
   const startsOver = command.step === "begin" && command.startsOver && progress !== null;
   // If the backup has turned permissions on, the operator who began without them goes on by the ticket.
-  if (!isSameBackup || current.keptUsers !== null || startsOver) transaction.rights.requireRoot();
-  if (isSameBackup && progress === null) return report(transaction, current, true);
-  if (command.step === "begin" && (!isSameBackup || startsOver)) {
-    const refusal = yield* findRefusal(transaction, command, progress, options);
-    if (refusal !== null) return refuse(refusal);
-    const { automaticKeys = [] } = options;
-    return save(transaction, yield* beginRestore(transaction, command, ticketHash, automaticKeys));
-  }
+  const needsRoot = !isSameBackup || current.keptUsers !== null || startsOver;
+  const awaited = readAwaitedRecovery(transaction.lookup);
+  if (awaited === null && needsRoot) transaction.rights.requireRoot();
+  if (awaited === null && isSameBackup && progress === null)
+    return report(transaction, current, true);
+  const refusal = findRecoveryRefusal(awaited, { ...command, ticketHash }, progress);
+  if (refusal !== null) return refuse(refusal);
+  if (command.step === "begin" && (!isSameBackup || startsOver))
+    return yield* begin(transaction, { ...command, ticketHash }, progress, options);
   if (progress === null || !isSameBackup) {
     return refuse(replacedReason);
   }
   if (command.step === "finish") return yield* finish(transaction, progress, options);
   return yield* advance(transaction, command, progress);
+}
+
+function* begin(
+  transaction: Transaction,
+  command: Extract<RestoreCommand, { readonly step: "begin" }> & { readonly ticketHash: string },
+  unfinished: RestoreProgress | null,
+  options: RestoreOptions,
+): Steps<Outcome> {
+  const refusal = yield* findRefusal(transaction, command, unfinished, options);
+  if (refusal !== null) return refuse(refusal);
+  const { automaticKeys = [] } = options;
+  const progress = yield* beginRestore(transaction, command, command.ticketHash, automaticKeys);
+  return save(transaction, progress);
 }
 
 function* advance(
@@ -149,7 +176,16 @@ function* finish(
   const notes = [...next.progress.notes, ...(isFull(transaction.store, options) ? [fullNote] : [])];
   const finished = { ...next.progress, notes };
   transaction.put("system", finishedKey, encodeProgress(finished));
+  completeRecovery(transaction, finished);
   return report(transaction, finished, true);
+}
+
+function completeRecovery(transaction: Transaction, { origin, staged }: RestoreProgress): void {
+  if (origin.recovery === undefined || staged?.signed == null) return;
+  const { index, timeMs } = transaction.position;
+  const { stateHash } = staged.signed;
+  const record: CompletedRecovery = { number: origin.recovery.number, stateHash, index, timeMs };
+  transaction.put("system", completedRecoveryKey, toBytes(JSON.stringify(record)));
 }
 
 function* inspect(

@@ -1,5 +1,6 @@
 /** etcd's errors, with the same texts, because clients compare them. */
 import { restoringReason } from "../backup/progress.ts";
+import { recoveringReason } from "../backup/recovery.ts";
 import { entryBytesMax, responseBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
 
 /** gRPC status codes. @see https://grpc.io/docs/guides/status-codes/ */
@@ -183,6 +184,7 @@ export const errors = {
   noLeader: ["etcdserver: no leader", codes.unavailable],
   timeout: ["etcdserver: request timed out", codes.unavailable],
   /** Not in etcd. */
+  recovering: [`etcdserver: ${recoveringReason}`, codes.unavailable],
   restoring: [`etcdserver: ${restoringReason}`, codes.unavailable],
   stopped: ["etcdserver: server stopped", codes.unavailable],
 } as const;

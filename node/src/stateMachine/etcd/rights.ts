@@ -9,6 +9,11 @@ import { versionAt } from "../../store/keyspace.ts";
 import { isPrivateKey, privatePrefix, privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
 import { isRestoring } from "../backup/progress.ts";
+import {
+  awaitedRecoveryKey,
+  encodeAwaitedRecovery,
+  type KnownRecovery,
+} from "../backup/recovery.ts";
 import { EtcdError } from "./errors.ts";
 
 export type PermissionType = "READ" | "WRITE" | "READWRITE";
@@ -88,14 +93,17 @@ export type ExternalAuth = {
    * returns.
    */
   readonly contractRoles?: (name: string, stored: Lookup) => readonly string[];
+  /** The contract's newest recovery, which suspends all permissions until the store has completed it. */
+  readonly recovery?: () => KnownRecovery | null;
 };
 
 /** Reads permissions from the store, together with those set outside of it. */
 export function withExternalAuth(
   lookup: Lookup,
-  { rootPassword = null, contractRoles = () => [] }: ExternalAuth,
+  { rootPassword = null, contractRoles = () => [], recovery }: ExternalAuth,
 ): Lookup {
   return (key) => {
+    if (key === awaitedRecoveryKey) return encodeAwaitedRecovery(recovery?.() ?? null, lookup);
     if (key.startsWith(contractRolesPrefix)) {
       const roles = contractRoles(
         parseJson(key.slice(contractRolesPrefix.length)) as string,
@@ -214,7 +222,7 @@ export function resolveRights(lookup: Lookup, caller: string | null): Rights {
   if (!isRestoring(lookup)) return rights;
   // A client must not take half of the keys for all of them.
   const refuse = (): never => {
-    throw new EtcdError("restoring");
+    throw new EtcdError(lookup(awaitedRecoveryKey) === null ? "restoring" : "recovering");
   };
   return { ...rights, isUnrestricted: false, requireRead: refuse, requireWrite: refuse };
 }

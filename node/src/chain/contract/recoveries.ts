@@ -1,0 +1,79 @@
+/** Reads the recoveries that the owner has declared in the membership contract. */
+import * as AbiFunction from "ox/AbiFunction";
+import type { DeclaredRecovery } from "../../stateMachine/backup/recovery.ts";
+import { membershipAbi } from "../abi/membership.abi.ts";
+import type { Endpoint } from "../endpoints/rpc.ts";
+import { toChainError } from "./refusal.ts";
+import { type BlockSelector, createViewCalls } from "./viewCalls.ts";
+
+type ClusterFacts = {
+  readonly mandate: number;
+  readonly coldMandate: number;
+  readonly beginnings: readonly string[];
+  readonly anchor: object | null;
+};
+
+const recoveriesFunction = AbiFunction.fromAbi(membershipAbi, "recoveries");
+/** The owner can declare any time, and `Date` ends here. */
+const timeMsMax = 8.64e15;
+
+/**
+ * @returns the oldest first; none for the contracts of 0.4.0 and earlier
+ * @throws ChainError chain.unreachable, RpcRefusal
+ */
+export async function readRecoveries(
+  endpoint: Endpoint,
+  contract: string,
+  block: BlockSelector = "latest",
+): Promise<DeclaredRecovery[]> {
+  const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
+  try {
+    const data = await callAt(recoveriesFunction, [], block);
+    return decodeOrThrow(() => decodeRecoveries(data));
+  } catch (error) {
+    if (toChainError("recoveries", error).fault.code === "chain.reverted") return [];
+    throw error;
+  }
+}
+
+/**
+ * Returns a function that reads the newest recovery, and makes no call for a running cluster. Every recovery clears the
+ * beginnings, so the first beginning identifies it. After a recovery, that beginning is shown as a cold start.
+ */
+export function createRecoveryReader(endpoint: Endpoint, contract: string) {
+  let known: { readonly genesis: string; readonly recovery: DeclaredRecovery | null } | null = null;
+  return async (
+    { mandate, coldMandate, beginnings: [genesis], anchor }: ClusterFacts,
+    block: BlockSelector,
+  ): Promise<DeclaredRecovery | null> => {
+    if (mandate > 0 && coldMandate === 0) return null;
+    if (known !== null && known.genesis === genesis) return known.recovery;
+    const recovery = (await readRecoveries(endpoint, contract, block)).at(-1) ?? null;
+    // Until a confirmed genesis has an anchor, a reorganisation could put another declaration before it.
+    const isFinal = recovery === null || anchor !== null;
+    if (genesis !== undefined && isFinal) known = { genesis, recovery };
+    return recovery;
+  };
+}
+
+function decodeRecoveries(data: `0x${string}`): DeclaredRecovery[] {
+  return AbiFunction.decodeResult(recoveriesFunction, data).map(
+    ({ request, abandonedAnchor: anchor, ...recovery }) => ({
+      number: Number(request.number),
+      checkpoint: { ...request.checkpoint, index: Number(request.checkpoint.index) },
+      revision: Number(request.revision),
+      backupTimeMs: Math.min(Number(request.backupTimeMs), timeMsMax),
+      lostKeys: Number(request.lostKeys),
+      ticketHash: request.ticketHash,
+      genesisSize: request.genesisSize,
+      abandonedAnchor:
+        anchor.index === 0n
+          ? null
+          : { ...anchor, index: Number(anchor.index), blockNumber: Number(anchor.blockNumber) },
+      lastMandate: Number(recovery.lastMandate),
+      lastTokenId: Number(recovery.lastTokenId),
+      block: Number(recovery.blockNumber),
+      timeMs: Number(recovery.timestamp) * 1_000,
+    }),
+  );
+}
