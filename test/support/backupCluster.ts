@@ -106,7 +106,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   };
   const appOptions = fixture(overrides);
   const { ask } = client(overrides);
-  const nodeState = createNodeState(members, options.genesis ?? genesis);
+  const nodeState = createNodeState(members, options);
   const privateSeal = createTestSeal(options);
   const shared = { ...storeOptions, service: appOptions.service, nodeState, services, privateSeal };
   const backups = createBackups({ ...shared, recipients });
@@ -294,7 +294,7 @@ function createMembers(options: BackupClusterOptions) {
 /** Two of three members sign the state whenever a backup asks for a certificate. */
 function createNodeState(
   { leader, leaderDisk, read, log }: ReturnType<typeof createMembers>,
-  first: string,
+  { genesis: first = genesis, recovery = () => null }: BackupClusterOptions,
 ) {
   const marks = createMarks(leader);
   const [entries, roster] = [createEntries(1), rosterForSlots([0, 1, 2])];
@@ -321,6 +321,7 @@ function createNodeState(
   const member = {
     ...leaderDisk,
     replicated,
+    recovery,
     runner: { replica: () => replica },
     signing: { replicated, certificates: { newest, format }, ...timing },
     chainView: () => ({ view: { view: { beginnings: [first] }, block: { number: 7n } } }),

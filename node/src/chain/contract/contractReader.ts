@@ -119,7 +119,7 @@ export function createContractReader(
       readWorkloads(createViewCalls(endpoint, workloadsContract), contract, blockSelector),
     ]);
     const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
-    const recovery = await readRecovery(state.view, blockSelector);
+    const recovery = await readRecovery(state.view, block);
     const results = [cluster, pending, anchor, owner, workloads, recovery];
     const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,

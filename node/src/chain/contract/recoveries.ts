@@ -1,5 +1,6 @@
 /** Reads the recoveries that the owner has declared in the membership contract. */
 import * as AbiFunction from "ox/AbiFunction";
+import type { Block } from "../../runtime/ports.ts";
 import type { DeclaredRecovery } from "../../stateMachine/backup/recovery.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
@@ -10,12 +11,13 @@ type ClusterFacts = {
   readonly mandate: number;
   readonly coldMandate: number;
   readonly beginnings: readonly string[];
-  readonly anchor: object | null;
 };
 
 const recoveriesFunction = AbiFunction.fromAbi(membershipAbi, "recoveries");
 /** The owner can declare any time, and `Date` ends here. */
 const timeMsMax = 8.64e15;
+/** Until then, a reorganisation could put another declaration before the same genesis. */
+const finalAfterMs = 3_600_000;
 
 /**
  * @returns the oldest first; none for the contracts of 0.4.0 and earlier
@@ -43,14 +45,13 @@ export async function readRecoveries(
 export function createRecoveryReader(endpoint: Endpoint, contract: string) {
   let known: { readonly genesis: string; readonly recovery: DeclaredRecovery | null } | null = null;
   return async (
-    { mandate, coldMandate, beginnings: [genesis], anchor }: ClusterFacts,
-    block: BlockSelector,
+    { mandate, coldMandate, beginnings: [genesis] }: ClusterFacts,
+    { hash: blockHash, timestampMs }: Block,
   ): Promise<DeclaredRecovery | null> => {
     if (mandate > 0 && coldMandate === 0) return null;
     if (known !== null && known.genesis === genesis) return known.recovery;
-    const recovery = (await readRecoveries(endpoint, contract, block)).at(-1) ?? null;
-    // Until a confirmed genesis has an anchor, a reorganisation could put another declaration before it.
-    const isFinal = recovery === null || anchor !== null;
+    const recovery = (await readRecoveries(endpoint, contract, { blockHash })).at(-1) ?? null;
+    const isFinal = recovery === null || timestampMs - recovery.timeMs >= finalAfterMs;
     if (genesis !== undefined && isFinal) known = { genesis, recovery };
     return recovery;
   };

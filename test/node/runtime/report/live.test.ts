@@ -43,6 +43,8 @@ function createReporter(anchorIndex: number | null) {
     duties: { listFailing: () => failingEffects } as Member["duties"],
     files: { integrity: () => ({ missingValues: 0 }) } as Member["files"],
     removal: () => null,
+    recovery: () => null,
+    isAbandoned: () => false,
     disk: () => ({ ok: true }),
     peers: () => null,
   };

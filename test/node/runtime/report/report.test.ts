@@ -82,6 +82,8 @@ function createNodeState(
     } as Member["replicated"],
     chainView: contractStatus.chainView,
     removal: contractStatus.removal,
+    recovery: contractStatus.recovery,
+    isAbandoned: () => false,
     disk: () => ({ ok: true }),
     peers: () => ({ otherVersion: () => otherVersion }) as Peers,
   };
