@@ -17,6 +17,7 @@ import { isKnownBeginning } from "../state/beginning.ts";
 import { type Boot, type Hash, type Mandate, type Term, term } from "../state/ids.ts";
 import { batchAfter, positionAt } from "../state/log.ts";
 import { listStillAbsent } from "../state/omissions.ts";
+import { hasAbandonedLog, isAbandonedTerm, isTermOfLaterRecovery } from "../state/recoveries.ts";
 import {
   andThen,
   becomeFollower,
@@ -47,6 +48,8 @@ export function refuseClaim(
 
 function refuseTerm(replica: Replica, from: Boot, claim: Claim): RefusalReason | "behind" | null {
   const { promised, view } = replica;
+  if (isAbandonedTerm(view, claim.term) || hasAbandonedLog(replica))
+    return "not-the-leader-by-my-view";
   if (isPromised(replica, from, claim.term)) return null;
   if (view === null || view.mandate < claim.mandate) return "behind";
   const isNamed =
@@ -54,6 +57,8 @@ function refuseTerm(replica: Replica, from: Boot, claim: Claim): RefusalReason |
     view.leader === from.member &&
     view.roster.hash === claim.rosterHash;
   if (!isNamed) return "not-the-leader-by-my-view";
+  // A leader whose endpoint made up a recovery must not use up the terms of a true one.
+  if (isTermOfLaterRecovery(view, claim.term)) return "not-the-leader-by-my-view";
   // Only the leader that the contract names gets these refusals: it then takes a higher term.
   if (promised === null || promised.term < claim.term) return null;
   return promised.term > claim.term ? "higher-term-promised" : "other-boot-promised";
