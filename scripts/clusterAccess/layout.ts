@@ -17,6 +17,8 @@ export type Layout = {
   readonly rootPassword: string;
   /** Saved copies of the nodes' disks, one per node name. */
   readonly savedDir: string;
+  /** The disks that recoveries have set aside, in a folder for each recovery's number. */
+  readonly abandonedDir: string;
   /** Files that manually injected faults need while they last. */
   readonly faultsDir: string;
   /** The copies of the program from which the nodes run. */
@@ -40,6 +42,7 @@ export function createLayout(dataDir: string): Layout {
     chainState: join(root, "chain", "state.json"),
     rootPassword: join(root, "root-password"),
     savedDir: join(root, "saved"),
+    abandonedDir: join(root, "abandoned"),
     faultsDir: join(root, "faults"),
     programCopiesDir: join(root, "program-copies"),
     nodeDir: (name) => join(root, name),
@@ -111,7 +114,7 @@ export function controlSocket(socketDir: string): string {
  */
 export function removeData(layout: Layout): void {
   const clusterEntryPattern =
-    /^(cluster\.json|root-password|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
+    /^(cluster\.json|root-password|chain|sockets|logs|saved|abandoned|faults|node[1-9][0-9]?)$/;
   // The lock file is kept. If it were deleted, another start could take a new lock while this one is held. The
   // copies of the program are not data, and save the next start some time.
   const keptPattern = /^(lock|lock\.holder|program-copies)$/;

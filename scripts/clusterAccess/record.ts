@@ -30,6 +30,8 @@ const recordSchema = z.object({
   nodes: z.array(nodeSchema).min(1).readonly(),
   /** The highest node number that was ever assigned. */
   lastNumber: z.number().int().min(1).max(nodeNumberMax),
+  /** The number of the recovery for which the nodes got their simulated machines; absent before the first. */
+  generation: z.number().int().positive().optional(),
   /** All other ports are derived from this port. */
   basePort: z.number().int().positive(),
   /** Whether nodes serve clients over TLS, each with its own key. */

@@ -13,14 +13,16 @@ type Agents = {
   readonly nodes: readonly string[];
   /** The port of the PCCS that serves the collateral for these agents' quotes, or null if another process serves it. */
   readonly pccsPort: number | null;
+  readonly generation?: number | undefined;
 };
 
-/** An instance's identity is derived from its node's name, so it stays the same whichever process serves it. */
+/** An instance's identity is derived from its node's name and the generation, so it stays the same whichever process serves it. */
 export function agentsService(programs: Programs, layout: Layout, agents: Agents): Service {
   const { service, socketDir, nodes, pccsPort } = agents;
   const args = [programs.simulatorMain, "--socket-dir", socketDir];
   args.push(...nodes.flatMap((name) => ["--instance", name]));
   if (pccsPort !== null) args.push("--pccs-port", String(pccsPort), "--pccs-host", host);
+  if (agents.generation) args.push("--generation", String(agents.generation));
   const logFile = layout.log(service);
   return {
     name: service,

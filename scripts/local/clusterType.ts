@@ -1,6 +1,8 @@
 import type { Layout } from "../clusterAccess/layout.ts";
 import type { ClusterRecord } from "../clusterAccess/record.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
+import type { SourceOptions } from "../operations/backup/openSource.ts";
+import type { RestoreResult } from "../operations/backup/restore.ts";
 import type { FaultRequest, NodeFaultLabel } from "./control/messages.ts";
 import type { ChangeOptions, LeaveOptions } from "./members/changes.ts";
 
@@ -74,8 +76,24 @@ export type Cluster = {
   startSidecar(request: SidecarRequest): Promise<Sidecar>;
   processes(): readonly RecordedProcess[];
   readonly faults: Faults;
+  readonly recovery: RecoverySteps;
   /** Stops all processes within 5 s. It is safe to call this again. */
   stop(): Promise<void>;
+};
+
+/** Call these in order. The chain, the RPC providers and the sidecars keep running. */
+export type RecoverySteps = {
+  /** Declares a new recovery. The old members still run afterwards. */
+  declare(backup: SourceOptions): Promise<void>;
+  /** Resolves once new members have formed a cluster that waits for the backup. */
+  replaceMembers(options?: ReplaceOptions): Promise<void>;
+  /** Resolves once they all serve. */
+  restore(backup: SourceOptions): Promise<RestoreResult>;
+};
+
+export type ReplaceOptions = {
+  /** Leaves the old processes, disks and ports alone. The new members then get the next positions. */
+  readonly keepsOld?: boolean;
 };
 
 export type ClusterNode = {

@@ -28,6 +28,7 @@ import type { Command } from "../lib/child.ts";
 import { describeError, StartError } from "../lib/failure.ts";
 import { identifyProcess } from "../lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
+import type { RestoreSource } from "../operations/backup/source.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
 import type { OnProviderCall } from "./network/providerSet.ts";
@@ -40,6 +41,8 @@ export type ClusterOptions = ClusterSettings & {
   readonly dataDir: string;
   /** Empties the data directory first. */
   readonly fresh?: boolean;
+  /** Recovers the data directory's cluster from this backup, or goes on with that recovery. */
+  readonly recoverFrom?: RestoreSource;
   /** Protocol settings for the nodes' environment, which replace their defaults. */
   readonly nodeEnvironment?: Readonly<Record<string, string>>;
   /** Changes how a node's process is started, for example to add proxies or a preload. */
@@ -87,7 +90,13 @@ export type Context = {
 export async function prepare(options: ClusterOptions): Promise<Context> {
   const layout = createLayout(options.dataDir);
   const programs = await findPrograms(options.anvil);
-  requireStopped(readExistingRecord(layout, options), layout);
+  const existing = readExistingRecord(layout, options);
+  requireStopped(existing, layout);
+  if (options.recoverFrom !== undefined && existing?.deployment == null) {
+    throw new StartError(
+      `there is no cluster to recover in ${layout.dataDir}: expected the --data-dir with the backup's chain and contract; to fill a new cluster, use \`start\` and \`restore\``,
+    );
+  }
   const [createdFolder] = await makeFolder(layout.dataDir);
   const release = lockDataDir(layout);
   try {

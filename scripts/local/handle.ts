@@ -31,6 +31,9 @@ export function createClusterHandle(
 ): Cluster {
   const { supervisor, layout, record } = context;
   const positions = () => nodeNumbers(record()).map(toPosition);
+  // Loaded only when it is needed, because it would delay the start.
+  const loadRecovery = async () =>
+    (await import("./recovery/steps.ts")).createRecoverySteps(context);
   const cluster: Omit<Cluster, "faults"> = {
     layout,
     get nodes() {
@@ -66,6 +69,11 @@ export function createClusterHandle(
     stopChain: () => supervisor.stop(["chain"], chainGraceMs),
     startChain: () => startChain(context),
     startSidecar: (request) => startSidecar(context, request),
+    recovery: {
+      declare: async (backup) => (await loadRecovery()).declare(backup),
+      replaceMembers: async (options) => (await loadRecovery()).replaceMembers(options),
+      restore: async (backup) => (await loadRecovery()).restore(backup),
+    },
     processes: () => supervisor.processes(),
     stop,
   };

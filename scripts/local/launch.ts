@@ -49,7 +49,7 @@ export async function startCluster(
     signal.addEventListener("abort", () => reject(new StartError("the start was cancelled")));
   });
   try {
-    return await Promise.race([startAll(context, providers, cleanups, stop), cancelled]);
+    return await Promise.race([startAll(context, options, providers, cleanups, stop), cancelled]);
   } catch (error) {
     await stop();
     throw error instanceof StartError
@@ -73,6 +73,7 @@ async function startProviders(
 
 async function startAll(
   context: Context,
+  { recoverFrom }: ClusterOptions,
   startingProviders: Promise<ProviderSet | null>,
   cleanups: Cleanup[],
   stop: () => Promise<void>,
@@ -80,18 +81,24 @@ async function startAll(
   const { report, record } = context;
   const allNumbers = nodeNumbers(record());
   report(`console    ${nodeUrl(record(), allNumbers[0] ?? 1)}, once its node is running`);
-  const [{ setUp }, { createChanges }, providers] = await Promise.all([
-    // Loading these modules takes as long as starting the chain and the agents, so do both in parallel.
-    import("./chain/setup.ts"),
-    import("./members/changes.ts"),
-    startingProviders,
-    startChain(context),
-    startAgents(context, agentsName, allNumbers),
-  ]);
+  const [{ setUp }, { createChanges }, { replaceAbandonedMachines }, providers] = await Promise.all(
+    [
+      // Loading these modules takes as long as starting the chain and the agents, so do both in parallel.
+      import("./chain/setup.ts"),
+      import("./members/changes.ts"),
+      import("./recovery/machines.ts"),
+      startingProviders,
+      startChain(context),
+      startAgents(context, agentsName, allNumbers),
+    ],
+  );
   report(`chain      anvil is listening at ${localRpcUrl(record().basePort)}`);
   if (providers !== null) report(`providers  ${listRpcUrls(record(), "clients").join("  ")}`);
   report(`simulator  ${formatCount(allNumbers.length, "guest agent")} in ${record().socketDir}`);
 
+  const loadRecovery = () => import("./recovery/steps.ts");
+  if (recoverFrom !== undefined) await (await loadRecovery()).declareOrResume(context, recoverFrom);
+  await replaceAbandonedMachines(context);
   const { deployment, nodes } = await provision(context, setUp);
   const requiredNodes = nodes.filter(mustServe);
   await Promise.all(nodes.map(({ number }) => startNode(context, number)));
@@ -102,6 +109,7 @@ async function startAll(
 
   const timeoutMs = serveTimeoutMs + serveTimeoutMsPerNode * nodes.length + blockDelayMs(context);
   await waitUntilServing(context, nodeNumbers({ nodes: requiredNodes }), timeoutMs);
+  if (recoverFrom !== undefined) await (await loadRecovery()).restore(context, recoverFrom);
   context.supervisor.reportExits();
 
   const changes = createChanges(context);

@@ -50,6 +50,7 @@ export function planCluster(
     format: 2,
     nodes,
     lastNumber: resumed?.lastNumber ?? nodeCount,
+    ...(resumed?.generation && { generation: resumed.generation }),
     basePort,
     tls,
     production,

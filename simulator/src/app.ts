@@ -23,6 +23,8 @@ export type AppSettings = {
   readonly rootEpoch: number;
   /** The same for rotations of the app's key, under an unchanged root. */
   readonly appEpoch: number;
+  /** How often the instances were replaced by new ones with the same names. It changes their ids, but not their keys. */
+  readonly generation?: number;
   /** 20 bytes. If `null`, the id is the start of the compose hash, as in dstack by default. */
   readonly appId: Uint8Array | null;
   /** The compose file as deployed, byte for byte: its hash is the compose hash. */

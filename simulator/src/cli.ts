@@ -46,6 +46,7 @@ type Options = {
   readonly socketDir: string;
   readonly instances: number;
   readonly instance: readonly string[];
+  readonly generation: number;
   readonly socketMode: number | null;
   readonly tcpPort: number | null;
   readonly tcpHost: string;
@@ -180,6 +181,12 @@ function instanceOptions(): readonly Option[] {
     new Option("--instance <name>", "use named instances instead of --instances; repeatable")
       .argParser(collectInstanceName)
       .default([], "none"),
+    new Option(
+      "--generation <count>",
+      "how often the instances were replaced, which changes their ids",
+    )
+      .argParser(parseEpoch)
+      .default(0),
     new Option("--tcp-port <port>", "also serve instance i at this port + i - 1")
       .argParser(port)
       .default(null, "sockets only"),

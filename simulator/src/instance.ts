@@ -80,7 +80,9 @@ export function tdReport(instance: Instance, reportData: Uint8Array): TdReport {
 }
 
 function deriveInstanceId(app: App, name: string): Uint8Array {
-  const seed = deriveSecret(utf8ToBytes(app.settings.seed), utf8ToBytes(`instance-seed:${name}`));
+  const { generation = 0 } = app.settings;
+  const path = generation === 0 ? `instance-seed:${name}` : `instance-seed:${name}/${generation}`;
+  const seed = deriveSecret(utf8ToBytes(app.settings.seed), utf8ToBytes(path));
   return computeInstanceId(seed.subarray(0, instanceSeedBytes), app.appId);
 }
 

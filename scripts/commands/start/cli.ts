@@ -9,6 +9,9 @@ import type { ClusterSettings } from "../../local/plan.ts";
 export type StartOptions = ClusterSettings & {
   readonly dataDir: string;
   readonly fresh: boolean;
+  /** The backup from which the cluster is recovered, and the file with the key that decrypts it. */
+  readonly recover?: string;
+  readonly identity?: string;
   readonly detach: boolean;
   /** Routes the nodes' connections through proxies and makes their clocks adjustable, for `fault`. */
   readonly faults: boolean;
@@ -30,6 +33,10 @@ type ParsedOptions = Omit<StartOptions, keyof ClusterSettings> & {
 export function parseStartOptions(args: readonly string[]): StartOptions {
   const parsed = command().parse(args, { from: "user" }).opts<ParsedOptions>();
   const { nodes: nodeCount, blockTime: blockTimeSeconds, ...rest } = parsed;
+  if (rest.identity !== undefined && rest.recover === undefined)
+    throw new UsageError("--identity works only with --recover");
+  if (rest.recover === "-" && rest.detach)
+    throw new UsageError("--detach cannot read the standard input: expected a file in --recover");
   // Check the files now. Otherwise each node would report a missing file about ten seconds later.
   const { SERVICES: files = "" } = process.env;
   const missingFile = files.split(",").find((file) => file && !existsSync(file));
@@ -48,6 +55,7 @@ export function command(): Command {
       ["start --fresh --tls", "deletes the old data, and serves clients over TLS"],
       ["start --production", "has TLS, a root password and three RPC providers"],
       ["start --faults", "lets `fault` cut and slow links as well"],
+      ["start --recover today.backup", "replaces all members, and restores this backup"],
     ],
     exitMeanings: ["stopped, or running with --detach", "failed to start"],
   });
@@ -72,6 +80,11 @@ export function command(): Command {
     new Option("--no-production", "do not (default: as in the last start, otherwise not)"),
     dataDirOption("where the cluster keeps its data"),
     new Option("--fresh", "delete the data and start over").default(false),
+    new Option(
+      "--recover <file>",
+      "as a drill: set all disks aside, and recover from this backup under the same contract",
+    ).conflicts("fresh"),
+    new Option("-i, --identity <file>", "with --recover: the backup's private key"),
     new Option("--detach", "leave it running in the background; `stop` ends it").default(false),
     new Option(
       "--block-time <seconds>",

@@ -1,5 +1,10 @@
 /** Runs a whole cluster on this machine until Ctrl-C, or with `--detach` until `stop`. */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import {
+  describeAwaitedRecovery,
+  fetchAwaitedRecovery,
+  localRecoveryRemedy,
+} from "../../clusterAccess/awaitedRecovery.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { formatDataDirOption, stopCommand } from "../../clusterAccess/runningCluster.ts";
@@ -10,6 +15,7 @@ import { elapsed } from "../../lib/elapsed.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
+import type { ClusterOptions } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
 import { fetchIdentities } from "../../local/members/identities.ts";
 import type { FaultInjectionHandle } from "../../local/network/faultInjection.ts";
@@ -98,12 +104,15 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
-    const cluster = await startCluster({ ...clusterOptions, copiesProgram: true }, stopSignal);
+    const cluster = await startOrRecover({ ...clusterOptions, copiesProgram: true }, stopSignal);
     runningCluster = cluster;
-    report(`serving    all ${cluster.positions().length} nodes are ready`);
-    // In the production shape, as after a deployment, only root can make the members follow contracts.
-    if (options.governance && !cluster.production) await setUpGovernance(cluster, report);
-    await reportOverridden(cluster, report);
+    const awaited = await fetchAwaitedRecovery([firstNodeUrl(cluster)]);
+    if (awaited === null) {
+      report(`serving    all ${cluster.positions().length} nodes are ready`);
+      // In the production shape, as after a deployment, only root can make the members follow contracts.
+      if (options.governance && !cluster.production) await setUpGovernance(cluster, report);
+      await reportOverridden(cluster, report);
+    } else report(`warning: ${describeAwaitedRecovery(awaited)}; ${localRecoveryRemedy}`);
     const owner = await readOwner(cluster);
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
@@ -133,6 +142,20 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     await faultInjection?.close();
     stopListening();
   }
+}
+
+/** A backup is checked to its end before the data directory is opened. */
+async function startOrRecover(
+  options: StartOptions & ClusterOptions,
+  signal: AbortSignal,
+): Promise<Cluster> {
+  const { recover: file, identity } = options;
+  if (file === undefined) return await startCluster(options, signal);
+  const { withSource } = await import("../../operations/backup/openSource.ts");
+  return await withSource({ file, identity }, (recoverFrom) => {
+    signal.throwIfAborted();
+    return startCluster({ ...options, recoverFrom }, signal);
+  });
 }
 
 /** A cluster is useful without governance, so a failure is only reported. */
