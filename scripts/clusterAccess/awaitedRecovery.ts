@@ -17,19 +17,28 @@ export type ReportedRecovery = Readonly<z.infer<typeof statusSchema>["recovery"]
 
 /**
  * The responses are not verified. The members themselves refuse a restore that was not declared.
- * @returns null if no member knows of a recovery, or if one has completed the newest
+ * @returns null if no member knows of a recovery
  */
-export async function fetchAwaitedRecovery(
+export async function fetchNewestRecovery(
   urls: readonly string[],
 ): Promise<ReportedRecovery | null> {
   const reports = (await Promise.all(urls.map(fetchReport))).filter((report) => report !== null);
   const [newest] = reports.toSorted(
     (a, b) => b.number - a.number || Number(b.isComplete) - Number(a.isComplete),
   );
+  return newest ?? null;
+}
+
+/** @returns null also if a member has completed the newest recovery */
+export async function fetchAwaitedRecovery(
+  urls: readonly string[],
+): Promise<ReportedRecovery | null> {
+  const newest = await fetchNewestRecovery(urls);
   return newest?.isComplete === false ? newest : null;
 }
 
 async function fetchReport(url: string): Promise<ReportedRecovery | null> {
+  if (!URL.canParse(url)) return null;
   const response = await get(memberUrl(url, "/status"), timeoutMs).catch(() => null);
   const status = readJson(response?.text ?? "", statusSchema);
   return status.ok ? status.value.recovery : null;

@@ -15,6 +15,7 @@ import {
 } from "../operations/deploy/appKeyRotation.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import { type Address, readDeployment } from "../operations/deploy/deployment.ts";
+import { newBackupAdvice } from "../operations/deploy/kmsRoots.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
 type Options = {
@@ -31,7 +32,7 @@ const warnings: Readonly<Record<RotationAction, string>> = {
   start:
     "From now on, a CVM boots only if the KMS and its OS image support app epochs. Running members are not affected. " +
     "Boot a new CVM first, and run `rotate-app-key cancel` if it gets no keys.",
-  finish: "This replaces the members' shared secrets, and the wallets of services.",
+  finish: `This replaces the members' shared secrets, and the wallets of services. ${newBackupAdvice}`,
   cancel:
     "A CVM that has booted since the start cannot open its disk again. Replace it before it reboots.",
 };

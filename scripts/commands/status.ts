@@ -2,6 +2,11 @@
 
 import type { Command } from "commander";
 import { nodeName } from "../clusterAccess/addresses.ts";
+import {
+  describeAwaitedRecovery,
+  fetchAwaitedRecovery,
+  localRecoveryRemedy,
+} from "../clusterAccess/awaitedRecovery.ts";
 import { withLocalOptions } from "../clusterAccess/options.ts";
 import { openCluster } from "../lab/faults/open.ts";
 import { describeChain, formatLongProblems, formatStatusTable } from "../lab/faults/table.ts";
@@ -49,6 +54,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const problemLines = formatLongProblems(observation);
   const responding = observation.nodes.filter((node) => node.status !== null);
   const identities = await fetchIdentities(responding.map(({ url }) => url));
+  const awaitedRecovery = allServe
+    ? null
+    : await fetchAwaitedRecovery(responding.map(({ url }) => url));
   const nodes = observation.nodes.map((node) => {
     const { tokenId = null, wallet = null } = identities.get(node.url) ?? {};
     return { ...node, name: nodeName(node.number), tokenId, wallet };
@@ -60,6 +68,15 @@ export async function main(args: readonly string[]): Promise<Result> {
       (row) => `  ${row}`,
     ),
     ...(problemLines.length === 0 ? [] : ["", ...problemLines]),
+    ...(awaitedRecovery === null
+      ? []
+      : ["", `Note: ${describeAwaitedRecovery(awaitedRecovery)}; ${localRecoveryRemedy}.`]),
   ].join("\n");
-  return { exitCode, document: { ...observation, nodes, ...contracts }, text };
+  const document = {
+    ...observation,
+    nodes,
+    ...contracts,
+    ...(awaitedRecovery && { awaitedRecovery }),
+  };
+  return { exitCode, document, text };
 }

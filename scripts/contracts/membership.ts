@@ -3,6 +3,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import { z } from "zod";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
+import { readRecoveries } from "../../node/src/chain/contract/recoveries.ts";
 import { contractVersion } from "../../node/src/chain/contract/version.ts";
 import { type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 import { fetchQuantity } from "./outbox.ts";
@@ -51,7 +52,7 @@ export type MembershipReader = {
   tokenCount(): Promise<bigint>;
   token(id: bigint): Promise<Token>;
   /**
-   * Returns the ids of the holder's tokens that are not lent to any node: at most the newest `countMax` ids, in
+   * Returns the ids of the holder's tokens that are neither void nor lent to a node: at most the newest `countMax` ids, in
    * ascending order.
    */
   spareTokens(holder: string, countMax: number): Promise<readonly bigint[]>;
@@ -132,11 +133,12 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
       // The contract itself searches all tokens. If the holder has none, this takes one call instead of thousands.
       const data = AbiFunction.encodeData(functions.tokenFor, [holder as `0x${string}`]);
       if (AbiFunction.decodeResult(functions.tokenFor, await callAtBlock(data)) === 0n) return [];
+      const voidCount = (await readRecoveries(rpc, contract)).at(-1)?.lastTokenId ?? 0;
       const spareIds: bigint[] = [];
       let uncheckedCount = Number(await readTokenCount(callAtBlock));
-      while (uncheckedCount > 0 && spareIds.length < countMax) {
+      while (uncheckedCount > voidCount && spareIds.length < countMax) {
         const ids = Array.from(
-          { length: Math.min(uncheckedCount, concurrentReadsMax) },
+          { length: Math.min(uncheckedCount - voidCount, concurrentReadsMax) },
           (_, index) => BigInt(uncheckedCount - index),
         );
         const areSpare = await Promise.all(ids.map((id) => isSpareToken(id, holder, callAtBlock)));

@@ -1,7 +1,7 @@
 /** Defines and checks the options of `restore`. */
 import type { Command } from "commander";
 import { wholeNumber } from "../../lib/arguments.ts";
-import { newCommand } from "../../lib/command.ts";
+import { newCommand, UsageError } from "../../lib/command.ts";
 import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import {
   type BackupFileOptions,
@@ -33,6 +33,8 @@ keys, leases, roles and users, but no passwords and no signatures. If permission
 on in the new one first.
 
 If the new cluster has permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
+
+A cluster whose owner has declared a recovery accepts only the declared backup, and needs no login for it.
 `;
 
 const optionGroups: OptionGroups = {
@@ -81,4 +83,24 @@ export function parseRestoreOptions(args: readonly string[]): RestoreOptions {
   const options = { file, ...restore.opts<Omit<RestoreOptions, "file">>() };
   requireContractWithRpc(options);
   return options;
+}
+
+/** @throws UsageError for an option that would change the state that the owner has declared */
+export function requireRecoveryOptions({
+  bumpRevision,
+  leaseTtl,
+  withoutPrivate,
+}: RestoreOptions): void {
+  const options = {
+    "--bump-revision": bumpRevision,
+    "--lease-ttl": leaseTtl,
+    "--without-private": withoutPrivate,
+  };
+  const given = Object.entries(options).flatMap(([flag, value]) =>
+    value === undefined ? [] : flag,
+  );
+  if (given.length === 0) return;
+  throw new UsageError(
+    `this cluster's owner has declared a recovery, which restores exactly the declared backup: leave out ${given.join(" and ")}`,
+  );
 }

@@ -1,31 +1,69 @@
 /** Checks a backup, and writes it into an empty cluster. */
+
+import { fetchNewestRecovery } from "../../clusterAccess/awaitedRecovery.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
+import { findLocalCluster } from "../../clusterAccess/find.ts";
+import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createProgressReporter } from "../../lib/progress.ts";
 import { printError, printProgress } from "../../lib/terminal.ts";
-import type { BackupSource } from "../../operations/backup/backupFile.ts";
+import { type BackupSource, requireBackup } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { withoutPrivateState } from "../../operations/backup/privateState.ts";
 import { defaultBump, type RestoreResult, restoreSource } from "../../operations/backup/restore.ts";
 import { requireConfirmed } from "../../operations/backup/signers.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
-import type { Etcd } from "../../operations/store/etcd.ts";
+import { restoreDeclared } from "../../operations/recovery/restoreDeclared.ts";
+import { openEtcd } from "../../operations/store/etcd.ts";
+import { findSurvivorPin } from "../../operations/verify/survivors.ts";
 import { checkBackupSigners } from "../shared/backupSigners.ts";
-import { withStore } from "../shared/openStore.ts";
-import { parseRestoreOptions, type RestoreOptions } from "./cli.ts";
+import { resolveAccess, withStore } from "../shared/openStore.ts";
+import { parseRestoreOptions, type RestoreOptions, requireRecoveryOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseRestoreOptions(args);
+  if (await hasRecovery(options)) return await recover(options);
+  const { bumpRevision: bump = defaultBump, startOver: startsOver } = options;
   // Connect first, so that a wrong password shows before gigabytes are checked.
   return await withStore(options, (etcd) => {
     printProgress("Checking the file.");
     return withSource({ ...options, defersStateHash: true }, async (whole) => {
       const signerNotes = await checkOrigin(whole, options);
       const source = options.withoutPrivate ? await withoutPrivateState(whole) : whole;
-      return describeResult(source, await restore(etcd, source, options), signerNotes);
+      const result = await withProgress(source, (onPosition) =>
+        restoreSource(etcd, source, { bump, startsOver, onPosition }),
+      );
+      return describeResult(source, result, signerNotes);
     });
   });
+}
+
+/** If there is no cluster, the ordinary restore reports that. */
+async function hasRecovery(options: RestoreOptions): Promise<boolean> {
+  const urls =
+    getNamedMembers(options) ?? (await findLocalCluster(options).catch(() => null))?.members;
+  return (await fetchNewestRecovery(urls ?? [])) !== null;
+}
+
+/** Until the restore is complete, the members sign no checkpoint and let nobody sign in. They check the file's origin. */
+async function recover(options: RestoreOptions): Promise<Result> {
+  requireRecoveryOptions(options);
+  const { user: _user, token: _token, ...anonymous } = options;
+  const etcd = await openEtcd(await resolveAccess(anonymous, findSurvivorPin));
+  printProgress("The cluster's owner has declared a recovery. Checking the file.");
+  return await withSource({ ...options, defersStateHash: true }, async (file) => {
+    const source = requireBackup(file);
+    if (namesSigners(options)) await checkOrigin(source, options);
+    const result = await withProgress(source, (onPosition) =>
+      restoreDeclared(etcd, source, { startsOver: options.startOver, onPosition }),
+    );
+    return describeResult(source, result, []);
+  }).finally(etcd.close);
+}
+
+function namesSigners({ contract, roster }: RestoreOptions): boolean {
+  return contract !== undefined || roster !== undefined;
 }
 
 /** @returns a note if the signatures were not checked */
@@ -33,7 +71,7 @@ async function checkOrigin(
   source: RestoreSource | BackupSource,
   options: RestoreOptions,
 ): Promise<readonly string[]> {
-  const isAsked = options.contract !== undefined || options.roster !== undefined;
+  const isAsked = namesSigners(options);
   if (!("header" in source)) {
     if (!isAsked) return [];
     throw new Error(`${source.description} has no signatures: leave out --contract and --roster`);
@@ -48,10 +86,9 @@ async function checkOrigin(
   return [];
 }
 
-async function restore(
-  etcd: Etcd,
+async function withProgress(
   source: RestoreSource,
-  { bumpRevision: bump = defaultBump, startOver: startsOver }: RestoreOptions,
+  restore: (onPosition: (position: number) => void) => Promise<RestoreResult>,
 ): Promise<RestoreResult> {
   const { itemCount } = source.request;
   const report = createProgressReporter();
@@ -60,16 +97,14 @@ async function restore(
     written = position;
     report(`${position} of ${itemCount} items written`);
   }
-  return await restoreSource(etcd, source, { bump, startsOver, onPosition }).catch(
-    (cause: unknown) => {
-      const isFinal = hasCondition(cause, "restoreReplaced", "backupDamaged");
-      if (written === null || isFinal) throw cause;
-      throw new Error(
-        `${describeError(cause)}; ${written} of ${itemCount} items are written, and the same command goes on from there`,
-        { cause },
-      );
-    },
-  );
+  return await restore(onPosition).catch((cause: unknown) => {
+    const isFinal = hasCondition(cause, "restoreReplaced", "backupDamaged");
+    if (written === null || isFinal) throw cause;
+    throw new Error(
+      `${describeError(cause)}; ${written} of ${itemCount} items are written, and the same command goes on from there`,
+      { cause },
+    );
+  });
 }
 
 function describeResult(

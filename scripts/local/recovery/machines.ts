@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
+import { contractRevision, recoveryRevision } from "../../../node/src/chain/contract/version.ts";
 import { makePrivateFolder } from "../../../node/src/lib/folder.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import { type ClusterRecord, nodeNumbers } from "../../clusterAccess/record.ts";
@@ -28,6 +29,8 @@ export async function replaceAbandonedMachines(
   const record = context.record();
   if (record.deployment === null) return;
   const { rpc, contract } = openLocalContract(context);
+  // This also covers a chain that has lost the contract, which the set-up reports.
+  if ((await contractRevision(rpc, contract)) < recoveryRevision) return;
   const generation = (await readRecoveries(rpc, contract)).length;
   if (generation <= (record.generation ?? 0)) return;
 

@@ -9,6 +9,7 @@ import { anyKey } from "../../clusterAccess/tls.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { StartError } from "../../lib/failure.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { requireBackup } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import type { RestoreResult } from "../../operations/backup/restore.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
@@ -99,8 +100,9 @@ export async function restore(context: Context, source: RestoreSource): Promise<
   }));
   const [first, ...others] = members;
   if (first === undefined) throw new StartError("a cluster needs at least one member");
+  const backup = requireBackup(source);
   const etcd = await openEtcd({ ...first, others, user: null });
-  const result = await restoreDeclared(etcd, source, {}).finally(etcd.close);
+  const result = await restoreDeclared(etcd, backup).finally(etcd.close);
   if (result.wasFinished) {
     report("recovery   it was already complete, so nothing was changed");
     return result;

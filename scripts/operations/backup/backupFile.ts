@@ -138,6 +138,14 @@ export async function checkBackupFile(
   };
 }
 
+/** @throws Error for a snapshot */
+export function requireBackup(source: RestoreSource | BackupSource): BackupSource {
+  if ("header" in source) return source;
+  throw new Error(
+    `a recovery cannot use ${source.description}: expected the declared file from \`dstack-cluster backup\``,
+  );
+}
+
 function requireSignedHash(
   hasher: ReturnType<typeof createKeyListHasher>,
   header: BackupHeader,

@@ -93,7 +93,7 @@ async function findAbsent(
   if (members.length - active.length >= quorum) return absent;
   throw new UsageError(
     `a cold start needs ${quorum} of the ${members.length} members, so it cannot go without ${formatNames(active)}: ` +
-      "bring a member back, or restore a backup into a new cluster",
+      "bring a member back, or recover from a backup, as docs/recover.md describes",
   );
 }
 

@@ -32,6 +32,9 @@ export const fixedRootRemedy =
 export const earlyRemovalRemedy =
   'follow "If the old root was removed too early" in docs/kms-rotation.md';
 
+export const newBackupAdvice =
+  "Take a new backup as soon as the old keys are removed: new machines cannot recover the cluster from an earlier one.";
+
 export function planKmsRoots(
   {
     prune,
@@ -76,7 +79,7 @@ export function planKmsRoots(
   const removals = oldRoots
     .toReversed()
     .map((root) => toCall("removeKmsRoot", root, "no longer accept keys of"));
-  return { ...none, calls: removals };
+  return { ...none, calls: removals, later: [newBackupAdvice] };
 }
 
 /**

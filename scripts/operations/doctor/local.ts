@@ -2,6 +2,7 @@
 
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
+import { localRecoveryRemedy } from "../../clusterAccess/awaitedRecovery.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
 import type { ClusterRecord } from "../../clusterAccess/record.ts";
 import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
@@ -21,6 +22,7 @@ import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
+import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
@@ -93,6 +95,7 @@ export async function checkLocalContract(
   );
   return [
     healthy("contract", `${contract} lists ${cluster.members.length} members, ${accounts}`),
+    ...(await checkRecovery(rpc, contract, cluster, localRecoveryRemedy)),
     ...wallets.filter(({ result }) => result === "ill"),
     ...(await checkGrants({ endpoints: [rpc], cluster, members: cluster.members, timeoutMs })),
   ];

@@ -34,6 +34,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
+import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
@@ -42,6 +43,7 @@ import { checkSuspensions } from "./suspensions.ts";
 const fundedDaysMin = 30;
 /** An older exit is no longer worth a warning. */
 const recentExitMs = 24 * 3_600_000;
+const recoveryRemedy = "run `dstack-cluster deploy` again, with that backup in --recover";
 const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
 
 export type MembersOptions = AuditSources & {
@@ -122,6 +124,7 @@ export async function checkMembers(
     composeHash,
   );
   return [
+    ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
     ...suspensions,
