@@ -1,5 +1,5 @@
-/** `effects`: lists the services' wallets and pending effects, or gives up an effect's transactions. */
-import type { Command } from "commander";
+/** `effects`: lists the services' wallets and pending effects, or gives up or releases an effect's transactions. */
+import { type Command, Option } from "commander";
 import * as Value from "ox/Value";
 import { z } from "zod";
 import { withClusterOptions } from "../clusterAccess/options.ts";
@@ -17,6 +17,7 @@ const effectSchema = z.looseObject({
   ageMs: z.number(),
   lastError: z.string().nullable(),
   isGivenUp: z.boolean().optional(),
+  isHeld: z.boolean().optional(),
 });
 const walletSchema = z.looseObject({
   service: z.string(),
@@ -26,9 +27,14 @@ const walletSchema = z.looseObject({
 });
 const reportSchema = z.object({ effects: z.array(effectSchema), wallets: z.array(walletSchema) });
 
+type ParsedOptions = StoreAccessOptions & { readonly giveUp?: string; readonly release?: string };
+
 const notes = `
 --give-up works only for an effect that its service has declared with mayGiveUp: "root". A transaction that was already
 sent may still be mined. The effect learns whether it was.
+
+After a recovery, effects that may have been paid already are held. Compare them with the wallet's transactions on the
+chain, and --release those that were not paid. Drop the others, and then release the service.
 
 To delete all pending effects of a service, such as those of a dead webhook, use \`shares services/NAME --drop effects\`.
 
@@ -46,19 +52,33 @@ export function command(): Command {
       ["effects --give-up ID", "gives up the transactions of that effect"],
     ],
     exitMeanings: ["listed, or requested", "refused, or no member responded"],
-  }).option("--give-up <id>", "give up this effect's transactions that are not mined yet");
+  })
+    .option("--give-up <id>", "give up this effect's transactions that are not mined yet")
+    .addOption(
+      new Option(
+        "--release <target>",
+        "after a recovery, let the effect with this id, or all effects of this service, pay",
+      ).conflicts("giveUp"),
+    );
   return withStoreAccessOptions(withClusterOptions(effects));
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" });
-  const { giveUp: id, ...options } = parsed.opts<StoreAccessOptions & { giveUp?: string }>();
+  const { giveUp: id, release: target, ...options } = parsed.opts<ParsedOptions>();
+  if (target !== undefined) return await withStore(options, (etcd) => release(etcd, target));
   return await withStore(options, (etcd) => (id === undefined ? list(etcd) : giveUp(etcd, id)));
 }
 
 async function giveUp(etcd: Etcd, id: string): Promise<Result> {
   const document = await etcd.call("/@cluster/effects/give-up", { body: { id } });
   const text = `Requested. The effect ${id} learns the outcome at its next attempt, and then leaves the list.`;
+  return { exitCode: exitCodes.success, document, text };
+}
+
+async function release(etcd: Etcd, target: string): Promise<Result> {
+  const document = await etcd.call("/@cluster/effects/release", { body: { target } });
+  const text = `Released ${target}. Held transactions are sent at the next attempt, within a minute.`;
   return { exitCode: exitCodes.success, document, text };
 }
 
@@ -99,7 +119,8 @@ function toTransactionRows({ service, pending }: Wallet): readonly (readonly str
 
 function toEffectRow(effect: z.infer<typeof effectSchema>): readonly string[] {
   const { service, name, id, ageMs, failures, lastError } = effect;
-  const state = effect.isGivenUp ? "given up at its next attempt" : (lastError ?? "-");
+  const state =
+    effect.isGivenUp && !effect.isHeld ? "given up at its next attempt" : (lastError ?? "-");
   return [service, name, id, formatAge(ageMs), String(failures), state];
 }
 

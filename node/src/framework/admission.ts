@@ -14,6 +14,7 @@ import type { Command, Host } from "./commandTypes.ts";
 import { dutyKey } from "./duties.ts";
 import { parseInputs } from "./executeCommand.ts";
 import { type CheckedRequest, requireReadable } from "./formatCheck.ts";
+import { findClearance } from "./heldEffects.ts";
 import type { Overdraft } from "./overdraft.ts";
 import { hasPrivateFields, requirePrivateCode, requirePrivateState } from "./privateTables.ts";
 import { type Refusal, TemporaryRefusal } from "./refusal.ts";
@@ -86,8 +87,9 @@ export function admit(hosted: Hosted, transaction: Transaction, command: Command
   if (call !== null) requireCallPermission(rights, service, call);
   const user = call === null ? null : findUser(transaction);
   const isAnonymous = hasAnonymousCause(transaction, command);
+  const clearance = findClearance(transaction.lookup, command);
   if (!hasPrivateFields(service) || command[0] === "restored" || command[0] === "reclaim")
-    return { term, user, isAnonymous, bytesMax: null };
+    return { term, user, isAnonymous, bytesMax: null, clearance };
   const request = toCheckedRequest(service, findCommand, command);
   requireReadable(hosted.host.listOtherMembers?.() ?? [], {
     request: request && { ...request, isDryRun: true },
@@ -100,7 +102,7 @@ export function admit(hosted: Hosted, transaction: Transaction, command: Command
   if (blockedBy !== null && isNewWork && listCallKeys(store.system, service.name).length > 0)
     throw blockedBy;
   const bytesMax = requireRoom(hosted, transaction, command, { isAnonymous, isQueued: false });
-  return { term, user, isAnonymous, bytesMax };
+  return { term, user, isAnonymous, bytesMax, clearance };
 }
 
 /** Only the leader that has admitted a call knows that it has never run, and may still refuse it for lack of space. */

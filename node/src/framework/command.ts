@@ -9,7 +9,7 @@ import type { Tenant } from "../stateMachine/owners/rowKinds.ts";
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import { requireMemory } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
-import { readSequence, recordProtection, type Transaction } from "../stateMachine/transaction.ts";
+import { recordProtection, type Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
@@ -165,7 +165,7 @@ function run(
   hosted: Hosted,
   transaction: Transaction,
   command: Command,
-  { user, isAnonymous }: Admission,
+  { user, isAnonymous, clearance }: Admission,
 ): string {
   const { service, host, findCommand } = hosted;
   const buffer = createDraft(transaction, service.name);
@@ -174,11 +174,7 @@ function run(
   const chargeTo = (chosen: Budget): void => {
     budget = chosen;
   };
-  const context = createCommandContext(
-    service,
-    { draft, position: transaction.position, sequence: readSequence(transaction), chargeTo },
-    host,
-  );
+  const context = createCommandContext(service, { draft, transaction, clearance, chargeTo }, host);
   try {
     const response = host.runInServiceScope(service, () =>
       executeCommand(service, findCommand, { transaction, user, draft, writes, context }, command),
@@ -213,7 +209,7 @@ function applyWithinQuota(
   const beforeBytes = readAccount(transaction.store, tenant).bytes;
   const isPublic = !hasPrivateFields(service);
   // An effect has already happened. If its result were refused, it would happen again.
-  const isFinishing = kind === "effect" || kind === "sent" || kind === "give-up";
+  const isFinishing = ["effect", "sent", "give-up", "release"].includes(kind);
   const mayRefuse = isPublic && !isFinishing;
   const charges = chargeWrites(transaction, writes, { budget, mayRefuse });
   if (isPublic && kind !== "reclaim" && kind !== "restored")

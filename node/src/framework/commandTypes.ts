@@ -2,9 +2,9 @@
  * The format in which members exchange a service's commands.
  *
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
- * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation]` for a
+ * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation, minedCount]` for a
  * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", input]`.
- * Members send `["reclaim", round]` to free space, and `["give-up", id]` at root's request.
+ * Members send `["reclaim", round]` to free space, and `["give-up", id]` or `["release", id]` at root's request.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
@@ -31,6 +31,7 @@ export type Command =
   | readonly ["restored", input: AdaptInput]
   | readonly ["reclaim", round: ReclaimRound]
   | readonly ["give-up", id: string]
+  | readonly ["release", id: string | null]
   | readonly ["report", name: string, input: unknown]
   | readonly [
       "sent",
@@ -39,6 +40,7 @@ export type Command =
       signed: SignedVersions,
       chain?: ChainId,
       generation?: number,
+      minedCount?: number,
     ]
   | readonly ["effect", id: string, result: unknown];
 

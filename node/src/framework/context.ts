@@ -3,7 +3,7 @@
  * and effects.
  */
 
-import type { EntryPosition } from "../stateMachine/transaction.ts";
+import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Budget, Cluster } from "./declarations.ts";
@@ -11,6 +11,7 @@ import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
 import { giveUpAsService } from "./giveUp.ts";
 import { hasPrivateFields } from "./privateTables.ts";
+import { readRecoveryOffset, withRecovery } from "./recovery.ts";
 import type { Effect, Timer } from "./service.ts";
 import {
   createTableAccessor,
@@ -30,31 +31,35 @@ export function createCommandContext(
   service: AnyService,
   {
     draft,
-    position,
-    sequence,
+    transaction,
+    clearance,
     chargeTo,
   }: {
     readonly draft: Draft;
-    readonly position: EntryPosition;
-    readonly sequence: number;
+    readonly transaction: Pick<Transaction, "position" | "lookup">;
+    readonly clearance: Duty["clearance"];
     readonly chargeTo: (budget: Budget) => void;
   },
   host: Host,
 ): object {
   const { servedMsInLast = (ms) => ms } = host;
+  const { position, lookup } = transaction;
+  const sequence = readSequence(transaction);
   let dutyCount = 0;
   const addDuty = (duty: Omit<Duty, "id">): string => {
     dutyCount += 1;
-    return createDuty(draft, duty, `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}`);
+    // Another service's timer may handle old work, such as the chain's events.
+    const marked = duty.service === service.name ? { ...duty, clearance } : duty;
+    return createDuty(draft, marked, `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}`);
   };
   const context = {
     now: position.timeMs,
     servedMsSince: (timeMs: number) => servedMsInLast(Math.max(0, position.timeMs - timeMs)),
     index: sequence,
-    logIndex: position.index,
+    logIndex: position.index + readRecoveryOffset(lookup),
     term: position.term,
     leader: host.leader(),
-    cluster: host.cluster(),
+    cluster: withRecovery(host.cluster(), lookup),
     run: <Input>({ effect, schema }: Effect<Input>, input: Input) =>
       addDuty({
         kind: "effect",

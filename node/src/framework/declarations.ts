@@ -113,6 +113,16 @@ export type Cluster = {
   readonly slots: Readonly<Record<string, number>>;
   /** Maps each wallet to the name by which people know the member, such as "node2". */
   readonly names?: Readonly<Record<string, string>>;
+  /** The last recovery; absent if there was none. A `restored` hook has `origin.recovery` instead. */
+  readonly recovery?: Recovery;
+};
+
+/** The contract's owner has rolled the cluster back to a backup. */
+export type Recovery = {
+  /** Counts from 1, and never goes back, even if the same backup is used again. */
+  readonly number: number;
+  /** The cluster time at which it was completed, in milliseconds since the Unix epoch. */
+  readonly timeMs: number;
 };
 
 /** The membership contract and its chain. The contract is 0x-hex in lower case. */

@@ -10,11 +10,12 @@ import type { CallInputs, Command } from "./commandTypes.ts";
 import type { Draft, DraftWrite } from "./draft.ts";
 import { type Duty, findDraftDuty } from "./duties.ts";
 import { giveUpAsRoot } from "./giveUp.ts";
+import { release, updateHold } from "./heldEffects.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
 import { runReclaimRound } from "./reclaim.ts";
 import { createRefuse, refuse } from "./refusal.ts";
 import { fillRouteParams } from "./route.ts";
-import { deleteTransactions, recordTransaction } from "./sentTransactions.ts";
+import { deleteTransactions, readLastNonce, recordTransaction } from "./sentTransactions.ts";
 
 type ExecutionContext = {
   /** Nothing is written to the transaction before the service's code has ended. */
@@ -63,15 +64,21 @@ export function executeCommand(
     giveUpAsRoot(draft, service, command[1]);
     return encodeResult(null, service.name);
   }
+  if (command[0] === "release") {
+    transaction.rights.requireRoot();
+    release(draft, service.name, command[1]);
+    return encodeResult(null, service.name);
+  }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);
   if (kind === "sent") {
     if (duty === null) return refuse(410, "effect.done");
-    const [, , nth, signed, chain = null, generation] = command;
-    return encodeResult(
-      recordTransaction(draft, service.name, { id, nth, signed, chain, generation }),
-      service.name,
-    );
+    const [, , nth, signed, chain = null, generation, minedCount = 0] = command;
+    const pending = { id, nth, signed, chain, generation };
+    const lastNonce = readLastNonce(draft, service.name, pending);
+    const isHeld = updateHold(draft, duty, (signed[0]?.nonce ?? minedCount) > lastNonce + 1);
+    const recorded = recordTransaction(draft, service.name, pending);
+    return encodeResult(isHeld ? { ...recorded, isHeld } : recorded, service.name);
   }
   // This leader or an earlier one has already finished the timer or effect. The sender could not know that.
   if (duty === null) return "204";

@@ -20,6 +20,8 @@ export type SignedVersions = readonly { readonly nonce: number; readonly isEmpty
 export type Recorded<Versions = SignedVersions> = {
   readonly signed: Versions;
   readonly isGivenUp: boolean;
+  /** See heldEffects.ts. */
+  readonly isHeld?: true;
 };
 
 /** The chain's id; null for the membership contract's chain. */
@@ -65,16 +67,23 @@ export function recordTransaction(
     if (!isReplacement) return recorded;
   } else {
     if (recorded.isGivenUp) return recorded;
-    const key = nonceKey(service, chain, generation);
-    const lastNonce = draft.get("system", key)?.value ?? "-1";
-    if (first.nonce <= Number(lastNonce))
-      refuse(409, "nonce.taken", { next: Number(lastNonce) + 1 });
-    draft.put("system", key, toBytes(String(first.nonce)));
+    const lastNonce = readLastNonce(draft, service, { chain, generation });
+    if (first.nonce <= lastNonce) refuse(409, "nonce.taken", { next: lastNonce + 1 });
+    draft.put("system", nonceKey(service, chain, generation), toBytes(String(first.nonce)));
   }
   const byKey = Map.groupBy(signed, ({ isEmpty }) => (isEmpty ? emptyKey : ownKey));
   for (const [key, versions] of byKey)
     draft.put("system", key, toBytes(toUtf8(JSON.stringify(versions))));
   return { ...recorded, signed: [...byKey.values()].flat() };
+}
+
+/** @returns -1 if the wallet has recorded no transaction on that chain */
+export function readLastNonce(
+  draft: Draft,
+  service: string,
+  { chain, generation }: Pick<PendingTransaction, "chain" | "generation">,
+): number {
+  return Number(draft.get("system", nonceKey(service, chain, generation))?.value ?? "-1");
 }
 
 function parseVersions<Signed>(stored: Bytes | null | undefined): readonly Signed[] {

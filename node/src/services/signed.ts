@@ -15,7 +15,7 @@ import * as Hex from "ox/Hex";
 import * as Secp256k1 from "ox/Secp256k1";
 import * as Signature from "ox/Signature";
 import * as TypedData from "ox/TypedData";
-import { type Sent, table, z } from "../framework/service.ts";
+import { type Cluster, type Sent, table, z } from "../framework/service.ts";
 import type { WritableRows } from "../framework/tables.ts";
 import { keySignatureShape, recoverHashSigner } from "../lib/walletSignature.ts";
 import { type NonceRow, readLastNonce } from "./forgottenNonces.ts";
@@ -49,7 +49,7 @@ export const nonces = table(z.union([z.int(), z.string()]), {
 type Signed = {
   readonly sent: Sent;
   readonly body: SignatureFields;
-  readonly cluster: Domain;
+  readonly cluster: Domain & Pick<Cluster, "recovery">;
   refuse(status: number, code: string, more?: Readonly<Record<string, unknown>>): never;
 };
 type SignedCallContext = Signed & { readonly nonces: WritableRows<NonceRow> };
@@ -59,11 +59,13 @@ export function authenticateCall(context: SignedCallContext): string {
   const by = requireSignature(context);
   const { nonces: lastNonces, refuse } = context;
   const { nonce } = context.body;
-  const lastNonce = readLastNonce(lastNonces, by);
-  if (lastNonce === null) {
+  const storedNonce = readLastNonce(lastNonces, by);
+  if (storedNonce === null) {
     const detail = `${by} is blocked, because the operator has deleted nonces that lay far in the future: sign with another key`;
     return refuse(403, "signer.blocked", { detail });
   }
+  // A recovery has lost the nonces since its backup.
+  const lastNonce = Math.max(storedNonce, context.cluster.recovery?.timeMs ?? -1);
   const detail = `expected a nonce above ${lastNonce}, the last one that ${by} may have used; got ${nonce}`;
   if (nonce <= lastNonce) refuse(409, "nonce.used", { detail, last: lastNonce });
   lastNonces.set(by, nonce);

@@ -111,6 +111,7 @@ function startServiceDaemons(
     services,
     getContext,
     failingDaemons: nodeState.failingDaemons,
+    isAbandoned: () => nodeState.member?.isAbandoned() === true,
     isReady: () => toReadiness(getHealth(nodeState, performance.now())).ok,
     log: log.child({ part: "services" }),
     count: metrics.count,

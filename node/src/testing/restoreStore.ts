@@ -1,5 +1,6 @@
 /** Copies one in-memory store into another, by the commands of a real restore. */
 import type { LocalStore } from "../framework/query.ts";
+import { readRecovery } from "../framework/recovery.ts";
 import {
   encodeRestoreCommand,
   type RestoreCommand,
@@ -20,14 +21,37 @@ import { type SpaceName, spaces } from "../store/writes.ts";
 
 const ticket = "in memory";
 
+/** The state of an in-memory cluster at one moment. */
+export type Backup = {
+  readonly revision: number;
+  readonly index: number;
+  readonly timeMs: number;
+  readonly recoveryCount: number;
+  readonly hasPrivateState: boolean;
+  readonly batches: readonly string[];
+};
+
+export function copyStore(old: LocalStore, isSnapshot = false): Backup {
+  const hasPrivateState = !isSnapshot && old.lookup(privateStateKey) !== null;
+  return {
+    revision: old.at.data,
+    index: old.seen.index + readIndexOffset(old.lookup),
+    timeMs: old.nowMs,
+    recoveryCount: readRecovery(old.lookup)?.number ?? 0,
+    hasPrivateState,
+    batches: encodeBatches(old, isSnapshot ? ["data"] : spaces, hasPrivateState),
+  };
+}
+
 /**
  * @param execute executes a request in the new cluster
  * @returns the services' notes for the operator
  */
 export function restoreStore(
-  old: LocalStore,
+  { revision, index, hasPrivateState, batches }: Backup,
   execute: (request: Uint8Array) => string,
   origin: RestoreOrigin,
+  bump = 1_000_000_000,
 ): readonly string[] {
   function send(step: RestoreCommand, records?: string): RestoreStatus {
     const command = encodeRestoreCommand(step, records);
@@ -35,13 +59,10 @@ export function restoreStore(
     return JSON.parse(fromUtf8(execute(encodeRequest(request))) ?? "") as RestoreStatus;
   }
 
-  const isSnapshot = origin.contract === null;
-  const hasPrivateState = !isSnapshot && old.lookup(privateStateKey) !== null;
-  const batches = encodeBatches(old, isSnapshot ? ["data"] : spaces, hasPrivateState);
   const plan = {
-    revision: old.at.data,
-    index: old.seen.index + readIndexOffset(old.lookup),
-    bump: 1_000_000_000,
+    revision,
+    index,
+    bump,
     itemCount: batches.length,
     services: [],
     origin,

@@ -19,6 +19,8 @@ const amount = z.string().regex(/^\d{15}$/, "expected 15 digits, with leading ze
 const lot = z.object({
   endsMs: z.number(),
   bidCount: z.int(),
+  /** The number of the last recovery before the lot was opened; absent if there was none. */
+  recovery: z.int().optional(),
   /** Null until the lot is closed. Without any bid there is no winner, and with only one the price is 0. */
   result: z.object({ winner: z.string().nullable(), price: z.int() }).nullable(),
 });
@@ -49,14 +51,14 @@ const close = auction.timer("close", z.object({ name: z.string() }), ({ input, l
 auction.command(
   "POST /lots/:name",
   { about: "opens a lot", body: z.strictObject({ seconds: z.int().min(1).max(31_536_000) }) },
-  ({ params: { name }, body, lots, now, at, refuse }) => {
+  ({ params: { name }, body, lots, now, at, cluster, refuse }) => {
     // With a slash, one lot's bids could lie under the prefix of another.
     if (!/^[a-z0-9-]{1,64}$/.test(name)) {
       refuse(400, "lot.name", { detail: "expected up to 64 lower-case letters, digits and -" });
     }
     if (lots.has(name)) refuse(409, "lot.exists", { detail: "choose another name" });
     const opened = { endsMs: now + body.seconds * 1_000, bidCount: 0, result: null };
-    lots.set(name, opened);
+    lots.set(name, { ...opened, recovery: cluster.recovery?.number });
     at(opened.endsMs, close, { name });
     return opened;
   },
@@ -70,12 +72,14 @@ auction.command(
     body: z.strictObject({ amount, ...signatureFields }),
   },
   (context) => {
-    const { params, body, lots, bids, now, refuse } = context;
+    const { params, body, lots, bids, now, cluster, refuse } = context;
     // Root can sign in as any user with a password, so only a signature proves who bids. It covers the lot's name too.
     // `authenticateCall` would record the address in the public table of nonces. A bid is final, so it needs no nonce.
     const bidder = requireSignature(context);
     const current = lots.get(params.name) ?? refuse(404, "lot.unknown");
     if (current.result !== null || now >= current.endsMs) refuse(409, "lot.closed");
+    // The abandoned cluster may have published the result.
+    if (current.recovery !== cluster.recovery?.number) refuse(409, "lot.rolledBack");
     const id = `${params.name}/${bidder}`;
     if (bids.has(id)) refuse(409, "bid.exists", { detail: "this wallet has already bid" });
     if (current.bidCount >= bidCountMax) refuse(409, "lot.full", { bidCountMax });

@@ -26,6 +26,7 @@ const ageMsMax = 300_000;
 const reasons: Readonly<Record<string, string>> = {
   funds: "the service's wallet lacks funds",
   unmined: "a transaction is not mined",
+  held: "a transaction is held, because it may have been sent before the recovery",
 };
 
 export async function checkEffects(

@@ -9,7 +9,7 @@ import { events, reports } from "../../../node/src/services/events/index.ts";
 import { governance } from "../../../node/src/services/governance/index.ts";
 import { createPrivacyService } from "../../../node/src/services/privacy/index.ts";
 import { createReputationService } from "../../../node/src/services/reputation/index.ts";
-import { signerAddress } from "../../../node/src/services/signed.ts";
+import { signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { type InMemory, inMemory } from "../../../node/src/testing/inMemory.ts";
 import { createFleet, image } from "./deployments/fleet.ts";
@@ -214,6 +214,18 @@ function createFundedMarket(...others: readonly AnyService[]) {
 }
 
 describe("jobs", () => {
+  test("a recovery ends every claim, and the same worker can claim the job with a higher fence", () => {
+    const { cluster, create, call, get, say } = createFundedMarket();
+    const path = `/api/v1/jobs/${create()}`;
+    const { fence } = say(ann, `POST ${path}/claim`).body;
+    expect(cluster.recover(cluster.backup())).toEqual([]);
+    expect(get(path)).toMatchObject({ status: "open", failedBy: [] });
+    const send = (route: string, body: object) =>
+      call(route, signCall(ann, cluster.cluster, { route, body, nonce: cluster.now() + 1 })).body;
+    expect(send(`POST ${path}/heartbeat`, { fence }).code).toBe("fence.old");
+    expect(send(`POST ${path}/claim`, {}).fence).toBeGreaterThan(1e12);
+  });
+
   test.each(otherClusters)(
     "a new job with an old job's id and terms gets neither its result nor its outcome: %s",
     async (onto) => {

@@ -118,3 +118,11 @@ test("bids from before and after a restore decide the lot together", async () =>
   await cluster.advance(60_000);
   expect(read().result).toEqual({ winner: signerAddress(ada), price: 750 });
 });
+
+test("a lot from before a recovery takes no more bids, and a new lot does", () => {
+  const { cluster, bid, open } = openVase();
+  cluster.recover(cluster.backup());
+  expect(bid(ada, 900).code).toBe("lot.rolledBack");
+  open("lamp");
+  expect(bid(ada, 900, "lamp")).toEqual({ position: 1 });
+});

@@ -131,6 +131,7 @@ function createWalletFactory(
     address: wallet.address,
     chain,
     readAccount: () => readAccount(wallet),
+    confirmCount: (recordedCount) => confirmCount(options, wallet, recordedCount),
     async sign(outgoing, nonceMin, recorded) {
       const state = await readState(wallet, recorded);
       const nonce = Math.max(nonceMin, state.minedCount);
@@ -160,12 +161,7 @@ function createWalletFactory(
       return requirePayable(state, signOutgoing(wallet, empty, gas, previous.nonce, fees));
     },
     send: (signed) => sendAny(delivery, signed, options.minedTimeoutMs),
-    isConfirmed: (hash) =>
-      readWithQuorum(options.endpoints, options.quorum, {
-        query: (endpoint) => isConfirmedAt(endpoint, hash, options.confirmations),
-        toKey: String,
-        isPreferred: (isConfirmed) => isConfirmed,
-      }),
+    isConfirmed: (hash) => isConfirmed(options, hash),
     hasSigned: ({ from, raw }) =>
       from === undefined ? isSignedBy(wallet, raw) : from === wallet.address,
     async sendBalance(to, nonceMin) {
@@ -181,6 +177,36 @@ function createWalletFactory(
       await sendAny(delivery, [signed], options.minedTimeoutMs);
     },
   });
+}
+
+function isConfirmed(options: SharedWalletOptions, hash: string): Promise<boolean> {
+  return readWithQuorum(options.endpoints, options.quorum, {
+    query: (endpoint) => isConfirmedAt(endpoint, hash, options.confirmations),
+    toKey: String,
+    isPreferred: (result) => result,
+  });
+}
+
+async function confirmCount(
+  { endpoints, quorum }: SharedWalletOptions,
+  { address }: Wallet,
+  recordedCount: number,
+): Promise<number> {
+  async function readCount(endpoint: Endpoint, block: string): Promise<number> {
+    const response = await endpoint.call("eth_getTransactionCount", [address, block]);
+    const count = Number(parseResult(hexCount, response, "eth_getTransactionCount"));
+    // So the endpoints need not agree on how many of the recorded transactions are mined.
+    return Math.max(recordedCount, count);
+  }
+
+  const [mined, sent] = await readWithQuorum(endpoints, quorum, {
+    query: (endpoint) =>
+      Promise.all([readCount(endpoint, "latest"), readCount(endpoint, "pending")]),
+    toKey: String,
+  });
+  if (sent <= mined) return mined;
+  const summary = `${address} waits for its transaction with nonce ${mined}, which this cluster has not sent`;
+  throw new WalletError("unmined", summary);
 }
 
 function requirePayable(state: WalletState, signed: SignedTransaction): SignedTransaction {

@@ -1,7 +1,7 @@
-/** The routes with which root inspects the services' effects and wallets, and gives up transactions. */
+/** The routes with which root inspects the services' effects and wallets, and gives up or releases transactions. */
 import type { Context } from "hono";
 import { readResult, toRequest } from "../../framework/command.ts";
-import { findStoredDuty } from "../../framework/duties.ts";
+import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import { createUnknownEffectRefusal } from "../../framework/giveUp.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
@@ -11,6 +11,8 @@ import { problemType, RequestError } from "../message/problem.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
 import { toRefusalResponse } from "./calls.ts";
 import { type AppOptions, type Endpoint, getCredentials } from "./endpoint.ts";
+
+const effectIdPattern = /^\d{16}-\d{6,}$/;
 
 export const effectRoutes: readonly Endpoint[] = [
   {
@@ -27,6 +29,13 @@ export const effectRoutes: readonly Endpoint[] = [
     body: { id: "the effect's id, as GET /@cluster/effects lists it" },
     handle: giveUp,
   },
+  {
+    method: "POST",
+    path: "/@cluster/effects/release",
+    about: "lets effects send the transactions that are held after a recovery; needs root",
+    body: { target: "an effect's id, or a service's name for all its present and future effects" },
+    handle: release,
+  },
 ];
 
 async function listEffects(options: AppOptions, context: Context): Promise<HttpResponse> {
@@ -38,9 +47,7 @@ async function giveUp(options: AppOptions, context: Context): Promise<HttpRespon
   const { service } = options;
   await requireRoot(options, context);
   const id = await readId(context);
-  const duty = await service.store.read("local", ({ system }, moment) =>
-    findStoredDuty({ kind: "effect", id }, system, moment.system),
-  );
+  const duty = await findEffect(options, id);
   if (duty === null) return toRefusalResponse(createUnknownEffectRefusal());
   const caller = await identifyCaller(service, getCredentials(context));
   const request = toRequest({ name: duty.service }, ["give-up", id], {
@@ -55,10 +62,38 @@ async function giveUp(options: AppOptions, context: Context): Promise<HttpRespon
   throw new CallError({ code: "command.refused", reason }, reason);
 }
 
+async function release(options: AppOptions, context: Context): Promise<HttpResponse> {
+  const { service, services } = options;
+  await requireRoot(options, context);
+  const sent = await readBody(context.req.raw);
+  const { target = "" } = await readStringFields(sent, ["target"], '{"target": "payouts"}');
+  const id = effectIdPattern.test(target) ? target : null;
+  const name =
+    id === null
+      ? services.find((each) => each.name === target && each.effects.size > 0)?.name
+      : (await findEffect(options, id))?.service;
+  if (name === undefined) {
+    const message =
+      "target: expected the id of an effect or the name of a service that GET /@cluster/effects lists";
+    throw new RequestError({ code: "request.invalid", name: "target" }, message);
+  }
+  const caller = await identifyCaller(service, getCredentials(context));
+  const request = toRequest({ name }, ["release", id], { caller, idempotencyKey: null });
+  const { status, body } = readResult((await service.command(request, true)).result);
+  if (status >= 400) return { status, type: problemType, headers: {}, body };
+  return jsonResponse({ id, service: name });
+}
+
+function findEffect({ service }: AppOptions, id: string): Promise<Duty | null> {
+  return service.store.read("local", ({ system }, moment) =>
+    findStoredDuty({ kind: "effect", id }, system, moment.system),
+  );
+}
+
 async function readId(context: Context): Promise<string> {
   const example = '{"id": "0000000000000042-000001"}';
   const { id = "" } = await readStringFields(await readBody(context.req.raw), ["id"], example);
-  if (/^\d{16}-\d{6,}$/.test(id)) return id;
+  if (effectIdPattern.test(id)) return id;
   const message = `id: expected the id of an effect, as in ${example}`;
   throw new RequestError({ code: "request.invalid", name: "id" }, message);
 }

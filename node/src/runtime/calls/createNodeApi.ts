@@ -4,6 +4,7 @@ import { termToConfirm } from "../../consensus/replication/reads.ts";
 import { listUnrecorded, unrecordedMax } from "../../consensus/state/elections.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
+import { readRecoveryOffset } from "../../framework/recovery.ts";
 import type { ReadPoint } from "../../framework/service.ts";
 import {
   progressKey,
@@ -30,6 +31,7 @@ import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults 
 import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
 import { createKeepAliveForwarder, keepAliveCommand } from "./keepAliveBatches.ts";
 import { createLeaderWait } from "./leaderWait.ts";
+import { shiftLogPage } from "./logPage.ts";
 import { createOwnWrites } from "./ownWrites.ts";
 import { createWakeUpDelay } from "./wakeUpDelay.ts";
 
@@ -126,8 +128,11 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
     ...createMachineReports(nodeState),
     log(from, limit, mayRead) {
-      const member = requireCaughtUp(nodeState);
-      return member.replicated.readLogPage(member.runner.replica(), { from, limit, mayRead });
+      const { replicated, runner } = requireCaughtUp(nodeState);
+      const offset = replicated.read((_store, _moment, lookup) => readRecoveryOffset(lookup));
+      const shift = from > offset ? offset : 0;
+      const request = { from: from - shift, limit, mayRead };
+      return shiftLogPage(replicated.readLogPage(runner.replica(), request), shift);
     },
     async receipt(index, mayRead) {
       const { receipts, replicated } = requireCaughtUp(nodeState);

@@ -28,6 +28,16 @@ export function readLogPage(
   return { entries: toLogRecords(entries, mayRead), firstIndex, lastIndex: commitIndex };
 }
 
+/** Numbers a page as services number the log after a recovery. */
+export function shiftLogPage(page: LogPage, shift: number): LogPage {
+  if (shift === 0) return page;
+  return {
+    entries: Iterator.from(page.entries).map((entry) => ({ ...entry, index: entry.index + shift })),
+    firstIndex: page.firstIndex + shift,
+    lastIndex: page.lastIndex + shift,
+  };
+}
+
 function* toLogRecords(entries: readonly Entry[], mayRead: MayRead): Generator<LogRecord, void> {
   for (const entry of entries) yield toLogRecord(entry, mayRead);
 }

@@ -1,5 +1,5 @@
 /**
- * Background tasks of services, which run on every member from its registration until it stops. A daemon that keeps
+ * Background tasks of services, which run on every member from its registration until it stops or is abandoned. A daemon that keeps
  * throwing makes its member unhealthy, until it has recovered.
  */
 import { getErrorMessage } from "../../errors.ts";
@@ -20,6 +20,8 @@ export type DaemonsOptions = {
   readonly failingDaemons: Set<DaemonName>;
   /** Whether this member is in contact with the cluster. Until it is, failures are not the daemons' fault. */
   readonly isReady: () => boolean;
+  /** Whether a recovery has replaced this member's cluster. */
+  readonly isAbandoned: () => boolean;
   readonly log: Pick<Log, "warn">;
   readonly count: Count;
   readonly signal: AbortSignal;
@@ -30,26 +32,30 @@ const pauses = { firstPauseMs: 1_000, pauseMsMax: 60_000 } as const;
 const failuresMax = 3;
 /** A daemon has recovered once it has run for this long. */
 const recoveryMs = 30_000;
+const abandonedPollMs = 500;
 
 export function startDaemons(options: DaemonsOptions): void {
   const { services, getContext, isReady, log, signal } = options;
+  const abandonment = watchAbandonment(options);
   for (const service of services) {
     for (const [daemon, run] of service.daemons) {
       const name = { service: service.name, daemon };
       const failures = trackFailures(options, name);
       const attempt = async () => {
         const recovery = setTimeout(failures.reset, recoveryMs).unref();
+        const context = { ...getContext(service), signal: abandonment.signal() };
         try {
           // Daemons have no deadline. It would cover only the code before the daemon's first `await`, and the deadline's
           // watchdog thread would use memory and CPU time on every idle node.
-          await runAsService(service.name, () => run(getContext(service)));
+          await runAsService(service.name, () => run(context));
           // A daemon may do one round of work and return.
           failures.reset();
         } catch (error) {
-          if (isReady() && !isClusterUnavailable(error)) failures.add();
+          if (!context.signal.aborted && isReady() && !isClusterUnavailable(error)) failures.add();
           throw concealForLog(service, error);
         } finally {
           clearTimeout(recovery);
+          await abandonment.waitUntilOver();
         }
         throw new Error("the daemon returned");
       };
@@ -60,6 +66,28 @@ export function startDaemons(options: DaemonsOptions): void {
       retry(attempt, { ...pauses, onFailure, signal }).catch(() => undefined);
     }
   }
+}
+
+/**
+ * A daemon still starts once at an abandoned member, so that it can stop what an earlier process has left. Abandonment
+ * ends if the chain takes the recovery back, or if the node registers with the new cluster.
+ */
+function watchAbandonment({ isAbandoned, signal }: DaemonsOptions) {
+  let over = Promise.withResolvers<void>();
+  let abandoned = new AbortController();
+  const timer = setInterval(() => {
+    if (isAbandoned()) abandoned.abort(new Error("a recovery has replaced this member's cluster"));
+    else if (abandoned.signal.aborted) {
+      abandoned = new AbortController();
+      over.resolve();
+      over = Promise.withResolvers<void>();
+    }
+  }, abandonedPollMs).unref();
+  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+  return {
+    signal: () => AbortSignal.any([signal, abandoned.signal]),
+    waitUntilOver: () => (abandoned.signal.aborted ? over.promise : Promise.resolve()),
+  };
 }
 
 function trackFailures(

@@ -12,6 +12,7 @@ import { toRequest } from "../../framework/command.ts";
 import type { Host } from "../../framework/commandTypes.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import { requirePrivateCode } from "../../framework/privateTables.ts";
+import { readRecovery } from "../../framework/recovery.ts";
 import type { EffectContext, Mined } from "../../framework/service.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { createProtectionReader } from "../../stateMachine/owners/protection.ts";
@@ -152,8 +153,8 @@ export function createDuties(options: DutiesOptions): Duties {
       updateGauges();
       if (term === null || !options.isTermApplied()) return;
       const dueDuties = replicated().read(({ system }, moment, lookup) => {
-        // A restore replaces all duties.
-        if (readIndexOffset(lookup) !== indexOffset) forgetDuties();
+        // A restore replaces all duties, and a member that a recovery has closed must abort its effects.
+        if (isRestoring(lookup) || readIndexOffset(lookup) !== indexOffset) forgetDuties();
         indexOffset = readIndexOffset(lookup);
         if (isRestoring(lookup)) return [];
         dutyQueue.refresh(system, moment.system, wallMs());
@@ -214,6 +215,7 @@ async function runDuty(
     id,
     attempt,
     signal: abortSignal,
+    recovery: options.replicated().read((_store, _moment, lookup) => readRecovery(lookup)),
     wallet: () =>
       runOutsideService(
         async () => (await openServiceWallets(options, service.name)).wallet.address,

@@ -30,6 +30,8 @@ export type EffectStatus = {
   readonly lastError: string | null;
   /** Present once it has been asked to give up its transactions, which it does at its next attempt. */
   readonly isGivenUp?: true;
+  /** Present if its last attempt was held, because it may have been paid before a recovery. */
+  readonly isHeld?: true;
 };
 
 export type WalletStatus = {
@@ -110,7 +112,8 @@ export function createEffectsReporter(
         const ageMs = toAgeMs(duty.dueMs || task.foundMs);
         const isGivenUp = versionAt(system, giveUpKey(id), moment.system) !== null;
         const status = { service, name: duty.name, id, failures, ageMs, lastError };
-        return [isGivenUp ? { ...status, isGivenUp } : status];
+        const isHeld = task.lastFailure?.reason === "held";
+        return [{ ...status, ...(isGivenUp && { isGivenUp }), ...(isHeld && { isHeld }) }];
       }),
     );
   }

@@ -22,7 +22,7 @@ export type SignedTransaction = {
 
 /** Why a wallet cannot get a transaction mined now. */
 export class WalletError extends Error {
-  readonly reason: "funds" | "unmined";
+  readonly reason: "funds" | "unmined" | "held";
   /** The message without the amounts, which may come from private tables. */
   readonly summary: string;
 
@@ -55,6 +55,11 @@ export type SharedWallet = {
   /** The id of the chain that the nonces belong to; null for the membership contract's chain. */
   readonly chain: number | null;
   readAccount(): Promise<Account>;
+  /**
+   * The number of mined transactions according to a quorum of the endpoints, but at least `recordedCount`. Rejects while
+   * a transaction that is not recorded waits to be mined.
+   */
+  confirmCount(recordedCount: number): Promise<number>;
   /**
    * Signs a transaction without sending it.
    * @param nonceMin lower nonces belong to other transactions

@@ -8,6 +8,7 @@
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, toRequest } from "../../framework/command.ts";
+import { readRecovery } from "../../framework/recovery.ts";
 import {
   listTransactions,
   nextNonce,
@@ -68,23 +69,7 @@ export function createTransact({
    * recorded.
    */
   let queue: Promise<unknown> = Promise.resolve();
-
-  async function record(
-    service: AnyService,
-    { id, nth, chain, generation = 0 }: TransactionKey,
-    signed: Versions,
-  ): Promise<Recorded<Versions>> {
-    const origin = { caller: null, idempotencyKey: null };
-    const command = ["sent", id, nth, signed, chain] as const;
-    const request = toRequest(
-      service,
-      generation === 0 ? command : [...command, generation],
-      origin,
-    );
-    const { status, body } = readResult((await executeRequest(encodeRequest(request))).result);
-    if (status !== 200) throw new Error(`the transaction was not recorded: ${body}`);
-    return JSON.parse(body) as Recorded<Versions>;
-  }
+  const record = createRecorder(executeRequest);
 
   function readNextNonce(
     service: string,
@@ -108,14 +93,29 @@ export function createTransact({
     }
   }
 
+  /** After a recovery, the chain may have transactions that the state lacks. */
+  async function findFreeNonce(attempt: Attempt): Promise<number> {
+    const { service, key, wallets } = attempt;
+    const recordedCount = readNextNonce(service.name, wallets);
+    const recovery = replicated().read((_store, _moment, lookup) => readRecovery(lookup));
+    if (recovery === undefined) return recordedCount;
+    const minedCount = await wallets.wallet.confirmCount(recordedCount);
+    if (minedCount > recordedCount)
+      requireNotHeld(attempt, await record(service, key, [], minedCount));
+    return minedCount;
+  }
+
   /** Signs and records the transaction, unless it has a nonce already or is given up. */
-  function takeNonce({ service, key, wallets, outgoing }: Attempt): Promise<Recorded<Versions>> {
+  function takeNonce(attempt: Attempt): Promise<Recorded<Versions>> {
+    const { service, key, wallets, outgoing } = attempt;
     const { wallet, generation } = wallets;
     const recording = queue.then(async () => {
       const recorded = await record(service, key, []);
-      if (recorded.signed.length > 0 || recorded.isGivenUp) return recorded;
+      if (recorded.signed.length > 0) return recorded;
+      requireNotHeld(attempt, recorded);
+      const nonceMin = await findFreeNonce(attempt);
+      if (recorded.isGivenUp) return recorded;
       if (generation > 0) await collectFormerCoins(service.name, wallets);
-      const nonceMin = readNextNonce(service.name, wallets);
       const signed = await wallet.sign(
         outgoing,
         nonceMin,
@@ -179,6 +179,28 @@ export function createTransact({
     if (await wallet.isConfirmed(mined.hash)) return null;
     throw new WalletError("unmined", `the empty transaction ${mined.hash} is not confirmed yet`);
   };
+}
+
+function createRecorder(executeRequest: TransactOptions["executeRequest"]) {
+  return async (
+    service: AnyService,
+    { id, nth, chain, generation = 0 }: TransactionKey,
+    signed: Versions,
+    minedCount = 0,
+  ): Promise<Recorded<Versions>> => {
+    const command = ["sent", id, nth, signed, chain, generation, minedCount] as const;
+    const request = toRequest(service, command, { caller: null, idempotencyKey: null });
+    const { status, body } = readResult((await executeRequest(encodeRequest(request))).result);
+    if (status !== 200) throw new Error(`the transaction was not recorded: ${body}`);
+    return JSON.parse(body) as Recorded<Versions>;
+  };
+}
+
+/** A transaction that was given up is held too, because the service would otherwise learn that it was never mined. */
+function requireNotHeld({ key, wallets, outgoing }: Attempt, { isHeld }: Recorded): void {
+  if (!isHeld || outgoing.isRepeatable) return;
+  const summary = `held, because it may have been paid before the recovery: look at the transactions of ${wallets.wallet.address} since the backup, and if it is not among them, run \`dstack-cluster effects --release ${key.id}\``;
+  throw new WalletError("held", summary);
 }
 
 function listRecorded(

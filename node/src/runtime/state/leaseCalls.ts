@@ -19,7 +19,11 @@ import {
   isRenewalRecorded,
   readCheckpoint,
 } from "../../stateMachine/etcd/leaseCheckpoints.ts";
-import { leaseRecordKey, listLeaseKeysIfFew } from "../../stateMachine/etcd/leases.ts";
+import {
+  isFromBeforeRecovery,
+  leaseRecordKey,
+  listLeaseKeysIfFew,
+} from "../../stateMachine/etcd/leases.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import { type Lookup, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
@@ -93,6 +97,8 @@ async function keepAlive(context: Context, { command }: Request): Promise<Comman
   const TTL = read((store, moment) => findSettledTtl(store, moment, lease));
   // Once the TTL has run out, the expiry may be half executed, which the lease's record does not show.
   if (TTL === null || clock.remaining(lease) === 0) return null;
+  if (read(({ system }, _moment, lookup) => isFromBeforeRecovery(system, lookup, lease)))
+    return null;
   clock.renew(lease, TTL);
   const needsRecord =
     isLong(TTL) && !read((_store, _moment, lookup) => isCovered(clock, lookup, lease));

@@ -129,11 +129,13 @@ export function nextJobState(job: Job, event: Event, moment: Moment): Job | null
   const next = { ...job, ...changesForEvent(job, event, moment) };
   const status = typeof transition === "function" ? transition(next) : transition;
   const changed = { ...next, status };
-  if (status === "open") {
-    return { ...changed, worker: null, fence: null, ...noLease, progress: 0 };
-  }
+  if (status === "open") return toOpenJob(changed);
   if (isHeld(changed)) return changed;
   return { ...changed, ...noLease, endsAt: computeDeadline(changed, moment) };
+}
+
+export function toOpenJob(job: Job): Job {
+  return { ...job, status: "open", worker: null, fence: null, ...noLease, progress: 0 };
 }
 
 /** Whether the job is offered to a worker, or claimed by one. */

@@ -18,13 +18,20 @@ import {
   noNames,
 } from "../restored.ts";
 import { requireJob } from "./findJob.ts";
-import { isFinal, isHeld } from "./lifecycle.ts";
+import { isFinal, isHeld, toOpenJob } from "./lifecycle.ts";
 import { deleteLog } from "./log.ts";
 import { schedulePlanning } from "./planning.ts";
 import { addToIndex, removeFromIndex } from "./postponed.ts";
 import { scheduleTimer } from "./schedules.ts";
 import type { HistoryEntry, Job } from "./schema.ts";
-import { applyEvent, indexKeys, type jobTables, padDigits, saveJob } from "./tables.ts";
+import {
+  applyEvent,
+  indexKeys,
+  type jobTables,
+  padDigits,
+  saveJob,
+  writeWithHistory,
+} from "./tables.ts";
 import { findPostponement } from "./views.ts";
 
 type Context = RestoredContext<typeof jobTables>;
@@ -46,7 +53,7 @@ const leasesPerRoundMax = 50;
 
 export function adaptJobs(context: Context): readonly string[] {
   if (areTimersLost(context.origin) && context.carried === undefined) restartTimers(context);
-  return context.origin.isSameContract ? resetLeaseTerms(context) : detachJobs(context);
+  return context.origin.isSameContract ? adaptLeases(context) : detachJobs(context);
 }
 
 function restartTimers(context: Context): void {
@@ -63,16 +70,23 @@ function restartTimers(context: Context): void {
   }
 }
 
-function resetLeaseTerms(context: Context): readonly string[] {
+function adaptLeases(context: Context): readonly string[] {
   let count = 0;
   for (const [key, id] of context.lookup.entries("lease/", context.carried as string | undefined)) {
-    resetLeaseTerm(context, requireJob(context, id));
+    const job = requireJob(context, id);
+    if (context.origin.recovery === undefined) resetLeaseTerm(context, job);
+    else reopenJob(context, job);
     count += 1;
     if (count < leasesPerRoundMax) continue;
     context.repeat(key);
     break;
   }
   return [];
+}
+
+/** Another worker may have got a higher fence since the backup. This does not count against the job or its worker. */
+function reopenJob(context: Context, job: Job): void {
+  if (isHeld(job)) writeWithHistory(context, job, toOpenJob(job), { event: "released", by: null });
 }
 
 /** A lease without a term is renewed once, instead of being lost. */

@@ -5,8 +5,10 @@
  */
 
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
-import { type Keyspace, readKeyPage } from "../../store/keyspace.ts";
+import { type Keyspace, readKeyPage, versionAt } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
+import { finishedKey } from "../backup/progress.ts";
+import { readCompletedRecovery } from "../backup/recovery.ts";
 import { requireNoDrop } from "../owners/dropRecord.ts";
 import { isTenant, parsePrivateOwner } from "../owners/rowKinds.ts";
 import { requireWithinShare } from "../owners/shares.ts";
@@ -22,6 +24,7 @@ import {
   recordRenewal,
   updateCheckpoint,
 } from "./leaseCheckpoints.ts";
+import type { Lookup } from "./rights.ts";
 
 /** The prefix of all records about leases. */
 export const leasePrefix = toBytes("lease/");
@@ -124,6 +127,16 @@ export function leaseExists({ get }: Transaction, lease: Bytes): boolean {
 
 export function isGranted({ get }: Transaction, lease: Bytes): boolean {
   return (get("system", leaseRecordKey(lease))?.value ?? endedLease) !== endedLease;
+}
+
+/**
+ * Such a lease cannot be renewed, because its lock may have gone to a holder with a higher fencing token since the
+ * backup. It still lasts for its TTL, so that its holder has time to stop.
+ */
+export function isFromBeforeRecovery(system: Keyspace, lookup: Lookup, lease: Bytes): boolean {
+  if (readCompletedRecovery(lookup) === null) return false;
+  const readRevision = (key: Bytes) => versionAt(system, key, system.revision)?.modRevision ?? 0;
+  return readRevision(leaseRecordKey(lease)) < readRevision(finishedKey);
 }
 
 /** Approximate memory for a lease's internal keys. */

@@ -16,6 +16,7 @@ import {
   endedLease,
   findRemaining,
   grant,
+  isFromBeforeRecovery,
   leaseExists,
   leaseRecordKey,
   recordRenewals,
@@ -139,6 +140,8 @@ export const storeHandlers = {
     leaseKeepAliveResponse,
     (transaction, { ID }) => {
       const lease = encodeLeaseId(ID);
+      if (isFromBeforeRecovery(transaction.store.system, transaction.lookup, lease))
+        return { ID, TTL: 0 };
       const ttl = transaction.get("system", leaseRecordKey(lease))?.value ?? endedLease;
       if (ttl !== endedLease) renew(transaction, lease, Number(ttl));
       return { ID, TTL: Number(ttl) };

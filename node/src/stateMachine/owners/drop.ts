@@ -18,6 +18,7 @@ import {
 } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { toChargeKey } from "../anonymousShare.ts";
+import { readCompletedRecovery } from "../backup/recovery.ts";
 import { detach, revoke } from "../etcd/leases.ts";
 import { readContractRoles } from "../etcd/rights.ts";
 import type { Outcome } from "../handlerTypes.ts";
@@ -68,6 +69,8 @@ const prefixesByScope: Readonly<Record<DropScope, readonly string[]>> = {
 };
 /** Internal keys deleted per round, which takes a few milliseconds. One large lease may exceed it. */
 const rowsPerRoundMax = 500;
+/** A recovery skips to a multiple of this, because it has lost the record of the permits that were used since its backup. */
+const permitsPerRecovery = 10_000;
 
 /** @param command a `DropRound` as JSON, which the member has validated */
 export function* drop(transaction: Transaction, command: string): Steps<Outcome> {
@@ -98,12 +101,14 @@ function usePermit(transaction: Transaction, { owner, scope, after }: DropRound)
     return `the drop of "${unfinished}" for ${owner} is unfinished: repeat it first`;
   if (!isProtected(transaction, owner)) return null;
   if (after !== null) return `another request has finished this drop for ${owner}`;
+  const recoveryCount = readCompletedRecovery(transaction.lookup)?.number ?? 0;
+  const number = Math.max(count, recoveryCount * permitsPerRecovery) + 1;
   const permits = JSON.parse(readContractRoles(transaction.lookup, permitHolder)) as string[];
-  if (!permits.includes(toPermitRole(owner, scope, count + 1))) {
-    const command = `dstack-cluster permit-drop ${owner} ${scope} --number ${count + 1}`;
+  if (!permits.includes(toPermitRole(owner, scope, number))) {
+    const command = `dstack-cluster permit-drop ${owner} ${scope} --number ${number}`;
     return `${owner} has private or guarded data, so this needs a permit on the chain: let the contract's owner run \`${command}\`, and try again once the members have read it`;
   }
-  writeRecord(transaction, owner, { count: count + 1, unfinished: scope });
+  writeRecord(transaction, owner, { count: number, unfinished: scope });
   return null;
 }
 

@@ -10,7 +10,7 @@ export const dropScopes = ["timers", "effects", "calls", "all"] as const;
 export type DropScope = (typeof dropScopes)[number];
 
 export type DropRecord = {
-  /** How many permits have been used. */
+  /** The number of the last permit that was used. */
   readonly count: number;
   readonly unfinished: DropScope | null;
 };

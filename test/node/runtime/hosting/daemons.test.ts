@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { service } from "../../../../node/src/framework/service.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
@@ -12,7 +13,11 @@ vi.mock("node:timers/promises", () => ({
 
 const name = { service: "probe", daemon: "counting" };
 
-function start(run: () => Promise<void>, isReady = true) {
+function start(
+  run: (context: Pick<AtMember, "signal">) => Promise<void>,
+  isReady = true,
+  isAbandoned = () => false,
+) {
   vi.useFakeTimers();
   const controller = new AbortController();
   onTestFinished(() => {
@@ -26,6 +31,7 @@ function start(run: () => Promise<void>, isReady = true) {
     getContext: () => ({}) as AtMember,
     failingDaemons,
     isReady: () => isReady,
+    isAbandoned,
     log,
     count: counts.count,
     signal: controller.signal,
@@ -72,4 +78,20 @@ test.each([
   await vi.advanceTimersByTimeAsync(15_000);
   expect(lines).toHaveLength(5);
   expect(readFailing()).toEqual(noneFailing);
+});
+
+test("a daemon is stopped for as long as its member is abandoned", async () => {
+  let isAbandoned = false;
+  const signals: AbortSignal[] = [];
+  async function run({ signal }: Pick<AtMember, "signal">): Promise<void> {
+    signals.push(signal);
+    await once(signal, "abort");
+  }
+  start(run, true, () => isAbandoned);
+  isAbandoned = true;
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
+  isAbandoned = false;
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
 });

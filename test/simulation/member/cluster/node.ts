@@ -73,6 +73,7 @@ const unreachableWallet: SharedWallet = {
   sign: notModelled,
   raiseFee: notModelled,
   signEmpty: notModelled,
+  confirmCount: notModelled,
   isConfirmed: notModelled,
   send: notModelled,
   hasSigned: () => false,

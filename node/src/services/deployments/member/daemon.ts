@@ -63,6 +63,37 @@ export async function runWorkloads(
   report: HeartbeatReport,
 ): Promise<never> {
   const supervisors = new Map<string, ReplicaSupervisor>();
+  try {
+    return await superviseWorkloads(context, machine, report, supervisors);
+  } finally {
+    // Containers outlive a restart of their node. But after a recovery, the new cluster runs them.
+    if (context.isAbandoned() && machine.socket !== null) {
+      for (const supervisor of supervisors.values()) supervisor.stop(true);
+      await removeAllContainers(context, machine.socket);
+    }
+  }
+}
+
+/** Includes those of an earlier process. Volumes stay, because their data is in no backup. */
+async function removeAllContainers(context: MemberContext, socket: string): Promise<void> {
+  while (context.isAbandoned()) {
+    try {
+      const { workloadHost } = await findWorkloadHost(socket, context);
+      return await removeOrphans(workloadHost, context.folder, new Map());
+    } catch (error) {
+      const reason = getErrorMessage(error);
+      context.warn({ reason }, "removing the abandoned containers failed, and will be retried");
+      await pause(retryMs, undefined, { ref: false });
+    }
+  }
+}
+
+async function superviseWorkloads(
+  context: MemberContext,
+  machine: MachineOptions,
+  report: HeartbeatReport,
+  supervisors: Map<string, ReplicaSupervisor>,
+): Promise<never> {
   const boot = createBoot();
   const heartbeats = createHeartbeatSender(context, report, boot);
   const lastHeard = createLastHeard();
