@@ -644,7 +644,7 @@ export const variables = {
     ).default([]),
     group: "backups",
     description:
-      "The recipients of [standby clusters](docs/standby.md) that may restore this cluster's private state.",
+      "The recipients of [standby clusters](docs/reference/standby.md) that may restore this cluster's private state.",
     setBy: "operator",
     threat: "Decrypt the private state in backups.",
   },
@@ -745,7 +745,7 @@ export const variables = {
     schema: oneOf(["off", "on"]).default("off"),
     group: "elections",
     description:
-      "With `on`, root may [restore a backup](docs/backup.md#restore) while the cluster is empty. With simulated quotes it always may.",
+      "With `on`, root may [restore a backup](docs/reference/standby.md#restore) while the cluster is empty. With simulated quotes it always may.",
     setBy: "operator",
     threat: "Let root fill an empty cluster with any rows, including those that contracts rely on.",
   },
