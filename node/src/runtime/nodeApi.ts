@@ -381,6 +381,8 @@ export type NodeApi = {
   /** Proves what a client's key holds now, or held a little later. May wait for the next checkpoint. */
   proof(key: Bytes): Promise<SignedStateProof>;
   health(): Health;
+  /** For calls that check no permission. @throws CallError node.unavailable while a recovery keeps this member closed */
+  requireOpen?(): void;
   /** The cluster time, in milliseconds since the Unix epoch. Until the member has started, this is the wall clock. */
   timeMs(): number;
   /** How the wall clock compares with the chain and the other members; null until the member has started. */

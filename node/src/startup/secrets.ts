@@ -10,6 +10,7 @@ import { createKeyring } from "../runtime/secrets/keyring.ts";
 import { createSecretExchange, type SecretExchange } from "../runtime/secrets/secretExchange.ts";
 import { createSharedSecrets, openSealKeys } from "../runtime/secrets/sharedSecrets.ts";
 import type { SealKeys } from "../runtime/state/storeFiles.ts";
+import { readCompletedRecovery } from "../stateMachine/backup/recovery.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { savedKeysPath, writeSavedKeys } from "../tee/own/savedKeys.ts";
 import {
@@ -91,7 +92,10 @@ export async function openSecrets(
     );
     await Promise.allSettled(paths.map((path) => keyring.get(keyring.ownRoot, path)));
   }
-  const shared = createSharedSecrets({ keyring, readRoots, exchange });
+  const readRecoveredRoot = () =>
+    nodeState.member?.replicated.read((_store, _moment, lookup) => readCompletedRecovery(lookup))
+      ?.keySource;
+  const shared = createSharedSecrets({ keyring, readRoots, exchange, readRecoveredRoot });
   return {
     appEpoch: ownIssuer.appEpoch,
     shared,

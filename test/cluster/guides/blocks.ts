@@ -13,6 +13,8 @@ const skippedBlocks = {
     "--vmm": "It needs other hosts. ../providers/vmm.test.ts deploys to simulated ones.",
   },
   monitoring: {},
+  recover: {},
+  "reference/standby": {},
   backup: { "S3_URL=s3://": "These are placeholders, which the rehearsal fills in." },
   "replace-a-member": {},
   upgrade: { "--push": "It builds images, and pushes them to a registry." },

@@ -37,12 +37,12 @@ async function run(commands: string): Promise<string> {
 }
 
 /** @returns what the blocks have printed */
-async function follow(guide: Guide): Promise<string> {
+async function follow(guide: Guide, blockCount?: number): Promise<string> {
   const { pasted, skipped } = readBlocks(guide);
   for (const [, name] of skipped.join("\n").matchAll(/^(?:export )?(\w+)=/gm))
     expect(await run(`echo "$${name}"`), name).not.toBe("");
   const outputs: string[] = [];
-  for (const block of pasted) {
+  for (const block of pasted.slice(0, blockCount)) {
     if (block === enterBlock || servers.has(block)) continue;
     if (block.endsWith("# runs until Ctrl-C")) {
       const server = open(`${enterBlock}\n${block}`);
@@ -106,9 +106,8 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
     await expect.poll(() => repeat("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
   });
 
-  test("backup.md fills the bucket, and restores a checked backup into a new cluster", async () => {
+  test("backup.md fills the bucket, and checks a backup", async () => {
     await follow("backup");
-    expect(await readColor("next", 2479)).toBe("blue");
 
     const readStatus = async () => JSON.parse(await repeat("backup", "/status"));
     await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
@@ -121,6 +120,11 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
     await run(
       "npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json",
     );
+  });
+
+  test("the reference restores that backup under a new contract", async () => {
+    await follow("reference/standby", 3);
+    expect(await readColor("next", 2479)).toBe("blue");
   });
 
   test("replace-a-member.md puts node6 in the place of node2, and keeps the data", async () => {
@@ -142,6 +146,14 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
     const deploy = "npx dstack-cluster deploy --account operator --prune 2>&1";
     expect(await run(deploy)).toContain("updates no CVM: add --phala");
     expect(await run(`${deploy} --phala`)).not.toContain("updates no CVM");
+  });
+
+  test("recover.md brings the data back after all machines are lost", async () => {
+    const before = await readComposeHash();
+    await repeat("recover", "lose-machines");
+    await repeat("recover", "--recover today.backup");
+    expect(await verify(`--compose-hash ${before}`)).toMatch(/recovery 1/i);
+    expect(await readColor()).toBe("blue");
   });
 
   test("a terminal that has not entered the workspace does not trust the simulator", async () => {

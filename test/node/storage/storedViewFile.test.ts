@@ -5,7 +5,12 @@ import { signJson } from "../../../node/src/runtime/contract/signedJson.ts";
 import { openStoredViewFile } from "../../../node/src/storage/storedViewFile.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
-import { createEntry, createSigner, createStoredView } from "../runtime/contract/knowledge.ts";
+import {
+  createEntry,
+  createRecovery,
+  createSigner,
+  createStoredView,
+} from "../runtime/contract/knowledge.ts";
 
 const sample = join(import.meta.dirname, "storedView1.txt");
 const stored = createStoredView();
@@ -28,6 +33,15 @@ test("a file in format 1 can be read", async () => {
   const { file, path } = open();
   await copyFile(sample, path);
   expect(await file.read()).toEqual(stored);
+});
+
+test("a view with a recovery is stored in format 2, and read again", async () => {
+  const { file, path } = open();
+  const view = { ...stored.view.view, recoveries: 1 };
+  const recovered = { ...stored, view: { ...stored.view, view, recovery: createRecovery(1) } };
+  await file.save(recovered);
+  await expect(await readFile(path, "utf8")).toMatchFileSnapshot("storedView2.txt");
+  expect(await file.read()).toEqual(recovered);
 });
 
 test("14.1 a new block causes no write, but a new admission does", async () => {
@@ -62,7 +76,11 @@ test.each<[string, (text: string) => string, string]>([
     () => signJson(createSigner(2), purpose, { format: 1, ...stored }),
     damaged,
   ],
-  ["is newer", () => signJson(signer, purpose, { format: 2, ...stored }), "is not in format 1"],
+  [
+    "is newer",
+    () => signJson(signer, purpose, { format: 3, ...stored }),
+    "is not in format 1 or 2",
+  ],
 ])("14.1 a file that %s is not used", async (_, change, problem) => {
   const { file, path } = open();
   await writeFile(path, change(await readFile(sample, "utf8")));

@@ -60,6 +60,7 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
   }
   return {
     async createChallenge(socket) {
+      service.requireOpen?.();
       const { id, contract } = service.status().chain;
       if (id === null || contract === null)
         throw loginRefused("the node does not know its cluster yet");

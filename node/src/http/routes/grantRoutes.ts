@@ -15,6 +15,7 @@ export const grantRoutes: readonly Endpoint[] = [
 ];
 
 async function describeGrants({ service }: AppOptions): Promise<HttpResponse> {
+  service.requireOpen?.();
   // A local read would let a host hide a grant by cutting this member off.
   const record = await service.store.read("linearizable", readGrantRecord);
   const { status, contract } = service.live();

@@ -49,5 +49,6 @@ export async function planDeclaredRestore(
     },
     staged,
     hasPrivateState: true,
+    keySource: endorsement.keySource,
   };
 }

@@ -186,8 +186,12 @@ function createWriter(options: NodeApiOptions) {
 
 function createMachineReports(
   nodeState: NodeState,
-): Pick<NodeApi, "timeMs" | "clock" | "filesHealth" | "channelsHealth"> {
+): Pick<NodeApi, "timeMs" | "clock" | "filesHealth" | "channelsHealth" | "requireOpen"> {
   return {
+    requireOpen() {
+      const { member } = nodeState;
+      if (member?.recovery() != null) refuseDuringRestore(member);
+    },
     timeMs: () => getClusterTime(nodeState),
     clock: () => nodeState.member?.clock.status() ?? null,
     channelsHealth() {

@@ -23,12 +23,15 @@ export type SharedSecretsOptions = {
   readonly keyring: Keyring;
   readonly readRoots: () => Promise<KmsRoots>;
   readonly exchange: Pick<SecretExchange, "fetch" | "hasHeardFromAll">;
+  /** The root with which the cluster was last recovered. No member has the secrets of an earlier one. */
+  readonly readRecoveredRoot?: () => string | undefined;
 };
 
 export function createSharedSecrets({
   keyring,
   readRoots,
   exchange,
+  readRecoveredRoot,
 }: SharedSecretsOptions): SharedSecrets {
   return {
     async current(path) {
@@ -49,7 +52,9 @@ export function createSharedSecrets({
       if (generation === 0) return [];
       // If the owner has allowed a removed root again, there may be no former root.
       const isComplete = () =>
-        keyring.roots().some((root) => !allowed.includes(root)) || exchange.hasHeardFromAll(roots);
+        readRecoveredRoot?.() === allowed[0] ||
+        keyring.roots().some((root) => !allowed.includes(root)) ||
+        exchange.hasHeardFromAll(roots);
       if (!isComplete()) await exchange.fetch();
       if (!isComplete()) {
         throw new Error(

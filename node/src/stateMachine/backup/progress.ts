@@ -34,6 +34,8 @@ export type RestorePlan = {
   readonly staged?: StagedPlan | undefined;
   /** Set by the member that has checked the signature of the backup's private state. Otherwise private records are refused. */
   readonly hasPrivateState?: true | undefined;
+  /** In a recovery, that of the backup's endorsement. */
+  readonly keySource?: string;
 };
 
 export type StagedPlan = {

@@ -46,6 +46,8 @@ export type KnownRecovery = DeclaredRecovery & {
 export type CompletedRecovery = {
   readonly number: number;
   readonly stateHash: string;
+  /** The KMS root and app epoch that the new members began with. Secrets of earlier ones were lost with the old disks. */
+  readonly keySource?: string | undefined;
   /** The entry of the new log that completed the restore, and its time. */
   readonly index: number;
   readonly timeMs: number;

@@ -138,6 +138,9 @@ function* advance(
       "a later release of the command has begun this restore: go on with that release, or discard the restore with --start-over",
     );
   }
+  // Another reader of the backup may have begun with a false count, and a recovery cannot start over after its switch.
+  if (command.step === "begin" && progress.origin.recovery !== undefined)
+    next = { ...progress, itemCount: command.plan.itemCount };
   if (command.step === "stage") next = stageBatch(transaction, command, progress);
   if (command.step === "switch") next = requestSwitch(transaction, command, progress);
   if (command.step === "write" && command.position === progress.position)
@@ -180,11 +183,20 @@ function* finish(
   return report(transaction, finished, true);
 }
 
-function completeRecovery(transaction: Transaction, { origin, staged }: RestoreProgress): void {
+function completeRecovery(
+  transaction: Transaction,
+  { origin, staged, keySource }: RestoreProgress,
+): void {
   if (origin.recovery === undefined || staged?.signed == null) return;
   const { index, timeMs } = transaction.position;
   const { stateHash } = staged.signed;
-  const record: CompletedRecovery = { number: origin.recovery.number, stateHash, index, timeMs };
+  const record: CompletedRecovery = {
+    number: origin.recovery.number,
+    stateHash,
+    keySource,
+    index,
+    timeMs,
+  };
   transaction.put("system", completedRecoveryKey, toBytes(JSON.stringify(record)));
 }
 

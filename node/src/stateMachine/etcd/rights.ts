@@ -221,10 +221,17 @@ export function resolveRights(lookup: Lookup, caller: string | null): Rights {
   const rights = withPrivateKeys(resolveGrantedRights(lookup, caller), lookup, caller);
   if (!isRestoring(lookup)) return rights;
   // A client must not take half of the keys for all of them.
+  const isRecovery = lookup(awaitedRecoveryKey) !== null;
   const refuse = (): never => {
-    throw new EtcdError(lookup(awaitedRecoveryKey) === null ? "restoring" : "recovering");
+    throw new EtcdError(isRecovery ? "recovering" : "restoring");
   };
-  return { ...rights, isUnrestricted: false, requireRead: refuse, requireWrite: refuse };
+  return {
+    ...rights,
+    isUnrestricted: false,
+    requireRead: refuse,
+    requireWrite: refuse,
+    ...(isRecovery && { requireUser: refuse }),
+  };
 }
 
 function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null): Rights {

@@ -42,6 +42,7 @@ function createNewCluster(declared: KnownRecovery, options: BackupClusterOptions
 async function expectClosed(cluster: BackupCluster): Promise<void> {
   await expect(cluster.ask("kv/range", below("colour"))).rejects.toThrow(closed);
   await expect(cluster.ask("kv/range", below(prefix), app)).rejects.toThrow(closed);
+  await expect(cluster.ask("lease/leases", {})).rejects.toThrow(closed);
   for (const service of ["etcd/put", "etcd/auth-secret", "service/vault"]) {
     const request = { caller: "root", idempotencyKey: null, service, command: "" };
     const { length } = cluster.log;
@@ -139,6 +140,18 @@ test("changed records are refused, and the recovery can start over until the swi
   await expect(recoverFrom(next, file, { startsOver: true })).rejects.toThrow("cannot start over");
   await recoverFrom(next, file);
   expect(listPrivate(next)).toEqual(listPrivate(old));
+});
+
+test("a false number of items from another reader of the backup does not block the recovery", async () => {
+  const { file, declared } = await loseCluster();
+  const next = createNewCluster(declared);
+  const change = (source: BackupSource): BackupSource => ({
+    ...source,
+    request: { ...source.request, itemCount: source.request.itemCount + 5 },
+    counts: { ...source.counts, files: 5 },
+  });
+  await expect(recoverFrom(next, file, { change })).rejects.toThrow("stuck");
+  expect(await recoverFrom(next, file)).toMatchObject({ isFinished: true });
 });
 
 test("the number of keys without a value must be the declared one", async () => {

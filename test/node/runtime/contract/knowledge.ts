@@ -6,6 +6,7 @@ import type { MachineAdmission } from "../../../../node/src/runtime/contract/adm
 import type { Signer } from "../../../../node/src/runtime/contract/signedJson.ts";
 import type { StoredView } from "../../../../node/src/runtime/contract/storedView.ts";
 import type { ContractKnowledge } from "../../../../node/src/runtime/contract/witnesses.ts";
+import type { DeclaredRecovery } from "../../../../node/src/stateMachine/backup/recovery.ts";
 import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
 import { createChainView } from "../../../support/chainViews.ts";
 
@@ -40,6 +41,25 @@ export function createKnowledge(tokens: readonly number[] = [1, 2, 3]): Contract
 export function createStoredView(): StoredView {
   const cluster = { chainId: 31_337, contract: `0x${"c0".repeat(20)}`, contractVersion: 2 };
   return { ...cluster, composeHash: createMachine(1).composeHash, ...createKnowledge() };
+}
+
+export function createRecovery(number: number): DeclaredRecovery {
+  const word = `0x${"5e".repeat(32)}`;
+  const checkpoint = { beginning: word, index: 40, logRoot: word, stateHash: word };
+  return {
+    number,
+    checkpoint,
+    revision: 30,
+    backupTimeMs: 800_000,
+    lostKeys: 0,
+    ticketHash: word,
+    genesisSize: 3,
+    abandonedAnchor: { ...checkpoint, index: 50, blockNumber: 80 },
+    lastMandate: 4,
+    lastTokenId: 3,
+    block: 90,
+    timeMs: 900_000,
+  };
 }
 
 /** @param byte makes up the wallet's key */

@@ -29,7 +29,7 @@ const secretOf = (root: string, path: string) =>
 const both: KmsRoots = { allowed: [oldRoot, newRoot], generation: 0 };
 const onlyNew: KmsRoots = { allowed: [newRoot], generation: 1 };
 
-function createCluster() {
+function createCluster(recoveredRoot?: string) {
   const chain = { roots: both };
   const connected = new Map<Boot, { root: string; exchange: SecretExchange }>();
   const members: MemberId[] = [];
@@ -69,7 +69,12 @@ function createCluster() {
       nowMs: () => 0,
     });
     connected.set(self, { root: ownRoot, exchange });
-    const secrets = createSharedSecrets({ keyring, readRoots, exchange });
+    const secrets = createSharedSecrets({
+      keyring,
+      readRoots,
+      exchange,
+      readRecoveredRoot: () => recoveredRoot,
+    });
     return {
       ...secrets,
       ...exchange,
@@ -86,7 +91,7 @@ function createCluster() {
 test("a member of the new root gets a secret that nobody has used yet from a member of the old root", async () => {
   const { start } = createCluster();
   start(oldRoot);
-  expect(await start(newRoot).current("a")).toEqual({
+  expect(await start(newRoot).current("a")).toMatchObject({
     secret: secretOf(oldRoot, "a"),
     generation: 0,
   });
@@ -137,7 +142,10 @@ test("the secrets change when the old root is removed, and later members get the
   old.stop();
   chain.roots = onlyNew;
   for (const member of [next, start(newRoot)]) {
-    expect(await member.current("a")).toEqual({ secret: secretOf(newRoot, "a"), generation: 1 });
+    expect(await member.current("a")).toMatchObject({
+      secret: secretOf(newRoot, "a"),
+      generation: 1,
+    });
     expect(await member.former("a")).toEqual([secretOf(oldRoot, "a")]);
   }
 });
@@ -148,6 +156,13 @@ test("a member that has not received the former secrets does not claim that ther
   start(newRoot).stop();
   start(newRoot);
   await expect(start(newRoot).former("a")).rejects.toThrow(/no member has sent/);
+});
+
+test("after a recovery, a member does not wait for former secrets that were lost with the old disks", async () => {
+  const { chain, start } = createCluster(newRoot);
+  chain.roots = onlyNew;
+  start(newRoot).stop();
+  expect(await start(newRoot).former("a")).toEqual([]);
 });
 
 test("the secrets are the same as before once a root that was removed too early is the oldest again", async () => {
