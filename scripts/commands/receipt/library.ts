@@ -7,7 +7,7 @@
 
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
-import type { VerificationStep } from "../../operations/receipts/certificate.ts";
+import type { History, VerificationStep } from "../../operations/receipts/certificate.ts";
 import { verifyProof as judgeProof } from "../../operations/receipts/proof.ts";
 import { type EntryContent, toEntryContent } from "../../operations/receipts/report.ts";
 import { readRoster, type SavedRoster } from "../../operations/receipts/roster.ts";
@@ -22,6 +22,8 @@ export type Roster = SavedRoster;
 type Verdict = {
   /** Whether the receipt or proof is valid. */
   readonly holds: boolean;
+  /** Set only if it is authentic, and from before a recovery. Then only a receipt that is `kept` holds. */
+  readonly history?: History;
   /** The checks, each with its result. */
   readonly steps: readonly VerificationStep[];
 };
@@ -48,12 +50,17 @@ export function rosterOf(cluster: {
 
 /** @param text the receipt, as returned by the client's `receipt` method */
 export async function verifyReceipt(text: string, roster: Roster): Promise<ReceiptVerdict> {
-  const { holds, steps, entry } = await judgeReceipt(text, roster);
-  return { holds, steps, entry: entry === null ? null : toEntryContent(entry) };
+  const { holds, steps, entry, history } = await judgeReceipt(text, roster);
+  return {
+    holds,
+    ...(history && { history }),
+    steps,
+    entry: entry === null ? null : toEntryContent(entry),
+  };
 }
 
 /** @param text the proof, as returned by the client's `proof` method */
 export async function verifyProof(text: string, roster: Roster): Promise<ProofVerdict> {
-  const { holds, steps, proof } = await judgeProof(text, roster);
-  return { holds, steps, proof };
+  const { holds, steps, proof, history } = await judgeProof(text, roster);
+  return { holds, ...(history && { history }), steps, proof };
 }

@@ -3,17 +3,15 @@
  * encrypt a file to it, so only this shows where a backup comes from.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { isNewestLog } from "../../../node/src/consensus/state/beginning.ts";
 import type { BackupHeader } from "../../../node/src/runtime/backup/format.ts";
-import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import {
   checkCertificate,
   checkCluster,
   failed,
   ok,
-  toHash,
   type VerificationStep,
 } from "../receipts/certificate.ts";
+import { isLogName, selectSigningRoster } from "../receipts/history.ts";
 import { readRoster, type SavedRoster } from "../receipts/roster.ts";
 
 export type SignerVerdict = {
@@ -26,11 +24,12 @@ export async function checkSigners(
   { certified }: BackupHeader,
   roster: SavedRoster,
 ): Promise<SignerVerdict> {
-  const certificateSteps = await checkCertificate(certified, roster);
+  const signers = selectSigningRoster(roster, certified.checkpoint);
+  const certificateSteps = await checkCertificate(certified, signers);
   const steps = [
     checkCluster(certified, roster),
     ...certificateSteps.filter(({ step }) => step !== "beginning"),
-    checkBeginning(certified.checkpoint.beginning, roster),
+    checkBeginning(certified.checkpoint.beginning, signers),
   ];
   return { holds: steps.every(({ result }) => result !== "failed"), steps, roster };
 }
@@ -47,13 +46,14 @@ export async function checkSignersOnChain(
   const current = await checkSigners(header, await readRoster(rpc, contract));
   const failures = current.steps.filter(({ result }) => result === "failed");
   if (failures.length !== 1 || failures[0]?.step !== "quorum") return current;
-  const former = await readRoster(rpc, contract, header.block).catch(() => null);
+  const select = (roster: SavedRoster) => selectSigningRoster(roster, header.certified.checkpoint);
+  const former = await readRoster(rpc, contract, header.block).then(select, () => null);
   if (former === null) {
     const detail = `the endpoint lacks block ${header.block}, whose members may have signed: expected an archive node in --rpc, or --roster`;
     return { ...current, steps: [...current.steps, failed("former members", detail)] };
   }
-  const revoked = current.roster.members
-    .filter((member) => member.revoked)
+  const revoked = select(current.roster)
+    .members.filter((member) => member.revoked)
     .map(({ wallet }) => wallet);
   const members = former.members.map((member) => ({
     ...member,
@@ -73,14 +73,10 @@ export function requireConfirmed({ holds, steps }: SignerVerdict): void {
   );
 }
 
-/** Unlike a receipt, a backup stays valid after a cold start. */
+/** Unlike a receipt, a backup stays valid after a cold start, and after a recovery that abandons it. */
 function checkBeginning(beginning: string, roster: SavedRoster): VerificationStep {
   const formerBeginnings = roster.format === 1 ? [] : roster.formerBeginnings;
-  const all = [...formerBeginnings, roster.beginning].map(toHash);
-  const isKnown = all.some((_, index) =>
-    isNewestLog({ beginnings: all.slice(0, index + 1) }, toHash(beginning), sha256Chain),
-  );
-  return isKnown
+  return isLogName([...formerBeginnings, roster.beginning], beginning)
     ? ok("beginning", `log origin ${beginning} is the contract's genesis or one of its cold starts`)
     : failed(
         "beginning",

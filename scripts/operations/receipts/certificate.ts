@@ -25,12 +25,17 @@ export type VerificationStep = {
   readonly detail: string;
 };
 
+/** Whether the present state descends from an entry that was written before a recovery. */
+export type History = "kept" | "abandoned" | "unknown";
+
 /** The result of the steps; `certified` is null if the format is not as expected. */
 export type CertificateVerdict = {
   /** True when no step failed. */
   readonly holds: boolean;
   readonly steps: readonly VerificationStep[];
   readonly certified: Certified | null;
+  /** Set only if it is authentic, and from before a recovery. */
+  readonly history?: History;
 };
 
 export function toVerdict(
@@ -94,9 +99,11 @@ async function checkSignature(
 
 function checkQuorum(
   validCount: number,
-  { members, mandate, block }: SavedRoster,
+  { format, members, mandate, block }: SavedRoster,
 ): VerificationStep {
   // Before genesis the roster is incomplete, so a quorum of it proves nothing.
+  if (mandate === 0 && format === 3)
+    return failed("quorum", "the new members of the contract's recovery have not all registered");
   if (mandate === 0) return failed("quorum", "the contract's mandate 1 has not begun");
   const needed = quorumSize(members.length);
   const summary = `of ${members.length} members signed, ${needed} are needed`;

@@ -10,13 +10,13 @@ import { stateHashFromProof } from "../../../node/src/store/stateHash.ts";
 import { readJson } from "../../lib/readJson.ts";
 import {
   type CertificateVerdict,
-  checkCertificate,
   checkCluster,
   failed,
   ok,
   toVerdict,
   type VerificationStep,
 } from "./certificate.ts";
+import { judgeClaim } from "./history.ts";
 import type { SavedRoster } from "./roster.ts";
 
 export type ProofVerdict = CertificateVerdict & {
@@ -41,9 +41,9 @@ export async function verifyProof(text: string, roster: SavedRoster): Promise<Pr
     ok("format", `a proof of format ${proof.format}`),
     checkCluster(proof, roster),
     checkState(proof),
-    ...(await checkCertificate(proof, roster)),
   ];
-  return { ...toVerdict(steps, proof), proof };
+  const claim = { kind: "proof", index: proof.checkpoint.index, steps } as const;
+  return { ...(await judgeClaim(claim, proof, roster)), proof };
 }
 
 function checkState(proof: Proof): VerificationStep {

@@ -5,7 +5,7 @@ import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
 import { columns } from "../../lib/columns.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
-import type { VerificationStep } from "./certificate.ts";
+import type { History, VerificationStep } from "./certificate.ts";
 import type { ProofVerdict } from "./proof.ts";
 import type { Verdict } from "./verify.ts";
 
@@ -25,17 +25,28 @@ export function toEntryContent({ index, term, timeMs: time, body }: Entry): Entr
 
 export function formatVerdict(verdict: Verdict | ProofVerdict, names: NamesByWallet): string {
   const { steps, holds } = verdict;
-  const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
-  const name = "proof" in verdict ? "proof" : "receipt";
-  const conclusion = holds
-    ? `The ${name} is valid.`
-    : `The ${name} is not valid: ${failures.join(", ")}.`;
+  const conclusion = formatConclusion(verdict);
   const claim = formatSummary(verdict);
   // Somebody who reads only the first line must not take an unproven claim for a fact.
   const warning = holds || claim.length === 0 ? [] : [`${conclusion} Do not rely on its claim:`];
   return [...warning, ...claim, ...formatSteps(withSignerNames(steps, names)), "", conclusion]
     .map(printable)
     .join("\n");
+}
+
+const objections: Readonly<Record<History, string>> = {
+  kept: "it is from before a recovery",
+  abandoned: "it belongs to the history that a recovery abandoned",
+  unknown: "it may belong to the history that a recovery abandoned",
+};
+
+function formatConclusion(verdict: Verdict | ProofVerdict): string {
+  const { steps, holds, history } = verdict;
+  const name = "proof" in verdict ? "proof" : "receipt";
+  if (holds) return `The ${name} is valid.`;
+  if (history !== undefined) return `The ${name} is authentic, but ${objections[history]}.`;
+  const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
+  return `The ${name} is not valid: ${failures.join(", ")}.`;
 }
 
 /** Puts a member's name before its wallet, wherever a step mentions one. */
@@ -57,13 +68,14 @@ export function formatSteps(steps: readonly VerificationStep[]): readonly string
 }
 
 export function verdictToJson(verdict: Verdict | ProofVerdict): object {
-  const { holds, steps } = verdict;
+  const { holds, steps, history } = verdict;
   if (!("proof" in verdict)) {
-    return { holds, steps, entry: verdict.entry === null ? null : toEntryContent(verdict.entry) };
+    const entry = verdict.entry === null ? null : toEntryContent(verdict.entry);
+    return { holds, history, steps, entry };
   }
   if (verdict.proof === null) return { holds, steps, key: null };
   const { key, held, revision, checkpoint } = verdict.proof;
-  return { holds, steps, key, held, revision, index: checkpoint.index };
+  return { holds, history, steps, key, held, revision, index: checkpoint.index };
 }
 
 function formatSummary(verdict: Verdict | ProofVerdict): readonly string[] {

@@ -7,7 +7,9 @@ import { writeFile } from "node:fs/promises";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import { contractVersion } from "../../../node/src/chain/contract/version.ts";
+import { type BlockSelector, createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import {
   type Endpoint,
   hexNumber,
@@ -41,16 +43,36 @@ const fields = {
     .readonly(),
 };
 
+const laterFields = {
+  /** Members sign for contracts of this version. */
+  contractVersion: z.number().int().min(2),
+  ...fields,
+  /** The contract's beginnings before the newest one, oldest first. */
+  formerBeginnings: z.array(word).readonly(),
+};
+
+const recoverySchema = z.strictObject({
+  number: count,
+  /** The checkpoint of the backup that it went back to. */
+  checkpoint: z.strictObject({
+    beginning: word,
+    index: z.number(),
+    logRoot: word,
+    stateHash: word,
+  }),
+  /** The cluster that it ended. */
+  abandoned: z.strictObject({ mandate: count, beginnings: z.array(word), members: fields.members }),
+});
+
 const rosterSchema = z.discriminatedUnion("format", [
   /** The roster of a version 1 contract. */
   z.strictObject({ format: z.literal(1), ...fields }),
+  z.strictObject({ format: z.literal(2), ...laterFields }),
+  /** Only for a contract with recoveries, which are listed oldest first. */
   z.strictObject({
-    format: z.literal(2),
-    /** Members sign for contracts of this version. */
-    contractVersion: z.number().int().min(2),
-    ...fields,
-    /** The contract's beginnings before the newest one, oldest first. */
-    formerBeginnings: z.array(word).readonly(),
+    format: z.literal(3),
+    ...laterFields,
+    recoveries: z.array(recoverySchema).readonly(),
   }),
 ]);
 
@@ -58,9 +80,11 @@ const rosterSchema = z.discriminatedUnion("format", [
 const firstReleaseSchema = z.object({ format: z.literal(1), term: count, coldTerm: count });
 
 export type SavedRoster = Readonly<z.infer<typeof rosterSchema>>;
+export type SavedRecovery = Readonly<z.infer<typeof recoverySchema>>;
 
 const blockSchema = z.object({ number: hexNumber, hash: hexText });
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
+const abandonedFunction = AbiFunction.fromAbi(membershipAbi, "abandonedCluster");
 
 /**
  * @param blockNumber the latest block if not given
@@ -90,19 +114,40 @@ export async function readRoster(
     clusterFunction,
     response as `0x${string}`,
   );
-  return toSavedRoster({
+  const roster = toSavedRoster({
     chainId: Number(chainId),
     contract: lowerCase(contract),
     contractVersion: version,
     block: { number: Number(block.number), hash: block.hash },
     mandate: Number(mandate),
     beginnings: beginnings.map(lowerCase),
-    members: members.map(({ slot, wallet, revoked }) => ({
-      slot,
-      wallet: lowerCase(wallet),
-      revoked,
-    })),
+    members: members.map(toSavedMember),
   });
+  if (roster.format === 1) return roster;
+  const recoveries = await readSavedRecoveries(rpc, contract, blockReference);
+  return recoveries.length === 0 ? roster : { ...roster, format: 3, recoveries };
+}
+
+async function readSavedRecoveries(
+  rpc: Endpoint,
+  contract: string,
+  block: BlockSelector,
+): Promise<readonly SavedRecovery[]> {
+  const { callAt, decodeOrThrow } = createViewCalls(rpc, contract);
+  const recoveries: SavedRecovery[] = [];
+  for (const { number, checkpoint, lastMandate } of await readRecoveries(rpc, contract, block)) {
+    const data = await callAt(abandonedFunction, [BigInt(number)], block);
+    const [beginnings, members] = decodeOrThrow(() =>
+      AbiFunction.decodeResult(abandonedFunction, data),
+    );
+    const abandoned = { mandate: lastMandate, beginnings, members: members.map(toSavedMember) };
+    recoveries.push(recoverySchema.parse({ number, checkpoint, abandoned }));
+  }
+  return recoveries;
+}
+
+function toSavedMember({ slot, wallet, revoked }: SavedRoster["members"][number]) {
+  return { slot, wallet: lowerCase(wallet), revoked };
 }
 
 /** Uses the file format for the contract's version. Earlier releases can still read format 1. */

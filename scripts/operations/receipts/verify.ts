@@ -12,7 +12,6 @@ import { valuesMatchHashes } from "../../../node/src/store/writes.ts";
 import { readJson } from "../../lib/readJson.ts";
 import {
   type CertificateVerdict,
-  checkCertificate,
   checkCluster,
   failed,
   ok,
@@ -20,6 +19,7 @@ import {
   toVerdict,
   type VerificationStep,
 } from "./certificate.ts";
+import { judgeClaim } from "./history.ts";
 import type { SavedRoster } from "./roster.ts";
 
 export type Verdict = CertificateVerdict & {
@@ -44,9 +44,9 @@ export async function verifyReceipt(text: string, roster: SavedRoster): Promise<
     checkCluster(receipt, roster),
     checkEntry(receipt, entry),
     checkPath(receipt, entry),
-    ...(await checkCertificate(receipt, roster)),
   ];
-  return { ...toVerdict(steps, receipt), entry };
+  const claim = { kind: "receipt", index: receipt.index, steps } as const;
+  return { ...(await judgeClaim(claim, receipt, roster)), entry };
 }
 
 /** The response of a node that refuses a receipt. */
