@@ -6,6 +6,7 @@ import type { MemberVerdict } from "./examine.ts";
 import { findGrantWarnings } from "./grants/describeGrants.ts";
 import { listPrivateGrants } from "./grants/listPrivateGrants.ts";
 import type { VerifyOptions } from "./options.ts";
+import { listRecoveries } from "./recoveries/listRecoveries.ts";
 import { isAccepted, memberName, type Report } from "./report.ts";
 import { examineCluster, withMemberNames } from "./verifyTarget.ts";
 
@@ -27,11 +28,12 @@ export const simulatedAudit: Audit = {
  * @throws UsageError; Error if the chain cannot be read
  */
 export async function auditCluster(options: VerifyOptions, sources: AuditSources): Promise<Report> {
-  const report = await withMemberNames(await examineCluster(options));
-  if (!isAccepted(report)) return report;
+  const verified = await withMemberNames(await examineCluster(options));
   const { root, timeoutMs, strict: isStrict = false } = options;
-  const { cluster, members } = report.verdict;
-  const endpoints = report.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs));
+  const { cluster, members } = verified.verdict;
+  const endpoints = verified.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs));
+  const report = { ...verified, recoveries: await listRecoveries(endpoints, cluster) };
+  if (!isAccepted(report)) return report;
   const passing = members.filter(({ passes }) => passes);
   const privateGrants = await listPrivateGrants({
     endpoints,

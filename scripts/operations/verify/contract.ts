@@ -52,11 +52,15 @@ type EndpointResult =
   | { readonly kind: "cluster"; readonly cluster: Omit<ClusterOnChain, "contract">; text: string }
   | { readonly kind: "other"; readonly text: string };
 
-/** @param quorum how many endpoints must agree */
+/**
+ * @param quorum how many endpoints must agree
+ * @param requireCurrent throws ChainError for an endpoint's state that must not count towards the quorum
+ */
 export function openContract(
   endpoints: readonly Endpoint[],
   address: string,
   quorum = endpoints.length,
+  requireCurrent?: (state: ContractState) => void,
 ): Contract {
   const contract = address.toLowerCase();
   const readers = new Map(
@@ -83,6 +87,7 @@ export function openContract(
     }
     const { version: contractVersion } = identified;
     const snapshot = await getReader(endpoint).snapshot();
+    requireCurrent?.(snapshot.state);
     const text = `${chainId} ${codeHash} ${snapshot.text}`;
     return {
       kind: "cluster",

@@ -49,6 +49,7 @@ export const statusSchema = z.object({
   mandate: count.nullable(),
   leader: z.object({ slot: count, wallet: address, endpoint: z.string() }).nullable(),
   unrecorded: z.object({ elections: z.array(election).max(unrecordedMax) }).optional(),
+  recovery: z.object({ number: count, isComplete: z.boolean() }).optional(),
   lastIndex: count.nullable(),
   commitIndex: count.nullable(),
   chain: z.object({

@@ -53,13 +53,14 @@ type QueryOptions = {
 };
 
 export async function queryMembers(
-  { members }: ClusterOnChain,
+  cluster: ClusterOnChain,
   { nodeUrl, timeoutMs, silenceMsMax }: QueryOptions,
 ): Promise<ClusterResponses> {
+  const { members } = cluster;
   const isListed = members.some(({ endpoint }) => parseOrigin(endpoint) === parseOrigin(nodeUrl));
   const [listedMembers, unlistedNode] = await Promise.all([
     queryListedMembers(members, timeoutMs, silenceMsMax),
-    nodeUrl === null || isListed ? null : queryUnlistedNode(members, nodeUrl, timeoutMs),
+    nodeUrl === null || isListed ? null : queryUnlistedNode(cluster, nodeUrl, timeoutMs),
   ]);
   return { listedMembers, unlistedNode };
 }
@@ -94,7 +95,7 @@ function describeSilence(client: NodeClient): Omit<MemberResponses, "member" | "
 }
 
 async function queryUnlistedNode(
-  members: readonly MemberRecord[],
+  { members, recovery }: ClusterOnChain,
   endpoint: string,
   timeoutMs: number,
 ): Promise<UnlistedNode> {
@@ -107,7 +108,9 @@ async function queryUnlistedNode(
   const member = members.find(({ id }) => id === wallet);
   if (member !== undefined)
     return { kind: "member", responses: { member, endpoint, ...responses } };
-  return { kind: "nobody", reason: `it claims to be ${wallet}, which the contract does not list` };
+  const reason = `it claims to be ${wallet}, which the contract does not list`;
+  const note = recovery ? `; recovery ${recovery.number} has ended all earlier memberships` : "";
+  return { kind: "nobody", reason: `${reason}${note}` };
 }
 
 async function queryNode(

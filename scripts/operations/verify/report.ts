@@ -10,6 +10,9 @@ import type { Trust, VerifyTarget } from "./findTarget.ts";
 import { formatGrants } from "./grants/describeGrants.ts";
 import type { PrivateGrants } from "./grants/listPrivateGrants.ts";
 import type { Fork } from "./logRoot.ts";
+import { describeUnfinishedRecovery } from "./recoveries/completion.ts";
+import { formatRecoveries } from "./recoveries/describeRecoveries.ts";
+import type { Recoveries } from "./recoveries/recoveryTypes.ts";
 import { findSurvivorPin } from "./survivors.ts";
 
 export type Report = {
@@ -25,6 +28,8 @@ export type Report = {
   readonly audit?: Audit;
   /** Present together with `audit`. */
   readonly privateGrants?: PrivateGrants;
+  /** Absent if the cluster was only verified. */
+  readonly recoveries?: Recoveries;
   /** Whether the caller refuses a cluster with a warning. */
   readonly isStrict?: boolean;
 };
@@ -57,6 +62,7 @@ export function formatReport(report: Report): string {
     ...(given === null ? [] : formatGivenNode(given, report)),
     ...logs.forks.flatMap((fork) => ["", ...formatFork(fork)]),
     "",
+    ...(report.recoveries === undefined ? [] : formatRecoveries(report.recoveries)),
     ...(report.privateGrants === undefined ? [] : [...formatGrants(report.privateGrants), ""]),
     ...(report.audit === undefined ? [] : [...formatAudit(report.audit), ""]),
     ...formatHints(report),
@@ -215,16 +221,24 @@ function formatRootHints({ verdict, trust }: Report): readonly string[] {
 function formatSurvivorHint({ verdict, target }: Report): readonly string[] {
   if (!target.pinned || verdict.passing >= verdict.quorum || verdict.logs.forks.length > 0)
     return [];
+  if (describeUnfinishedRecovery(verdict) !== null)
+    return ["If the recovery has stopped, run the command that began it again: docs/recover.md."];
   const commands = verdict.members.flatMap((member) => {
     const [pin, origin] = [findSurvivorPin(member), URL.parse(member.endpoint)?.origin];
     // A host chooses its endpoint, which must not end the shell's quotes.
     if (pin === null || origin === undefined || origin.includes("'")) return [];
     return `  dstack-cluster backup FILE --last-signed --user root --url '${origin}' --pin '${pin}'`;
   });
-  if (commands.length === 0) return [];
+  const recover = "bring the cluster back with `deploy --recover FILE`, as in docs/recover.md.";
+  if (commands.length === 0) {
+    const responding = verdict.members.filter(({ answers }) => answers);
+    const isLost = verdict.cluster.view.mandate > 0 && responding.length < verdict.quorum;
+    return isLost ? [`If most machines are lost for good, ${recover}`] : [];
+  }
   return [
     "If the quorum is lost for good, take a backup from a member whose quote is valid:",
     ...commands,
+    `Then ${recover}`,
   ];
 }
 
@@ -245,6 +259,8 @@ function formatPinningHint(members: readonly MemberVerdict[]): readonly string[]
 export function formatSummary(report: Report): string {
   const { verdict } = report;
   const { members, given, logs, passing, cluster, quorum } = verdict;
+  const unfinished = describeUnfinishedRecovery(verdict);
+  if (unfinished !== null) return `NOT verified: ${unfinished}.`;
   const memberCount = members.length;
   const failures = members
     .filter(({ passes }) => !passes)
@@ -328,6 +344,7 @@ export function reportToJson(report: Report): object {
     commonCheckpoint: logs.common,
     behind: logs.laggards,
     forks: logs.forks,
+    recoveries: report.recoveries ?? null,
     privateGrants: report.privateGrants ?? null,
     facts: report.audit?.facts ?? null,
     warnings: report.audit?.warnings ?? null,

@@ -5,6 +5,7 @@ import type { ClusterOnChain } from "./contract.ts";
 import type { CertifiedLeader } from "./elections.ts";
 import { type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
 import type { Fetched, MembersResponse, StatusResponse } from "./node.ts";
+import { checkRecovery } from "./recoveries/completion.ts";
 
 export type NodeResponses = {
   readonly status: Fetched<StatusResponse>;
@@ -62,6 +63,7 @@ function checkStatus(
   return [
     ...checks.map((statusCheck) => toFinding("roster", statusCheck)),
     checkLeader(leader, cluster, certified),
+    ...checkRecovery(status.value, cluster),
   ];
 }
 

@@ -2,11 +2,11 @@
 import type { MemberVerdict } from "./examine.ts";
 
 /** These show that a boot serves in the cluster now. The quote, its wallet and its TLS key are checked without them. */
-const quorumChecks = ["boot key", "leader", "log root"];
+const quorumChecks = ["boot key", "leader", "log root", "recovery"];
 /** These show that a member has kept up with the chain. */
 const viewChecks = ["cluster", "mandate", "members", "block"];
 
-/** @returns null unless the member passes every check that needs no quorum. Use it only for `backup --last-signed`. */
+/** @returns null unless the member passes every check that needs no quorum. Use it only for `backup --last-signed`, and for the restore of a recovery. */
 export function findSurvivorPin(member: Pick<MemberVerdict, "findings">): string | null {
   return findPin(member, quorumChecks);
 }

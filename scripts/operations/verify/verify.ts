@@ -11,6 +11,7 @@ import type { Trust, VerifyTarget } from "./findTarget.ts";
 import type { MemberCheckpoint } from "./logRoot.ts";
 import type { VerifyOptions } from "./options.ts";
 import { type ClusterResponses, queryMembers } from "./queryMembers.ts";
+import { describeUnfinishedRecovery } from "./recoveries/completion.ts";
 
 const retryMs = 500;
 
@@ -99,12 +100,14 @@ const transientChecks = new Set([
   "members",
   "boot key",
   "log root",
+  "recovery",
   // Fails, for instance, if endpoints are a block apart.
   "examination",
 ]);
 
-function isWorthRetrying({ members, given, logs }: Verdict): boolean {
-  if (logs.forks.length > 0) return false;
+function isWorthRetrying(verdict: Verdict): boolean {
+  const { members, given, logs } = verdict;
+  if (logs.forks.length > 0 || describeUnfinishedRecovery(verdict) !== null) return false;
   const unlistedNodes = given !== null && "findings" in given ? [given] : [];
   return [...members, ...unlistedNodes].some(mayPassSoon);
 }

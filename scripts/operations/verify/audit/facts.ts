@@ -23,6 +23,7 @@ export type Topic =
   | "machines"
   | "KMS root"
   | "owner"
+  | "rollback"
   | "guardian"
   | "RPC"
   | "permissions"
@@ -99,6 +100,8 @@ export type Settings = {
 export type ContractFacts = {
   readonly owner: Controller;
   readonly pendingOwner: Controller | null;
+  /** Set if the owner can declare a recovery, as it can from revision 3 of the contract on. */
+  readonly canRecover?: true;
   readonly guardian: Address | null;
   readonly allowsAnyDevice: boolean;
   /** The length of the contract's list of OS images. With 0, any image is allowed. */

@@ -58,6 +58,7 @@ export async function readContractFacts(
   const eventSources = searches.flatMap(({ name, isComplete }) => (isComplete ? name : []));
   return {
     ...facts,
+    ...(hasLists && { canRecover: true }),
     hasAllComposeHashes: hasLists || eventSources.length > 0,
     ...(eventSources.length > 0 && eventSources.length < quorum && { eventSources }),
   };
@@ -107,7 +108,7 @@ async function readFromEndpoint(
   };
 }
 
-async function readController(rpc: Endpoint, address: Address): Promise<Controller> {
+export async function readController(rpc: Endpoint, address: Address): Promise<Controller> {
   if (BigInt(address) === 0n) return { kind: "nobody", address };
   const { getCode, readContract } = createViemActions(rpc);
   const code = await getCode({ address });

@@ -81,6 +81,9 @@ function summarizeContract(contract: ContractFacts, members: readonly MeasuredMe
     ...(pendingOwner === null
       ? []
       : [["owner", `offered to ${describeController(pendingOwner)}`] as const]),
+    ...(contract.canRecover && owner.kind !== "nobody"
+      ? [["rollback", "the owner can roll the cluster back to any backup, in public"] as const]
+      : []),
     ["guardian", guardian ?? "none"],
   ];
 }
@@ -144,7 +147,7 @@ const units = [
 ] as const;
 
 /** Rounds down, in the largest unit that fits twice. */
-function formatDuration(seconds: number): string {
+export function formatDuration(seconds: number): string {
   const [unit, unitSeconds] = units.find(([, size]) => seconds >= 2 * size) ?? ["s", 1];
   return `${Math.floor(seconds / unitSeconds)} ${unit}`;
 }
