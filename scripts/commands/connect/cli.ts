@@ -24,6 +24,7 @@ type ParsedOptions = Partial<IdentityFiles> & {
   readonly attest?: true;
   readonly namespace?: true;
   readonly metrics?: true;
+  readonly maxRecoveries?: number;
   readonly agent?: string;
   readonly secret: readonly string[];
   readonly secretsDir: string;
@@ -53,6 +54,9 @@ It takes no value: the members add the app's prefix, and remove it again.
 With --strict it opens its port only if the cluster has no weakness, and cuts all connections while it has one later.
 In place of a record of releases, --compose-hash can name each file that you trust.
 
+After a recovery, which rolls the cluster back to a backup, it logs a warning and moves to the new members. With
+--max-recoveries 0 it forwards nothing instead.
+
 With --metrics it lists the members at /targets, for Prometheus's http_sd_configs. Each target leads to one member only.
 
 With --cert and --key it presents a client certificate. If the files are renewed, open connections move to the new one.
@@ -80,6 +84,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     attest,
     namespace = false,
     metrics = false,
+    maxRecoveries: recoveriesMax = null,
     agent,
     secret,
     secretsDir,
@@ -110,6 +115,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   return {
     ...verifyOptions,
     audit: readAuditSources(connect),
+    recoveriesMax,
     metrics,
     port,
     identity,
@@ -161,7 +167,7 @@ const optionGroups: OptionGroups = {
   "What it serves": ["--port", "--metrics"],
   "Signing in": ["--attest", "--namespace", "--agent", "--cert", "--key"],
   "Accepted quotes": attestationFlags,
-  "Refusing a weak cluster": ["--strict", ...auditFlags],
+  "Refusing a weak cluster": ["--strict", ...auditFlags, "--max-recoveries"],
   "Beside a node, in a member's CVM": ["--own", "--secret", "--secrets-dir"],
 };
 
@@ -184,13 +190,18 @@ export function command(): Command {
     ],
     exitMeanings: [
       "stopped",
-      "no quorum passed verification, --strict found a weakness, or the chain is unreachable",
+      "no quorum passed verification, --strict or --max-recoveries refused the cluster, or the chain is unreachable",
     ],
   });
   withVerifyOptions(connect, "a majority")
     .option("--rpc-plaintext", "trust RPC endpoints on other machines that have no TLS")
     .option("--strict", "forward nothing while `verify --strict` would find a weakness");
   withAuditOptions(connect)
+    .option(
+      "--max-recoveries <count>",
+      "forward nothing once the owner has rolled the cluster back more often (default: no limit)",
+      (text) => wholeNumber(text, 0, 64),
+    )
     .option(
       "--port <port>",
       "the port to listen on",
@@ -206,7 +217,7 @@ export function command(): Command {
       new Option(
         "--metrics",
         "serve each member's metrics to Prometheus, and forward nothing else",
-      ).conflicts(["attest", "cert", "key", "strict"]),
+      ).conflicts(["attest", "cert", "key", "strict", "maxRecoveries"]),
     )
     .option("--cert <file>", "a client certificate to sign in with")
     .option("--key <file>", "the certificate's private key")

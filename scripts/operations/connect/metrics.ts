@@ -15,6 +15,7 @@ import type { MemberVerdict } from "../verify/examine.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, isAccepted, type Report } from "../verify/report.ts";
 import { findEnclavePin } from "../verify/survivors.ts";
+import { countRecoveries } from "./recoveryGuard.ts";
 import { listen } from "./tunnel.ts";
 import {
   chooseReverifyAfterMs,
@@ -39,6 +40,7 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   if (!isAccepted(first)) printError(formatRefusal(first));
   const logChange = createChangeLog(first);
   let targets = selectTargets(first, []);
+  let recoveryCount = countRecoveries(first.verdict.cluster);
   let waitMs = chooseReverifyAfterMs(first.verdict);
   let timer = setTimeout(reverify, waitMs).unref();
   let isVerifying = false;
@@ -52,6 +54,7 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
       const report = await verify();
       logChange(report);
       targets = selectTargets(report, targets);
+      recoveryCount = countRecoveries(report.verdict.cluster);
       waitMs = chooseReverifyAfterMs(report.verdict);
     } catch (error) {
       printError(`could not re-verify the members: ${describeError(error)}`);
@@ -68,6 +71,7 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   async function respond({ url = "", headers }: IncomingMessage): Promise<Response> {
     const [path] = url.split("?");
     if (path === "/readyz") return { status: 200, text: "ok\n" };
+    if (path === "/metrics") return formatOwnMetrics(recoveryCount);
     if (path === "/targets") return listTargets(targets, headers.host ?? "");
     const target = targets.find(({ wallet }) => path === toMetricsPath(wallet));
     if (target !== undefined) return await scrape(target, onScrapeFailed);
@@ -106,6 +110,14 @@ function listTargets(targets: readonly Target[], address: string): Response {
     },
   }));
   return { status: 200, text: JSON.stringify(groups), type: "application/json" };
+}
+
+/** This comes from the chain, so it is there while no member is. */
+function formatOwnMetrics(recoveryCount: number): Response {
+  const name = "dstack_cluster_connect_recoveries";
+  const help = "How often the contract's owner has rolled the cluster back.";
+  const text = `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} ${recoveryCount}\n`;
+  return { status: 200, text };
 }
 
 function toMetricsPath(wallet: string): string {

@@ -13,6 +13,8 @@ export type ConnectOptions = VerifyOptions & {
   readonly attest: AttestOptions | null;
   /** What `--strict` compares the cluster with; null without that option. */
   readonly audit: AuditSources | null;
+  /** It serves nothing if the contract has more recoveries; null to follow every recovery. */
+  readonly recoveriesMax: number | null;
   /** Whether to serve each member's metrics, in place of a tunnel. */
   readonly metrics: boolean;
 };

@@ -13,22 +13,25 @@ export type Checks = ReadonlyMap<string, string | null>;
 
 export type Rotation = {
   isExcluded(endpoint: string): boolean;
+  /** True for one round, once no member has been healthy for longer than an election takes. The roster may have ended. */
+  hasOutageBegun(): boolean;
   /** @returns the members whose connections have to end */
   update(checks: Checks): readonly string[];
 };
 
 const failuresMax = 2;
+const outageRounds = 5;
 
 /** @param report called with a message for each change */
 export function createRotation(report: (message: string) => void): Rotation {
   /** For each excluded member, the number of consecutive rounds that it has failed. */
   const failures = new Map<string, number>();
-  let isNoneHealthy = false;
+  let unhealthyRounds = 0;
 
   function update(checks: Checks): readonly string[] {
-    const wasNoneHealthy = isNoneHealthy;
-    isNoneHealthy = ![...checks.values()].includes(null);
-    if (isNoneHealthy) {
+    const wasNoneHealthy = unhealthyRounds > 0;
+    unhealthyRounds = [...checks.values()].includes(null) ? 0 : unhealthyRounds + 1;
+    if (unhealthyRounds > 0) {
       if (!wasNoneHealthy) report("No member is healthy. Connections go to any that accepts them.");
       for (const endpoint of failures.keys()) failures.set(endpoint, 0);
       return [];
@@ -47,5 +50,9 @@ export function createRotation(report: (message: string) => void): Rotation {
     return [...checks.keys()].filter((endpoint) => (failures.get(endpoint) ?? 0) >= failuresMax);
   }
 
-  return { update, isExcluded: (endpoint) => failures.has(endpoint) };
+  return {
+    update,
+    isExcluded: (endpoint) => failures.has(endpoint),
+    hasOutageBegun: () => unhealthyRounds === outageRounds,
+  };
 }

@@ -18,7 +18,7 @@ import { printError } from "../../lib/terminal.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
-import { createRenewal } from "./renewal.ts";
+import { createRenewal, type Renewal } from "./renewal.ts";
 import { createRotation } from "./rotation.ts";
 
 export type Member = {
@@ -34,6 +34,8 @@ export type TrustedMembers = {
   readonly untrusted?: readonly string[];
   /** Maximum time until the members are verified again. */
   readonly reverifyAfterMs: number;
+  /** When it aborts, these members lose their connections, without waiting for a verification to end. */
+  readonly ended?: AbortSignal;
 };
 
 export type HealthChecks = {
@@ -101,7 +103,14 @@ export async function openTunnel(
 
   function updateTrusted(trusted: TrustedMembers): void {
     ({ members, untrusted = [], reverifyAfterMs } = trusted);
+    if (trusted.ended?.aborted) members = [];
+    trusted.ended?.addEventListener("abort", dropMembers);
     for (const [socket, { pin }] of openConnections) if (!isTrusted(pin)) socket.destroy();
+  }
+
+  function dropMembers(): void {
+    updateTrusted({ members: [], reverifyAfterMs });
+    void reverify();
   }
 
   function isTrusted(pin: string): boolean {
@@ -133,16 +142,8 @@ export async function openTunnel(
       await pause(everyMs, undefined, { ref: false });
       if (!server.listening) return;
       await checkMembers();
+      if (members.length > 0 && rotation.hasOutageBegun()) void reverify();
       if (verifying === null) void watchRecovery(untrusted, reverify);
-    }
-  }
-
-  async function keepRenewing(): Promise<void> {
-    for (;;) {
-      await pause(renewalEveryMs, undefined, { ref: false });
-      if (!server.listening) return;
-      const clientIdentity = openConnections.size === 0 ? null : identity();
-      if (clientIdentity !== null) await renewal.moveTo(clientIdentity);
     }
   }
 
@@ -180,11 +181,21 @@ export async function openTunnel(
     const tunnel = { protocol, port: localPort, hasNamespace };
     return await connectOrVerify(() => connectToMember(tunnel));
   });
+  updateTrusted(initialMembers);
   if (health !== null) await checkMembers();
   await listen(server, port);
   if (health !== null) void keepChecking(health.everyMs);
-  void keepRenewing();
+  void keepRenewing(server, renewal, () => (openConnections.size === 0 ? null : identity()));
   return server;
+}
+
+async function keepRenewing(server: Server, renewal: Renewal, identity: () => Identity | null) {
+  for (;;) {
+    await pause(renewalEveryMs, undefined, { ref: false });
+    if (!server.listening) return;
+    const clientIdentity = identity();
+    if (clientIdentity !== null) await renewal.moveTo(clientIdentity);
+  }
 }
 
 /** @param connect resolves with null if no member can be reached, which closes the client's connection */

@@ -6,12 +6,14 @@ import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { MemberVerdict, Verdict } from "../verify/examine.ts";
 import type { VerifyOptions } from "../verify/options.ts";
+import { describeUnfinishedRecovery } from "../verify/recoveries/completion.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
 import { nameFailures } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
 import { lastViewMsMax } from "./lastView.ts";
 import type { ConnectOptions } from "./options.ts";
+import { countRecoveries } from "./recoveryGuard.ts";
 import type { StrictCheck } from "./strict.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 import { createVerifier } from "./verifier.ts";
@@ -20,6 +22,8 @@ import { createVerifier } from "./verifier.ts";
 const reverifyAfterMs = 300_000;
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
 export const retryMs = 30_000;
+/** Time between two verifications while a recovery waits for its members or its restore. */
+const recoveryRetryMs = 5_000;
 /** Time until a verification goes on that has ended early. */
 const nextRoundMs = 500;
 /** How long a member that cannot make a new quote stays trusted. A host that blocks the chain gains as much time. */
@@ -49,7 +53,7 @@ export type VerifiedCluster = {
   readonly reverify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>;
 };
 
-type MemberVerifyOptions = VerifyOptions & Partial<Pick<ConnectOptions, "audit">>;
+type MemberVerifyOptions = VerifyOptions & Partial<Pick<ConnectOptions, "audit" | "recoveriesMax">>;
 
 /** @throws like the function of `createMemberVerifier` */
 export function verifyMembers(options: MemberVerifyOptions): Promise<VerifiedCluster> {
@@ -58,7 +62,7 @@ export function verifyMembers(options: MemberVerifyOptions): Promise<VerifiedClu
 
 /**
  * @returns a function that may be called until it succeeds. It throws UsageError; Error unless a quorum passes, a member
- * has an attested TLS key, and `--strict` finds no weakness.
+ * has an attested TLS key, and neither `--strict` nor `--max-recoveries` refuses the cluster.
  */
 export function createMemberVerifier(
   options: MemberVerifyOptions,
@@ -67,10 +71,13 @@ export function createMemberVerifier(
   const verify = createVerifier(options);
   const strictCheck = loadStrictCheck(options);
   return async () => {
-    const report = await nameFailures(await verify());
+    const first = await verify();
+    const report = await nameFailures(first);
     if (needsPinnedContract) requirePinnedContract(report);
+    const excess = findExcessRecoveries(report, options);
+    if (excess !== null) throw new Error(excess);
     if (!isAccepted(report)) throw new Error(formatRefusal(report));
-    const trusted = selectTrusted(report, [], []);
+    const trusted = { ...selectTrusted(report, [], []), ended: first.ended };
     if (trusted.members.length === 0) {
       throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
     }
@@ -79,6 +86,36 @@ export function createMemberVerifier(
     if (lastRefusal !== null) throw new Error(lastRefusal);
     const logChange = createChangeLog(report);
     const selectRecent = createRecentFilter(trusted.members);
+    /** The signal of the members that were returned last. */
+    let { ended } = first;
+
+    function logRefusal(refusal: string | null): void {
+      const accepted =
+        options.audit == null ? "The cluster is accepted" : "--strict accepts the cluster";
+      if (refusal !== lastRefusal) printError(refusal ?? `${accepted} again.`);
+      lastRefusal = refusal;
+    }
+
+    async function select(
+      newReport: Report,
+      previousMembers: readonly Member[],
+    ): Promise<TrustedMembers> {
+      const { verdict } = newReport;
+      const recentMembers = selectRecent(newReport, previousMembers);
+      const selected = selectTrusted(newReport, previousMembers, recentMembers);
+      const newExcess = findExcessRecoveries(newReport, options);
+      // Without members there is nothing to audit.
+      if (newExcess === null && selected.members.length === 0) return selected;
+      const { refusal, isCurrent } =
+        newExcess === null
+          ? await checkStrictly(newReport)
+          : { refusal: newExcess, isCurrent: true };
+      logRefusal(refusal);
+      if (refusal !== null) return { members: [], reverifyAfterMs: retryMs };
+      if (hasNewMember(verdict, previousMembers) && verdict.members.some(mayPassSoon))
+        return { ...selected, reverifyAfterMs: nextRoundMs };
+      return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
+    }
 
     async function reverify(
       previousMembers: readonly Member[],
@@ -92,18 +129,11 @@ export function createMemberVerifier(
         silenceMsMax: healthTimeoutMs,
       });
       logChange(newReport);
-      const { refusal, isCurrent } = await checkStrictly(newReport);
-      if (refusal !== lastRefusal) printError(refusal ?? "--strict accepts the cluster again.");
-      lastRefusal = refusal;
-      if (refusal !== null) return { members: [], reverifyAfterMs: retryMs };
-      const selected = selectTrusted(
-        newReport,
-        previousMembers,
-        selectRecent(newReport, previousMembers),
-      );
-      if (isSufficient(newReport.verdict) && newReport.verdict.members.some(mayPassSoon))
-        return { ...selected, reverifyAfterMs: nextRoundMs };
-      return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
+      // A new member may have the endpoint of an old one, and must not inherit its key.
+      const selected = await select(newReport, ended.aborted ? [] : previousMembers);
+      ({ ended } = newReport);
+      if (ended.aborted) return { members: [], reverifyAfterMs: nextRoundMs };
+      return { ...selected, ended };
     }
 
     return {
@@ -115,6 +145,16 @@ export function createMemberVerifier(
   };
 }
 
+/** @returns why `--max-recoveries` refuses the cluster; null if it does not */
+function findExcessRecoveries(
+  { verdict }: Report,
+  { recoveriesMax = null }: MemberVerifyOptions,
+): string | null {
+  const count = countRecoveries(verdict.cluster);
+  if (recoveriesMax === null || count <= recoveriesMax) return null;
+  return `--max-recoveries ${recoveriesMax} refuses this cluster, because its owner has rolled it back with recovery ${count}. Nothing is forwarded. To accept the rollback, start with --max-recoveries ${count}.`;
+}
+
 /**
  * Each verification costs RPC calls, so a problem that lasts is checked less often, and in one round each time. The
  * tunnel does not wait for this timer when a member recovers.
@@ -122,15 +162,18 @@ export function createMemberVerifier(
 function withSlowerRetries(
   reverify: (previousMembers: readonly Member[], isRoutine: boolean) => Promise<TrustedMembers>,
 ): VerifiedCluster["reverify"] {
-  let problemSinceMs: number | null = null;
+  let problem: { readonly sinceMs: number; readonly pauseMsMin: number } | null = null;
   let routineFromMs = Number.POSITIVE_INFINITY;
   return async (previousMembers) => {
     const trusted = await reverify(previousMembers, performance.now() >= routineFromMs);
     routineFromMs = Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
-    problemSinceMs = trusted.reverifyAfterMs === retryMs ? (problemSinceMs ?? nowMs) : null;
-    if (problemSinceMs === null) return trusted;
-    const pauseMs = chooseWaitPauseMs(nowMs - problemSinceMs, retryMs, reverifyAfterMs / 2);
+    const pauseMsMin = trusted.reverifyAfterMs;
+    // A recovery begins with short pauses, however long the outage before it was.
+    if (problem?.pauseMsMin !== pauseMsMin) problem = null;
+    if (pauseMsMin !== retryMs && pauseMsMin !== recoveryRetryMs) return trusted;
+    problem ??= { sinceMs: nowMs, pauseMsMin };
+    const pauseMs = chooseWaitPauseMs(nowMs - problem.sinceMs, pauseMsMin, reverifyAfterMs / 2);
     // A timer may fire a little early.
     routineFromMs = nowMs + 0.99 * pauseMs;
     return { ...trusted, reverifyAfterMs: pauseMs };
@@ -166,6 +209,7 @@ export function createChangeLog(first: Report): (report: Report) => void {
 }
 
 export function chooseReverifyAfterMs({ members, cluster }: Report["verdict"]): number {
+  if (describeUnfinishedRecovery({ members, cluster }) !== null) return recoveryRetryMs;
   return members.every(({ passes }) => passes) && !cluster.isLastView ? reverifyAfterMs : retryMs;
 }
 

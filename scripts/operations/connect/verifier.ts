@@ -8,27 +8,38 @@ import type { Report } from "../verify/report.ts";
 import type { VerifyMethod } from "../verify/verify.ts";
 import { examineCluster } from "../verify/verifyTarget.ts";
 import { createLastView } from "./lastView.ts";
+import { createRecoveryGuard } from "./recoveryGuard.ts";
 import { chooseRpcQuorum, findRpcProblem } from "./rpcQuorum.ts";
+
+export type ConnectReport = Report & {
+  /** Aborts once a recovery has ended the memberships that the report is about. */
+  readonly ended: AbortSignal;
+};
 
 /** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
 export function createVerifier(
   options: VerifyOptions,
-): (method?: Omit<VerifyMethod, "openContract">) => Promise<Report> {
+): (method?: Omit<VerifyMethod, "openContract">) => Promise<ConnectReport> {
   const problem = findRpcProblem(options);
   const effect =
     options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";
   if (problem !== null) printError(`warning: --rpc: ${problem}${effect}`);
   const lastView = createLastView(printError);
-  return (method = {}) =>
-    examineCluster(options, {
+  const guard = createRecoveryGuard(printError);
+  return async (method = {}) => {
+    const report = await examineCluster(options, {
       ...method,
       openContract({ endpoints, contract }) {
         const patient = endpoints.map((rpc) =>
           withCombinedViews(withRateLimitRetries(rpc, options.timeoutMs)),
         );
-        return lastView.wrap(
-          openContract(patient, contract, chooseRpcQuorum(options, endpoints.length)),
-        );
+        const quorum = chooseRpcQuorum(options, endpoints.length);
+        const current = openContract(patient, contract, quorum, guard.requireCurrent);
+        return lastView.wrap(guard.wrap(current));
       },
     });
+    const { cluster, passing } = report.verdict;
+    if (passing > 0) guard.confirm(cluster);
+    return { ...report, ended: guard.watch(cluster) };
+  };
 }

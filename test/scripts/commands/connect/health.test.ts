@@ -92,3 +92,21 @@ test("a member with a new TLS key is verified and used again before any client t
   const { answering } = await open([{ ...a, pin: "sha256//of another start" }, b], [a, b]);
   await expect.poll(answering).toEqual(["a", "b"]);
 });
+
+test("when no member is healthy any more, the members are verified again", async () => {
+  const [a, b] = [await startMember("a", "cut off"), await startMember("b")];
+  const { answering } = await open([a], [b]);
+  await expect.poll(() => answering().catch(() => [])).toEqual(["b"]);
+});
+
+test("healthy members lose their connections when a recovery ends them, before any verification ends", async () => {
+  const recovery = new AbortController();
+  const trusted = { members: [await startMember("a")], reverifyAfterMs, ended: recovery.signal };
+  const server = await openTunnel(0, trusted, () => new Promise(() => undefined));
+  onTestFinished(() => void server.close());
+  const client = connect(portOf(server), host);
+  client.write("GET / HTTP/1.1\r\nhost: any\r\n\r\n");
+  expect(String(await once(client, "data"))).toMatch(/a$/);
+  recovery.abort();
+  await expect.poll(() => client.closed).toBe(true);
+});

@@ -80,3 +80,22 @@ export function membersResponse(keys: Readonly<Record<number, BootKey>> = {}): M
 
 export const sampleBootKey = (slot: number): BootKey => bootKey(String(slot % 10).repeat(64));
 export const stranger = memberId(`0x${"ab".repeat(20)}`);
+
+/** Declared in block `100 * number`. */
+export function createRecovery(number: number): NonNullable<ClusterOnChain["recovery"]> {
+  const word = `0x${"ab".repeat(32)}` as const;
+  return {
+    number,
+    checkpoint: { beginning: word, index: 30, logRoot: word, stateHash: word },
+    revision: 17,
+    backupTimeMs: 1_000,
+    lostKeys: 0,
+    ticketHash: word,
+    genesisSize: 3,
+    abandonedAnchor: null,
+    lastMandate: 1,
+    lastTokenId: 3,
+    block: 100 * number,
+    timeMs: 2_000,
+  };
+}

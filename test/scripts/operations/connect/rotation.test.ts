@@ -33,3 +33,12 @@ test("an election closes no connections, even if members recover one after anoth
   expect(rounds.flat()).toEqual([]);
   expect(reports.filter((sentence) => sentence.startsWith("No member"))).toHaveLength(1);
 });
+
+test("an outage begins once, in the fifth round in a row without a healthy member", () => {
+  const rotation = createRotation(() => undefined);
+  const rounds = ["down", "down", null, ...Array<string>(7).fill("down")].map((reason) => {
+    rotation.update(new Map([["a", reason]]));
+    return rotation.hasOutageBegun();
+  });
+  expect(rounds.flatMap((hasBegun, round) => (hasBegun ? round : []))).toEqual([7]);
+});

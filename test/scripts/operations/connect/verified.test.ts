@@ -6,15 +6,16 @@ import { missingEvidenceFindings } from "../../../../scripts/operations/verify/e
 import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
 import { failed } from "../../../../scripts/operations/verify/finding.ts";
 import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
-import { onChain, records } from "../../commands/verify/samples.ts";
+import { createRecovery, onChain, records } from "../../commands/verify/samples.ts";
 
 vi.mock("../../../../scripts/operations/verify/examine.ts");
 vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
   queryMembers: vi.fn(async () => ({ listedMembers: [], unlistedNode: null })),
 }));
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
-  openContract: () => ({ address: onChain.contract, read: async () => onChain }),
+  openContract: () => ({ address: onChain.contract, read }),
 }));
+const read = vi.fn(async () => onChain);
 
 const { root: _root, ...defaults } = localVerifyOptions();
 const options = { ...defaults, contract: onChain.contract, rpc: ["http://127.0.0.1:1"] };
@@ -77,4 +78,37 @@ test("a member whose guest agent is down stays trusted for an hour, unless it is
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 3_600_001);
   onTestFinished(() => clock.mockRestore());
   expect((await reverify(next.members)).members).toEqual([]);
+});
+
+const recovered = { ...onChain, recovery: createRecovery(1) };
+
+/** Verifies three members. The next verification then finds a recovery, with these keys at the same endpoints. */
+async function verifyBeforeRecovery(recoveriesMax: number | null, ...pins: (string | null)[]) {
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValue({ ...createVerdict(...pins), cluster: recovered });
+  const verified = await verifyMembers({ ...options, recoveriesMax });
+  read.mockResolvedValueOnce(recovered);
+  return verified;
+}
+
+test("after a recovery, an old key is not trusted at the endpoint of a new member", async () => {
+  const { trusted, reverify } = await verifyBeforeRecovery(1, "x", "y", null);
+  const next = await reverify(trusted.members);
+  expect(next.members.map(({ pin }) => pin)).toEqual(["x", "y"]);
+  expect([trusted.ended?.aborted, next.ended?.aborted]).toEqual([true, false]);
+});
+
+test("a view from before a known recovery is replaced by the last view", async () => {
+  const { trusted, reverify } = await verifyBeforeRecovery(null, "x", "y", "z");
+  await reverify((await reverify(trusted.members)).members);
+  expect(vi.mocked(examine).mock.lastCall?.[1].cluster).toEqual({ ...recovered, isLastView: true });
+});
+
+test("--max-recoveries refuses a further recovery, while running and at the start", async () => {
+  const { trusted, reverify } = await verifyBeforeRecovery(0, "x", "y", "z");
+  expect((await reverify(trusted.members)).members).toEqual([]);
+  await expect(verifyMembers({ ...options, recoveriesMax: 0 })).rejects.toThrow(
+    "--max-recoveries 0 refuses this cluster",
+  );
 });
