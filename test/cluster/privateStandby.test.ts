@@ -64,8 +64,9 @@ test("a standby restores private state only from a backup that was taken after b
   expect(digest).toMatchObject({ count: 1 });
   await deployStandby();
 
-  expect((await backUp("early")).stdout).toContain("WARNING");
-  expect(await diagnose()).toMatchObject([{ remedy: expect.stringContaining("standby") }]);
+  // This contract can be recovered, so nothing asks for a standby.
+  expect((await backUp("early")).stdout).not.toContain("WARNING");
+  expect(await diagnose()).toEqual([]);
   const [{ signer }, { recipient }] = await Promise.all([readKeys(old), readKeys(next)]);
   expect((await restore("early")).stderr).toContain(`PRIVATE_BACKUP_RECIPIENTS=${recipient}`);
   const moved = await tryCli([

@@ -98,7 +98,8 @@ test("a backup, a snapshot, saved keys and the members' logs have no mark", asyn
     run("backup", backup),
     run("store", "save", keys, "--prefix", "dstack-cluster/"),
   ]);
-  expect(stdout).toContain("WARNING: only a cluster under the same contract");
+  expect(stdout).toContain("is sealed");
+  expect(stdout).not.toContain("WARNING");
   const pieces = await send(await signInAsRoot(), "POST", "/v3/maintenance/snapshot", { body: {} });
   const snapshot = [...pieces.matchAll(/"blob":"([^"]*)"/g)].map(([, blob = ""]) => atob(blob));
   const files = [backup, keys].map((file) => readFileSync(file, "latin1"));

@@ -2,7 +2,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import dns from "node:dns";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
@@ -79,6 +79,7 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
       BACKUP_S3_ENDPOINT: endpoint,
       BACKUP_S3_CREDENTIALS: login,
       BACKUP_SCHEDULE: "0 0 29 2 *",
+      BACKUP_KEEP: "1",
       CHECKPOINT_MS: "100",
     };
     return { nodeEnvironment };
@@ -109,6 +110,22 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
     const paths = [...listing.matchAll(/<Key>(.*?)</g)].map(([, key]) => `backups/${key}`);
     expect(paths.toSorted()).toEqual([first, second].toSorted());
   });
+
+  test("after a recovery, backups go on in a new folder, and the earlier ones stay", async () => {
+    const list = async () =>
+      String(await curl("backups?list-type=2&prefix=cluster")).match(/(?<=<Key>)[^<]+/g) ?? [];
+    const [last, earlier] = [await waitForBackup(), await list()];
+    const backup = { file: join(folder, "last.age"), identity };
+    await curl(last, "--output", backup.file);
+    await cluster.recovery.declare(backup);
+    await cluster.recovery.replaceMembers();
+    await cluster.recovery.restore(backup);
+
+    const next = await waitForBackup(last);
+    expect(next).toMatch(/-r1\d{12}\.backup\.age$/);
+    expect(dirname(next)).not.toBe(dirname(last));
+    expect(await list()).toEqual([...earlier, next.replace("backups/", "")].toSorted());
+  }, 300_000);
 
   test("an object of several parts is uploaded, listed and deleted", async () => {
     const content = randomBytes(17 * 1_048_576);

@@ -109,7 +109,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   const nodeState = createNodeState(members, options);
   const privateSeal = createTestSeal(options);
   const shared = { ...storeOptions, service: appOptions.service, nodeState, services, privateSeal };
-  const backups = createBackups({ ...shared, recipients });
+  const backups = createBackups({ ...shared, recipients, canRecover: async () => false });
   const restores = createRestores({
     ...shared,
     clock: members.stagedMembers.clock,

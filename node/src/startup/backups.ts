@@ -9,6 +9,7 @@ import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { SharedSecrets } from "../runtime/secrets/sharedSecrets.ts";
 import { sha256Bytes } from "../storage/digest.ts";
 import type { NodeContext } from "./nodeContext.ts";
+import { createRecoverySupport } from "./recoverySupport.ts";
 
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 const abandonedFunction = AbiFunction.fromAbi(membershipAbi, "abandonedCluster");
@@ -56,7 +57,7 @@ export async function createBackupParts(
   const shared = { service, nodeState, services, privateSeal, sha256: sha256Bytes };
   return {
     privateSeal,
-    backups: createBackups({ ...shared, recipients }),
+    backups: createBackups({ ...shared, recipients, canRecover: createRecoverySupport(nodeState) }),
     restores: createRestores({ ...shared, hasGenesis, isAllowed: config.allowsRestore }),
   };
 }

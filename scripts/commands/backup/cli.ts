@@ -12,6 +12,7 @@ import { storeAccessFlags } from "../shared/storeAccess.ts";
 export type BackupOptions = BackupFileOptions & {
   readonly check: boolean;
   readonly lastSigned: boolean;
+  readonly root?: string;
   readonly saveRoster?: string;
 };
 
@@ -23,7 +24,10 @@ A member encrypts it to the age keys in its BACKUP_RECIPIENTS. Only a cluster wi
 local one, writes a backup without them, unencrypted.
 
 With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token. Reach a cluster in CVMs through
-\`connect\`. --check needs no cluster and no password.
+\`connect\`.
+
+--check needs no cluster and no password. If it finds a member, it also asks whether the sealed private state opens.
+It reports whether a recovery could use the file, which does not change the exit code.
 `;
 
 const optionGroups: OptionGroups = {
@@ -35,6 +39,7 @@ const optionGroups: OptionGroups = {
     "--contract",
     "--roster",
     "--save-roster",
+    "--root",
   ],
   "Finding the cluster": ["--url", "--cluster", "--data-dir", "--compose"],
   "Signing in and TLS": storeAccessFlags,
@@ -63,6 +68,10 @@ export function command(): Command {
     .option(
       "--save-roster <file>",
       "with --check: save the members, to check without the chain later",
+    )
+    .option(
+      "--root <file>",
+      "with --check and --rpc: the root certificate of the members' quotes, as for `verify` (default: Intel's)",
     );
   withBackupFileOptions(backup, "with --check: ");
   return groupOptions(backup, optionGroups);
@@ -73,7 +82,7 @@ export function parseBackupOptions(args: readonly string[]): BackupOptions {
   const backup = command().parse(args, { from: "user" });
   const [file = ""] = backup.args;
   const options = { file, ...backup.opts<Omit<BackupOptions, "file">>() };
-  const checkOptions = ["--identity", "--roster", "--save-roster", "--rpc", "--contract"];
+  const checkOptions = ["--identity", "--roster", "--save-roster", "--rpc", "--contract", "--root"];
   const misplaced = backup.options.find(
     (option) =>
       checkOptions.includes(option.long ?? "") &&

@@ -4,6 +4,7 @@ import { isComplete } from "../../../node/src/runtime/backup/format.ts";
 import { codes } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { NoMemberError } from "../../clusterAccess/failover.ts";
+import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { requireUnused } from "../../lib/newFile.ts";
@@ -12,7 +13,10 @@ import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { type Downloaded, downloadBackup, recordBackup } from "../../operations/backup/download.ts";
 import { describeGaps, encodeKeys } from "../../operations/backup/gaps.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
-import { describePrivateState } from "../../operations/backup/privateState.ts";
+import {
+  describeMissingEndorsement,
+  describePrivateState,
+} from "../../operations/backup/privateState.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
 import { ok } from "../../operations/receipts/certificate.ts";
 import { formatSteps } from "../../operations/receipts/report.ts";
@@ -22,6 +26,7 @@ import { findSurvivorPin } from "../../operations/verify/survivors.ts";
 import { checkBackupSigners } from "../shared/backupSigners.ts";
 import { resolveAccess, withStore } from "../shared/openStore.ts";
 import { type BackupOptions, parseBackupOptions } from "./cli.ts";
+import { checkRecovery, checkSeal } from "./readiness.ts";
 
 const incompleteAdvice =
   "The backup is INCOMPLETE. `restore` accepts it, but keep your last complete backup too.";
@@ -94,7 +99,12 @@ function describeDownload(
   otherNotes: readonly string[],
 ): Result {
   const { revision, keys, files, bytes, recipients, lostKeys } = summary;
-  const notes = [...describeGaps(summary), ...describePrivateState(summary.private), ...otherNotes];
+  const notes = [
+    ...describeGaps(summary),
+    ...describePrivateState(summary.private, summary.canRecover),
+    ...describeMissingEndorsement(summary),
+    ...otherNotes,
+  ];
   const lines = [
     `${file} has the state of revision ${revision}: ${formatCounts({ keys, files })}, ${formatSize(bytes)}.`,
     ...(isComplete(summary) ? [] : [incompleteAdvice]),
@@ -139,11 +149,15 @@ async function check(
   const conclusion = holds
     ? `This is ${description}, and ${hasGaps ? "its signatures are" : "it is"} valid.`
     : `The backup is undamaged, but its signatures are not confirmed: ${failures.join(", ")}. If its contract is another one, name that with --rpc and --contract, or pass --roster.`;
+  const seal = await checkSeal(source, options);
+  const recovery = await checkRecovery(source, options, seal);
+  // A member with other keys shows no fault in the file.
+  const isDamaged = seal.problem !== undefined && seal.problem !== "otherKeys";
   const { time, revision } = header;
   return {
-    exitCode: holds && !hasGaps ? exitCodes.success : exitCodes.failure,
+    exitCode: holds && !hasGaps && !isDamaged ? exitCodes.success : exitCodes.failure,
     document: {
-      holds,
+      holds: holds && !isDamaged,
       isComplete: !hasGaps,
       time,
       revision,
@@ -152,14 +166,24 @@ async function check(
       lostKeys: encodeKeys(lostKeys),
       ...(header.private && { private: header.private }),
       steps,
+      seal,
+      recovery,
     },
     text: [
       ...formatSteps(steps),
       "",
-      conclusion,
+      ...columns(
+        Object.entries({ seal, recovery }).map(([step, { result, detail }]) => [
+          step,
+          result,
+          detail,
+        ]),
+      ),
+      "",
+      isDamaged ? "The backup is damaged or forged: use another one." : conclusion,
       ...(hasGaps ? [incompleteAdvice] : []),
       ...notes,
-      ...describePrivateState(header.private),
+      ...describePrivateState(header.private, header.canRecover),
     ].join("\n"),
   };
 }

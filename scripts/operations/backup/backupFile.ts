@@ -9,6 +9,7 @@ import {
   magic,
   withheldKeys,
 } from "../../../node/src/runtime/backup/format.ts";
+import { createFrameDigest } from "../../../node/src/runtime/backup/sealCheck.ts";
 import { longTexts } from "../../../node/src/runtime/lib/longTexts.ts";
 import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
@@ -34,7 +35,12 @@ export type BackupSource = RestoreSource & {
   readonly missingFiles: readonly string[];
   /** Keys that the signed state has, and whose values the backup lacks. They are not among the items. */
   readonly lostKeys: readonly string[];
+  /** Reads the file again, as far as it has sealed frames. */
+  readSealedFrames(): AsyncIterable<SealedFrame>;
 };
+
+/** An age file with private records, and the digest of the hashes that the backup has for them. */
+export type SealedFrame = { readonly content: Uint8Array; readonly digest: string };
 
 type HashedKind = "withheld" | "lost" | "hidden";
 
@@ -131,11 +137,37 @@ export async function checkBackupFile(
     counts: counter.counts,
     notes: describeGaps({ missingFiles, lostKeys }),
     ...(!checks.stateHash && { checkStateHash: () => checkBackupFile(input) }),
+    readSealedFrames: () => readSealedFrames(input, sealed?.records ?? 0),
     async *readItems() {
       for await (const section of readSections(input, false))
         if (section.kind === "items") yield section.items;
     },
   };
+}
+
+/** A sealed frame is followed by its leaves. Its other records are the next ones of the `hidden` frames. */
+async function* readSealedFrames(
+  input: Input,
+  recordCount: number,
+): AsyncGenerator<SealedFrame, void> {
+  const hidden: Version[] = [];
+  let previous: Item | undefined;
+  let unreadCount = recordCount;
+  for await (const section of readSections(input, false)) {
+    if (previous?.kind === "sealed") {
+      const { count, content } = previous;
+      const leaves = section.kind === "leaves" ? section.leaves : [];
+      const digest = createFrameDigest();
+      for (const leaf of leaves) digest.addLeaf(leaf);
+      for (const record of hidden.splice(0, count - leaves.length))
+        digest.addHidden(record, record.value ?? noBytes);
+      yield { content, digest: digest.finish(count) };
+      unreadCount -= count;
+    }
+    if (unreadCount === 0) return;
+    if (section.kind === "hidden") for (const record of section.records) hidden.push(record);
+    previous = section.kind === "items" ? section.items[0] : undefined;
+  }
 }
 
 /** @throws Error for a snapshot */

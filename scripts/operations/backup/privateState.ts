@@ -1,6 +1,10 @@
 /** What the commands do with the sealed private state of a backup. */
 import { createHash } from "node:crypto";
-import type { SealedSummary } from "../../../node/src/runtime/backup/format.ts";
+import {
+  type BackupSummary,
+  needsStandby,
+  type SealedSummary,
+} from "../../../node/src/runtime/backup/format.ts";
 import { endedLease } from "../../../node/src/stateMachine/etcd/leases.ts";
 import type { OwnerUsage } from "../../../node/src/stateMachine/private/owners.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
@@ -10,20 +14,33 @@ import { type Etcd, RefusalError } from "../store/etcd.ts";
 import type { Item, RestoreSource } from "./source.ts";
 
 /** For `backup` and `backup --check`. */
-export function describePrivateState(sealed: SealedSummary | undefined): readonly string[] {
+export function describePrivateState(
+  sealed: SealedSummary | undefined,
+  canRecover?: boolean | null,
+): readonly string[] {
   if (sealed === undefined) return [];
   const { keys, memoryBytes, recipients, signer } = sealed;
   const [, ...others] = recipients;
   const content = `Its private state (${keys} ${keys === 1 ? "key" : "keys"}, ${formatSize(memoryBytes)}) is sealed, so that only enclaves can open it.`;
   if (others.length === 0) {
+    if (!needsStandby({ canRecover })) return [content];
     return [
       content,
-      "WARNING: only a cluster under the same contract can restore the private state. If most machines are lost, you need a new contract, and the private state is lost. Name a standby cluster in PRIVATE_BACKUP_RECIPIENTS now: see docs/standby.md.",
+      "WARNING: only a cluster under the same contract can restore the private state. If most machines are lost, you need a new contract, and the private state is lost. Name a standby cluster in PRIVATE_BACKUP_RECIPIENTS now: see docs/reference/standby.md.",
     ];
   }
   return [
     content,
     `Under a new contract, it can be restored by the cluster whose recipient is ${others.join(" or ")}. Deploy that cluster with PRIVATE_BACKUP_SIGNERS=${signer}`,
+  ];
+}
+
+export function describeMissingEndorsement(
+  summary: Pick<BackupSummary, "isEndorsed" | "canRecover">,
+): readonly string[] {
+  if (summary.isEndorsed === true || needsStandby(summary)) return [];
+  return [
+    "WARNING: a recovery cannot use this backup, because the member lacked the key that endorses it. Finish the rotation of keys as `dstack-cluster doctor` describes, and take another backup.",
   ];
 }
 
@@ -40,7 +57,7 @@ export async function requireNoPrivateState(etcd: Pick<Etcd, "call">): Promise<v
   const names = owners.filter(({ keys }) => keys > 0).map(({ owner }) => owner);
   if (names.length === 0) return;
   throw new Error(
-    `the old cluster has private state (${names.join(", ")}), whose late writes \`move\` cannot see: stop its clients, and use \`backup\` and \`restore\` as in docs/standby.md`,
+    `the old cluster has private state (${names.join(", ")}), whose late writes \`move\` cannot see: stop its clients, and use \`backup\` and \`restore\` as in docs/reference/standby.md`,
   );
 }
 

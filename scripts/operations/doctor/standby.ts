@@ -1,9 +1,14 @@
-/** Checks that a cluster with private state has named a standby cluster, without which no new contract can restore it. */
+/** Checks that a cluster with private state can be recovered, or else has named a standby cluster. */
 import { z } from "zod";
+import { canRecoverSchema, needsStandby } from "../../../node/src/runtime/backup/format.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
 
-const keysSchema = z.object({ hasPrivateKeys: z.boolean(), otherRecipients: z.array(z.string()) });
+const keysSchema = z.object({
+  hasPrivateKeys: z.boolean(),
+  otherRecipients: z.array(z.string()),
+  canRecover: canRecoverSchema,
+});
 
 /** Any member may write a scheduled backup, so each must name the standby. Members of earlier releases lack the route. */
 export async function checkStandby(
@@ -19,11 +24,12 @@ export async function checkStandby(
   if (!reports.some(({ hasPrivateKeys }) => hasPrivateKeys)) return [];
   if (reports.every(({ otherRecipients }) => otherRecipients.length > 0))
     return [healthy("private state", "backups are also sealed to a standby cluster")];
+  if (!reports.some(needsStandby)) return [];
   return [
     doubtful(
       "private state",
       "only a cluster under this contract can restore it, so it is lost with most machines",
-      "name a standby cluster in PRIVATE_BACKUP_RECIPIENTS, as docs/standby.md describes",
+      "name a standby cluster in PRIVATE_BACKUP_RECIPIENTS, as docs/reference/standby.md describes",
     ),
   ];
 }

@@ -93,13 +93,14 @@ async function setLimit(
   return jsonResponse(parsed.data);
 }
 
-async function describeKeys({ service, privateSeal }: AppOptions): Promise<HttpResponse> {
+async function describeKeys({ service, privateSeal, backups }: AppOptions): Promise<HttpResponse> {
   if (privateSeal === undefined) throw unavailable("this node has no store to back up");
   // This is no secret, because the log shows when private keys are written.
   const hasPrivateKeys = await service.store.read("local", (store) =>
     listPrivateOwners(store).some(({ keys }) => keys > 0),
   );
-  return jsonResponse({ ...(await privateSeal.readKeys()), hasPrivateKeys });
+  const canRecover = (await backups?.canRecover()) ?? null;
+  return jsonResponse({ ...(await privateSeal.readKeys()), hasPrivateKeys, canRecover });
 }
 
 function unavailable(reason: string): CallError {

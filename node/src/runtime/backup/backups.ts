@@ -29,6 +29,7 @@ import { encrypt } from "./encrypt.ts";
 import type { BackupHeader, BackupSummary } from "./format.ts";
 import { selectPrivateRecords } from "./privateRecords.ts";
 import type { PrivateSeal } from "./privateSeal.ts";
+import { type CheckSeal, createSealCheck } from "./sealCheck.ts";
 import { listSignedState, type SignedState } from "./signedState.ts";
 import { type BackupContent, writeBackup } from "./writeBackup.ts";
 
@@ -59,6 +60,9 @@ export type Backups = {
   open(request?: BackupRequest): Promise<OpenBackup>;
   /** Call this once a backup is safely stored. @throws CallError */
   record(backup: LastBackup): Promise<void>;
+  readonly checkSeal: CheckSeal;
+  /** Whether the contract can declare a recovery; null if the chain does not respond. */
+  readonly canRecover: () => Promise<boolean | null>;
 };
 
 export type BackupsOptions = {
@@ -67,6 +71,7 @@ export type BackupsOptions = {
   readonly services: readonly AnyService[];
   readonly recipients: readonly string[];
   readonly privateSeal: PrivateSeal;
+  readonly canRecover: Backups["canRecover"];
   readonly sha256: Sha256;
 };
 
@@ -78,6 +83,8 @@ export function createBackups(options: BackupsOptions): Backups {
   const { service, nodeState, recipients } = options;
   let openCount = 0;
   return {
+    checkSeal: createSealCheck(options.privateSeal, options.sha256),
+    canRecover: options.canRecover,
     async open(request = {}) {
       if (recipients.length === 0 && nodeState.attestationRoot !== "other") {
         const reason =
@@ -206,14 +213,14 @@ function* listNoFiles(): Steps<readonly string[]> {
 
 /** A rotation can leave the key unavailable. The backup is then still of use under a new contract. */
 async function endorse(
-  { privateSeal }: BackupsOptions,
+  { privateSeal, canRecover }: BackupsOptions,
   state: SignedState<Details>,
 ): Promise<SignedState<Details>> {
   const { extra, certified } = state;
   const endorsement = await privateSeal
     .endorse({ ...extra, certified }, extra.recoveries)
     .catch(() => undefined);
-  return { ...state, extra: { ...extra, endorsement } };
+  return { ...state, extra: { ...extra, endorsement, canRecover: await canRecover() } };
 }
 
 type SealedState = SignedState<Details> & Pick<BackupContent, "sealed">;
@@ -294,6 +301,7 @@ function encodeState(
       recipients,
       bytes,
       ...(header.private && { private: header.private }),
+      canRecover: header.canRecover,
       isEndorsed: header.endorsement !== undefined,
       sha256: hash.copy().digest("hex"),
     }),

@@ -96,6 +96,14 @@ export const endorsementSchema = sealSchema.pick({ signer: true, signature: true
 });
 export type Endorsement = Readonly<z.output<typeof endorsementSchema>>;
 
+/** Whether the contract can declare a recovery: null if the member could not read it, and absent before 0.5.0. */
+export const canRecoverSchema = z.boolean().nullish();
+
+/** Whether private state can outlive its machines only in a standby cluster. */
+export function needsStandby({ canRecover }: Pick<BackupHeader, "canRecover">): boolean {
+  return canRecover === undefined || canRecover === false;
+}
+
 export const headerSchema = z.object({
   /** When the state was read, in milliseconds since the Unix epoch. */
   time: count.max(8.64e15),
@@ -116,6 +124,7 @@ export const headerSchema = z.object({
   private: sealedSummarySchema.optional(),
   /** Absent before 0.5.0, whose readers ignore it, and if the member lacked the key. */
   endorsement: endorsementSchema.optional(),
+  canRecover: canRecoverSchema,
 });
 export type BackupHeader = Readonly<z.output<typeof headerSchema>>;
 
@@ -139,6 +148,7 @@ export const summarySchema = z.object({
   private: sealedSummarySchema.optional(),
   /** Whether a recovery can use the file. Absent before 0.5.0. */
   isEndorsed: z.boolean().optional(),
+  canRecover: canRecoverSchema,
   /** The hash of the stored file, in hex. */
   sha256: z.string(),
 });

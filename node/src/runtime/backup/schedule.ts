@@ -18,7 +18,7 @@ import {
 import type { Log } from "../ports.ts";
 import { type BackupStore, formatBackupKey, pruneBackups } from "./backupStore.ts";
 import type { Backups, OpenBackup } from "./backups.ts";
-import { isComplete, toLastBackup } from "./format.ts";
+import { type BackupHeader, isComplete, needsStandby, toLastBackup } from "./format.ts";
 
 export type ScheduleOptions = {
   /** null unless this member serves: it has a leader and is caught up, and no restore is in progress. */
@@ -141,6 +141,14 @@ class WrongNameError extends Error {}
 
 const noStandbyWarning =
   "no cluster under a new contract can restore this backup's private state: name a standby cluster in PRIVATE_BACKUP_RECIPIENTS";
+const noEndorsementWarning =
+  "a recovery cannot use this backup, because this member lacks the key that endorses it: finish the rotation of keys";
+
+function warnIfUnrecoverable(header: BackupHeader, log: Log): void {
+  if (needsStandby(header)) {
+    if (header.private?.recipients.length === 1) log.warn({}, noStandbyWarning);
+  } else if (header.endorsement === undefined) log.warn({}, noEndorsementWarning);
+}
 
 /**
  * An object's name says whether it is complete, because pruning cannot read it. The name is needed before the first
@@ -158,7 +166,7 @@ async function upload(
       log.info({ location: store.locate(key) }, "writing a scheduled backup");
       const chunks = requireRightName(opened, isNamedComplete);
       await store.upload(key, chunks, { expectedBytes: estimateBytes(), signal });
-      if (opened.header.private?.recipients.length === 1) log.warn({}, noStandbyWarning);
+      warnIfUnrecoverable(opened.header, log);
       return { key, backup: toLastBackup(opened.summarize(), store.locate(key)) };
     } finally {
       opened.close();

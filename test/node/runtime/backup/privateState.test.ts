@@ -10,6 +10,7 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import {
+  describeMissingEndorsement,
   describePrivateState,
   withoutPrivateState,
 } from "../../../../scripts/operations/backup/privateState.ts";
@@ -67,6 +68,14 @@ test("a backup has no private name or value, and its hash can be checked without
   const sealed = await withSource({ file }, async (source) => source.sealed);
   expect(sealed).toMatchObject({ keys: 3 });
   expect(describePrivateState(sealed).join()).toContain("WARNING");
+  expect(describePrivateState(sealed, false).join()).toContain("docs/reference/standby.md");
+  expect(describePrivateState(sealed, true).join()).not.toContain("WARNING");
+});
+
+test("a missing endorsement is reported only if the contract could recover", () => {
+  expect(describeMissingEndorsement({ isEndorsed: false, canRecover: true })).toHaveLength(1);
+  expect(describeMissingEndorsement({ isEndorsed: false, canRecover: false })).toEqual([]);
+  expect(describeMissingEndorsement({ isEndorsed: true, canRecover: true })).toEqual([]);
 });
 
 test("the first backup of format 2 is checked and restored, and its stored response is found", async () => {

@@ -27,7 +27,7 @@ const hourMs = 3_600_000;
 afterEach(() => void vi.useRealTimers());
 
 /** A cluster with an hourly schedule, reduced to its internal keys and its clock. */
-function createCluster(objects = new Set<string>()) {
+function createCluster(objects = new Set<string>(), headerFields: object = {}) {
   const keys = new Map<string, Bytes>();
   const lookup = (key: string) => keys.get(key) ?? null;
   const clock = { nowMs: 1_000 * hourMs + 5 };
@@ -57,7 +57,7 @@ function createCluster(objects = new Set<string>()) {
   };
 
   async function open(): Promise<OpenBackup> {
-    const header = { time: clock.nowMs, revision: 7 };
+    const header = { time: clock.nowMs, revision: 7, ...headerFields };
     const lostValues = losses.shift() ?? 0;
     const summarize = () => ({ ...header, bytes: 9 - lostValues, lostValues, missingFiles: [] });
     return {
@@ -94,6 +94,20 @@ function createCluster(objects = new Set<string>()) {
 }
 
 const refuse = (reason: string) => () => Promise.reject(new Error(reason));
+
+test.for([
+  { canRecover: true, endorsement: {}, expected: undefined },
+  { canRecover: false, endorsement: {}, expected: "name a standby" },
+  { canRecover: true, endorsement: undefined, expected: "a recovery cannot use" },
+])(
+  "the log warns only of a backup that would not survive a loss: %o",
+  async ({ expected, ...fields }) => {
+    const { addMember } = createCluster(new Set(), { ...fields, private: { recipients: ["own"] } });
+    const { check, lines } = addMember();
+    await check();
+    expect(/name a standby|a recovery cannot use/.exec(JSON.stringify(lines))?.[0]).toBe(expected);
+  },
+);
 
 describe("the choice of a writer", () => {
   test("one member writes each run, even if the others have not seen its claim", async () => {

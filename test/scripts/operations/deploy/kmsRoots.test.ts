@@ -55,7 +55,8 @@ test("deploy --phala names the members to replace with an option that it accepts
   expect(later.join()).toContain("--remove node1");
 });
 
-test("deploy --prune removes the oldest root last", () => {
+test("deploy --prune removes the oldest root last, and asks for a new backup", () => {
+  expect(plan({}).later).toContain("Take a new backup");
   expect(plan({}).calls).toEqual(
     [second, first].map((root) => `no longer accept keys of the KMS root ${root}`),
   );

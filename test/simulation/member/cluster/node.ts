@@ -112,6 +112,7 @@ export function startNode(options: NodeOptions): Node {
     service,
     services,
     backups: createBackups({
+      canRecover: async () => true,
       service,
       nodeState,
       services,
