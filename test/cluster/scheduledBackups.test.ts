@@ -8,6 +8,7 @@ import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
 import type { S3Options } from "../../node/src/storage/s3/request.ts";
 import { createS3Store } from "../../node/src/storage/s3/s3Store.ts";
+import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { attemptMs, getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { runCli } from "../support/commandLine.ts";
@@ -45,6 +46,16 @@ function createStore(change: Partial<S3Options> = {}) {
 function upload(key: string, bytes: Uint8Array, change: Partial<S3Options> = {}) {
   const chunks = ReadableStream.from([bytes]);
   return createStore(change).upload(key, chunks, { expectedBytes: 0, signal });
+}
+
+/** @returns the path of the last backup, once it differs from `previous` */
+function waitForBackup(cluster: Cluster, previous = ""): Promise<string> {
+  return vi.waitFor(async () => {
+    const { backup } = await getJson<NodeStatus>(`${cluster.nodes[0]?.url}/status`, attemptMs);
+    const path = backup.last?.location?.replace("s3://", "") ?? previous;
+    expect(path, backup.failure ?? "").not.toBe(previous);
+    return path;
+  }, patienceMs);
 }
 
 describe.skipIf(!hasPrograms)("with MinIO", () => {
@@ -85,18 +96,8 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
     return { nodeEnvironment };
   });
 
-  /** @returns the path of the last backup, once it differs from `previous` */
-  function waitForBackup(previous = ""): Promise<string> {
-    return vi.waitFor(async () => {
-      const { backup } = await getJson<NodeStatus>(`${cluster.nodes[0]?.url}/status`, attemptMs);
-      const path = backup.last?.location?.replace("s3://", "") ?? previous;
-      expect(path, backup.failure ?? "").not.toBe(previous);
-      return path;
-    }, patienceMs);
-  }
-
   test("one member writes a backup that can be checked and restored, and a restore is backed up", async () => {
-    const first = await waitForBackup();
+    const first = await waitForBackup(cluster);
     const [encrypted, decrypted] = [join(folder, "first.age"), join(folder, "first")];
     await curl(first, "--output", encrypted);
     await run("age", "--decrypt", "--identity", identity, "--output", decrypted, encrypted);
@@ -104,7 +105,7 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
     await runCli(["backup", "--check", decrypted, ...target]);
     await runCli(["restore", encrypted, "--identity", identity, ...target]);
 
-    const second = await waitForBackup(first);
+    const second = await waitForBackup(cluster, first);
     expect(second).toMatch(/-r1\d{9}\.backup\.age$/);
     const listing = String(await curl("backups?list-type=2&prefix=cluster"));
     const paths = [...listing.matchAll(/<Key>(.*?)</g)].map(([, key]) => `backups/${key}`);
@@ -114,14 +115,14 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
   test("after a recovery, backups go on in a new folder, and the earlier ones stay", async () => {
     const list = async () =>
       String(await curl("backups?list-type=2&prefix=cluster")).match(/(?<=<Key>)[^<]+/g) ?? [];
-    const [last, earlier] = [await waitForBackup(), await list()];
+    const [last, earlier] = [await waitForBackup(cluster), await list()];
     const backup = { file: join(folder, "last.age"), identity };
     await curl(last, "--output", backup.file);
     await cluster.recovery.declare(backup);
     await cluster.recovery.replaceMembers();
     await cluster.recovery.restore(backup);
 
-    const next = await waitForBackup(last);
+    const next = await waitForBackup(cluster, last);
     expect(next).toMatch(/-r1\d{12}\.backup\.age$/);
     expect(dirname(next)).not.toBe(dirname(last));
     expect(await list()).toEqual([...earlier, next.replace("backups/", "")].toSorted());

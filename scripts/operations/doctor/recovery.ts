@@ -8,7 +8,7 @@ import {
 import { type Diagnosis, failure } from "./diagnosis.ts";
 
 type Roster = {
-  readonly mandate: number;
+  readonly view: { readonly mandate: number };
   readonly members: readonly { readonly endpoint: string }[];
 };
 
@@ -16,7 +16,7 @@ type Roster = {
 export async function checkRecovery(
   rpc: Endpoint,
   contract: string,
-  { mandate, members }: Roster,
+  { view: { mandate }, members }: Roster,
   remedy: string,
 ): Promise<readonly Diagnosis[]> {
   const declared = (await readRecoveries(rpc, contract)).at(-1);
