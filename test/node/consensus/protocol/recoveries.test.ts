@@ -1,15 +1,18 @@
 /** protocol.md, section 16. A, B and C are the old members, and D, E and F the new ones. */
 import { expect, test } from "vitest";
+import { newestBeginning } from "../../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { readEntry } from "../../../../node/src/consensus/state/entry.ts";
 import { type Boot, noHash } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c, d, d2, e, e2 } from "../boots.ts";
 import {
+  findEffects,
   findMessages,
   makeBoot,
   makeRoster,
   makeView,
   propose,
+  receive,
   withColdStart,
 } from "../support.ts";
 import { type Cluster, createCluster, createServingCluster } from "./cluster.ts";
@@ -139,4 +142,31 @@ test("16.6 the old members go on if the chain takes the declaration back", () =>
   cluster.deliver();
   expect(cluster.replica(a).leadership).toMatchObject({ stage: "active", term: 2 });
   expect(cluster.replica(b).commitIndex).toBeGreaterThan(commitIndex);
+});
+
+test("16.7 the first certificate is anchored at once, and later ones at the usual interval", () => {
+  const cluster = createCluster([d, e, f], { anchorEveryMs: 3_600_000, heartbeatMs: 500 });
+  const checkpoint = {
+    beginning: newestBeginning(genesis),
+    index: 1,
+    logRoot: noHash,
+    stateHash: noHash,
+  };
+  const listAnchored = () =>
+    findEffects(cluster.effects(d), "anchor").map((sent) => sent.checkpoint.index);
+  function certify(index: number): void {
+    const signed = { checkpoint: { ...checkpoint, index }, signature: "0x", wanting: false };
+    for (const from of [e, f])
+      cluster.take(d, receive(from, { kind: "checkpoint-signature", ...signed }));
+  }
+  cluster.show(genesis);
+  certify(1);
+  cluster.pass(2_000);
+  expect(listAnchored()).toEqual([1]);
+  cluster.pass(60_000);
+  expect(listAnchored()).toEqual([1, 1]);
+  cluster.show({ ...genesis, anchor: checkpoint });
+  certify(2);
+  cluster.pass(70_000);
+  expect(listAnchored()).toEqual([1, 1]);
 });
