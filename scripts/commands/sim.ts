@@ -9,16 +9,15 @@ import {
   type Schedule,
   schedules,
 } from "../../test/simulation/explorer/schedules.ts";
-import { drawShortScenario } from "../../test/simulation/liveness/shortScenario.ts";
 import {
   describeFailure,
   describeRuns,
   runSeeds as runMemberSeeds,
 } from "../../test/simulation/member/runs.ts";
+import { type Profile, profiles } from "../../test/simulation/profiles.ts";
 import { createAttempt } from "../../test/simulation/rules/attempts.ts";
 import { rules } from "../../test/simulation/rules/rules.ts";
 import { readRuns, writeFindings } from "../../test/simulation/rules/table.ts";
-import { drawScenario } from "../../test/simulation/scenario.ts";
 import { simulate } from "../../test/simulation/simulate.ts";
 import { reportFailure } from "../../test/simulation/tracing/report.ts";
 import { processCount } from "../../test/simulation/workers/processRunner.ts";
@@ -39,6 +38,7 @@ type Options = {
   readonly rules?: true;
   readonly members?: true;
   readonly liveness?: true;
+  readonly recoveries?: true;
   /** The name of a schedule, or its moves as text. `true` selects all named schedules. */
   readonly exhaust?: string | true;
   readonly replay?: string;
@@ -67,6 +67,7 @@ export function command(): Command {
     .option("--trace", "with --seed: print the whole trace")
     .option("--members", "simulate whole members: runtime, journal, store, leases and watches")
     .option("--liveness", "short runs that only check that a connected majority serves")
+    .option("--recoveries", "short runs in which the owner declares recoveries")
     .option("--rules", "switch off each rule of the protocol until an invariant breaks")
     .option("--minutes <n>", "how long to explore", parsePositive, 1)
     .option("--from <n>", "first seed to explore (default: based on the time)", wholeNumber)
@@ -107,9 +108,14 @@ async function tabulateRules(): Promise<Result> {
   return { exitCode: exitCodeFor(findings.includes(null)), document, text: table };
 }
 
-function replay(seed: number, { trace, liveness }: Options): Result {
-  const scenario = (liveness ? drawShortScenario : drawScenario)(seed);
-  const outcome = simulate(scenario, trace);
+function chooseProfile({ liveness, recoveries }: Options): Profile {
+  if (recoveries) return "recovery";
+  return liveness ? "short" : "long";
+}
+
+function replay(seed: number, options: Options): Result {
+  const scenario = profiles[chooseProfile(options)](seed);
+  const outcome = simulate(scenario, options.trace);
   const isBroken = outcome.violation !== null;
   const lines = [
     ...outcome.trace,
@@ -122,15 +128,16 @@ function replay(seed: number, { trace, liveness }: Options): Result {
 
 const reportIntervalMs = 60_000;
 
-async function explore({ minutes, from, failures, liveness }: Options): Promise<Result> {
+async function explore(options: Options): Promise<Result> {
+  const { minutes, from, failures } = options;
   const startedMs = Date.now();
   const firstSeed = from ?? startedMs % 1_000_000_000;
   let [seedCount, failureCount, reportedAtMs] = [0, 0, startedMs];
-  const seeds = { first: firstSeed, last: null, isShort: liveness === true };
+  const seeds = { first: firstSeed, last: null, profile: chooseProfile(options) };
   const totals = await runSeeds(seeds, ({ seed, violation }) => {
     if (violation !== null) {
       failureCount += 1;
-      printLine(reportFailure((liveness ? drawShortScenario : drawScenario)(seed)));
+      printLine(reportFailure(profiles[seeds.profile](seed)));
     }
     seedCount += 1;
     if (Date.now() - reportedAtMs >= reportIntervalMs) {

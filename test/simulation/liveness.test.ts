@@ -9,7 +9,7 @@ import { describeTotals } from "./workers/totals.ts";
 const seedCount = readWholeNumber("LIVENESS_SEEDS", 300);
 
 test(`in ${seedCount} short runs a connected majority serves, or reports a remedy that helps`, async () => {
-  const seeds = { first, last: first + seedCount - 1, isShort: true };
+  const seeds = { first, last: first + seedCount - 1, profile: "short" } as const;
   const totals = await runSeeds(seeds, ({ violation }) => violation === null);
   const [failed] = totals.failed;
   if (failed !== undefined) expect.fail(reportFailure(drawShortScenario(failed)));

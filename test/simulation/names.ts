@@ -3,6 +3,10 @@ import { type MemberId, memberId } from "../../node/src/consensus/state/ids.ts";
 
 const letters = "ABCDEFGHIJKLMNOP";
 
+/** In runs with recoveries, each cluster has this many sites of its own. */
+export const sitesPerCluster = 5;
+export const clusterAt = (site: number): number => Math.floor(site / sitesPerCluster);
+
 export const memberAt = (site: number): MemberId =>
   memberId(`0x${String(site + 1).padStart(40, "0")}`);
 

@@ -1,12 +1,11 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { drawShortScenario } from "./liveness/shortScenario.ts";
+import { profiles } from "./profiles.ts";
 import { createAttempt } from "./rules/attempts.ts";
-import { findShortSeed, type Rule, without } from "./rules/rule.ts";
+import { findSeed, type Rule, without } from "./rules/rule.ts";
 import { rules } from "./rules/rules.ts";
 import { ruleSchedules } from "./rules/schedules.ts";
 import { readRuns } from "./rules/table.ts";
-import { drawScenario } from "./scenario.ts";
 import { play } from "./schedules/schedules.ts";
 import { simulate } from "./simulate.ts";
 
@@ -43,10 +42,8 @@ describe.concurrent("the core's own assertions stop a replica before it does har
 });
 
 test("the same seeds break no invariant with all rules in place", () => {
-  const seeds = new Set([...runs.values()].filter((run) => typeof run === "number"));
-  for (const seed of seeds) expect(simulate(drawScenario(seed)).violation, `${seed}`).toBeNull();
-  for (const seed of [...runs.values()].flatMap((run) => findShortSeed(run) ?? []))
-    expect(simulate(drawShortScenario(seed)).violation, `short seed ${seed}`).toBeNull();
+  for (const { profile, seed } of [...new Set(runs.values())].flatMap((run) => findSeed(run) ?? []))
+    expect(simulate(profiles[profile](seed)).violation, `${profile} seed ${seed}`).toBeNull();
 });
 
 test.each(Object.entries(ruleSchedules))(

@@ -3,6 +3,16 @@ import type { ChainOutage } from "./faults/chainOutages.ts";
 import type { Fault } from "./faults/plan.ts";
 import type { NetworkSettings } from "./world/network.ts";
 
+/** Its times count like those of faults. */
+export type Recovery = {
+  readonly atMs: number;
+  readonly genesisSize: number;
+  /** When the new members start. */
+  readonly startMs: number;
+  /** If set, a reorganisation takes the declaration back for good, and no new member starts. Only for the last one. */
+  readonly takenBackAfterMs: number | null;
+};
+
 export type Scenario = {
   readonly seed: number;
   /** Number of members at genesis. */
@@ -45,6 +55,8 @@ export type Scenario = {
     /** The sites share this many devices, each of which has its own admission. */
     readonly deviceCount: number;
   };
+  /** The owner's declarations, oldest first. */
+  readonly recoveries?: readonly Recovery[];
   readonly faults: readonly Fault[];
   /** When a majority must serve while all other faults stay: see liveness/check.ts. `only`: the run ends after that. */
   readonly livenessCheck: "none" | "before-healing" | "only";

@@ -6,6 +6,7 @@
  * - `attestation/`: proofs, admissions and witnesses, on which channels depend.
  * - `oracle/`: what must hold after every step, and how a run must end.
  * - `liveness/`: a majority must serve while all other faults stay.
+ * - `recoveries/`: runs in which the owner ends one cluster and begins another.
  * - `stage.ts`: a world that is played by hand. `schedules/`: schedules that seeds rarely hit.
  * - `scripts/lab/chaos/judge/`: checks what clients saw, for `chaos` too.
  */
@@ -19,7 +20,7 @@ import { createStoreClients, type StoreClients } from "./clients/storeClients.ts
 import { injectFault } from "./faults/faults.ts";
 import { checkLiveness, type Liveness } from "./liveness/check.ts";
 import { tryWithoutMinority } from "./minority.ts";
-import { letterAt } from "./names.ts";
+import { letterAt, sitesPerCluster } from "./names.ts";
 import {
   checkEqualMachines,
   describeState,
@@ -28,13 +29,14 @@ import {
   isStoppedToAvoidLoss,
 } from "./oracle/health.ts";
 import { asViolation, Violation } from "./oracle/violation.ts";
+import { keepDeclaring } from "./recoveries/owner.ts";
 import { clientsOutrunLinks, slowBlockMs } from "./scenario.ts";
 import type { Scenario } from "./scenarioType.ts";
 import { tryWithoutChain } from "./withoutChain.ts";
 import { blankDisk } from "./world/disk.ts";
 import { endProcess, startProcess } from "./world/machines.ts";
 import { makeRoomFor, reviewHosts } from "./world/operators.ts";
-import { createWorld, every, runUntil, type Tally, type World } from "./world/world.ts";
+import { addCluster, createWorld, every, runUntil, type Tally, type World } from "./world/world.ts";
 
 export type Outcome = {
   readonly violation: { readonly invariant: string; readonly detail: string } | null;
@@ -61,7 +63,12 @@ const confirmedMax = 15;
 const calm = 10;
 
 export function simulate(scenario: Scenario, recording = false): Outcome {
-  const world = createWorld(scenario, recording, makeRoomFor);
+  const first = createWorld(scenario, recording, makeRoomFor);
+  const lasting = scenario.recoveries?.filter(({ takenBackAfterMs }) => takenBackAfterMs === null);
+  // Only the last cluster is repaired. The others keep their faults and their clients.
+  const world = lasting?.map(() => addCluster(first)).at(-1) ?? first;
+  const abandoned = world.clusters.slice(0, -1).map(createClients);
+  for (const client of abandoned.flat()) client.start();
   const counting = createClients(world);
   const store = createStoreClients(world);
   const clients = [...counting, ...store.clients];
@@ -69,6 +76,7 @@ export function simulate(scenario: Scenario, recording = false): Outcome {
   let violation: Outcome["violation"] = null;
   try {
     if (runToEnd(world, clients, progress)) checkHistories(world, counting, store);
+    for (const ofCluster of abandoned) checkCounter(ofCluster);
   } catch (error) {
     violation = toViolation(error);
     world.trace.note(() => `VIOLATION ${violation?.detail}`);
@@ -110,20 +118,14 @@ function toViolation(error: unknown): NonNullable<Outcome["violation"]> {
 
 /** @returns false if the run ends early: by its scenario, or because `isStoppedToAvoidLoss` allows it */
 function runToEnd(world: World, clients: readonly Client[], progress: Progress): boolean {
-  const { scenario, queue, hosts, random } = world;
+  const { scenario, queue, clusters } = world;
   const suspectAfterMs = scenario.heartbeatMs * 10;
-  for (const host of hosts.slice(0, scenario.memberCount)) {
-    host.purpose = "serving";
-    queue.after(suspectAfterMs * random.float(), () => {
-      if (!world.calm.now) startProcess(world, host, host.rightDisk ?? blankDisk());
-    });
-  }
-  every(world, suspectAfterMs, () => {
-    reviewHosts(world);
-    return true;
-  });
+  for (const cluster of clusters) startCluster(cluster);
+  for (const [at, recovery] of (scenario.recoveries ?? []).entries())
+    queue.after(suspectAfterMs + recovery.atMs, () => keepDeclaring(world, at + 1, recovery));
   for (const fault of scenario.faults) {
-    queue.after(suspectAfterMs + fault.atMs, () => injectFault(world, fault));
+    const cluster = clusters[fault.cluster ?? 0] ?? world;
+    queue.after(suspectAfterMs + fault.atMs, () => injectFault(cluster, fault));
   }
   for (const client of clients) client.start();
   runUntil(world, suspectAfterMs + scenario.faultsMs, () => false);
@@ -157,6 +159,24 @@ function runToEnd(world: World, clients: readonly Client[], progress: Progress):
   return true;
 }
 
+/** Plans the start of its founding members, and the work of their operators. */
+function startCluster(world: World): void {
+  const { scenario, queue, hosts, random, recoveries } = world;
+  const suspectAfterMs = scenario.heartbeatMs * 10;
+  const { genesisSize = scenario.memberCount, startMs = 0 } =
+    scenario.recoveries?.[recoveries - 1] ?? {};
+  for (const host of hosts.slice(recoveries * sitesPerCluster).slice(0, genesisSize)) {
+    host.purpose = "serving";
+    queue.after(startMs + suspectAfterMs * random.float(), () => {
+      if (!world.calm.now) startProcess(world, host, host.rightDisk ?? blankDisk());
+    });
+  }
+  every(world, suspectAfterMs, () => {
+    reviewHosts(world);
+    return true;
+  });
+}
+
 /** @returns false if no member can be spared */
 function keepMinorityAway(world: World): boolean {
   const { chainOutage } = world.scenario;
@@ -187,7 +207,7 @@ function healAll(world: World): void {
   network.heal();
   routes.clear();
   refused.clear();
-  chain.repair();
+  chain.repair(world.recoveries * sitesPerCluster);
   if (hosts.some(({ purpose }) => purpose === "gone")) endAllProcesses(world);
   for (const host of hosts) {
     host.writeMs = scenario.writeMs;
@@ -276,13 +296,7 @@ function checkHistories(
   counting: readonly Client<CounterInput, number>[],
   store: StoreClients,
 ): void {
-  const operations = counting.flatMap((client) => client.history());
-  const verdict = checkLinearizable(counterModel, operations);
-  if (!verdict.linearizable) {
-    const stuck = JSON.stringify(operations[verdict.stuckAt]);
-    const detail = `${verdict.placed} of ${operations.length} fit, then not ${stuck}`;
-    throw new Violation("client histories are linearizable", detail);
-  }
+  checkCounter(counting);
   store.judge();
   const processes = world.hosts.flatMap((host) => host.processes);
   checkEqualMachines(processes);
@@ -292,5 +306,15 @@ function checkHistories(
       if (!applied.recalls(key)) continue;
       throw new Violation("a refused command never happens", `${key} was applied at ${name}`);
     }
+  }
+}
+
+function checkCounter(counting: readonly Client<CounterInput, number>[]): void {
+  const operations = counting.flatMap((client) => client.history());
+  const verdict = checkLinearizable(counterModel, operations);
+  if (!verdict.linearizable) {
+    const stuck = JSON.stringify(operations[verdict.stuckAt]);
+    const detail = `${verdict.placed} of ${operations.length} fit, then not ${stuck}`;
+    throw new Violation("client histories are linearizable", detail);
   }
 }

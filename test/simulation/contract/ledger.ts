@@ -40,6 +40,8 @@ export type Ledger = {
   readonly anchor: Anchor | null;
   /** The members and former members that the owner permits a cold start to omit. */
   readonly permitted: readonly MemberId[];
+  /** The state that each recovery has ended, oldest first. */
+  readonly abandoned?: readonly Ledger[];
 };
 
 /** One transaction. Returns the ledger after it, or null if the contract reverts. */
@@ -78,7 +80,12 @@ export function toContractView(ledger: Ledger, confirmed: boolean): ContractView
     pending: ledger.pending,
     confirmed,
     anchor: ledger.anchor,
+    ...(ledger.abandoned === undefined ? {} : { recoveries: ledger.abandoned.length }),
   };
+}
+
+export function countRecoveries({ abandoned }: Ledger): number {
+  return abandoned?.length ?? 0;
 }
 
 export function startTerm(before: Ledger, leader: MemberId | null): Ledger {

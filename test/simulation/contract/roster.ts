@@ -3,6 +3,7 @@ import {
   type BootKey,
   type Digest,
   type MemberId,
+  mandate,
   noHash,
 } from "../../../node/src/consensus/state/ids.ts";
 import {
@@ -28,8 +29,16 @@ export function register({ id, bootKey }: Registration, digest: Digest): Call {
     const first = roster.members[0]?.id ?? null;
     const isComplete = roster.members.length === before.genesisSize;
     if (!isComplete) return { ...after, roster };
-    return begin(startTerm({ ...after, roster }, first), noHash, digest);
+    return begin(startGenesis({ ...after, roster }, first), noHash, digest);
   };
+}
+
+/** After a recovery, the genesis is shown as a cold start. */
+function startGenesis(before: Ledger, leader: MemberId | null): Ledger {
+  if (before.abandoned === undefined) return startTerm(before, leader);
+  const lastMandate = Math.max(...before.abandoned.map((ended) => ended.mandate));
+  const next = mandate(lastMandate + 1);
+  return { ...before, mandate: next, coldMandate: next, leader };
 }
 
 /** Registers another boot, unless the member already counts in a mandate. */

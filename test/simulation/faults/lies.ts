@@ -46,6 +46,8 @@ export function createLie(fault: LieFault): Lie {
         return fakeMembers(truth, fault, caller.boot.member);
       case "anchor":
         return { ...truth, anchor: fakeAnchor(fault), confirmed: fakeConfirmed(truth) };
+      case "recoveries":
+        return { ...truth, recoveries: 0 };
       default:
         return fault.about satisfies never;
     }

@@ -5,7 +5,11 @@ import type { Random } from "../../../scripts/lib/random.ts";
 export type Target = number | "leader";
 export type DiskAfter = "kept" | "lost" | "old";
 
-export type Fault = { readonly atMs: number } & (
+export type Fault = {
+  readonly atMs: number;
+  /** It hits the cluster that follows this many recoveries; the first one if omitted. */
+  readonly cluster?: number;
+} & (
   | {
       readonly kind: "crash";
       readonly target: Target;
@@ -79,7 +83,7 @@ export type Fault = { readonly atMs: number } & (
   | {
       readonly kind: "endpoint-lies";
       readonly target: Target;
-      readonly about: "leader" | "roster" | "members" | "anchor";
+      readonly about: "leader" | "roster" | "members" | "anchor" | "recoveries";
       /** Selects one of several lies, and the member that it is about. */
       readonly nth: number;
       /** By how many mandates the shown one is ahead. */

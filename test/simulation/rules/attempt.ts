@@ -5,7 +5,7 @@
  *
  * The core is not prepared for this: its source is changed as Node loads it. Prints a `Finding` as JSON.
  */
-import { findShortSeed, type Rule, type Run } from "./rule.ts";
+import { findSeed, type Rule, type Run } from "./rule.ts";
 import { findRule } from "./rules.ts";
 import { switchOff } from "./switchOff.ts";
 
@@ -33,8 +33,7 @@ async function find(
   // Only now: these modules import the core, so the rule must be off before.
   const [
     { isLiveness, simulate },
-    { drawScenario },
-    { drawShortScenario },
+    { profiles },
     { play, schedules: common },
     { ruleSchedules },
     { explore },
@@ -42,8 +41,7 @@ async function find(
     { boundsOf },
   ] = await Promise.all([
     import("../simulate.ts"),
-    import("../scenario.ts"),
-    import("../liveness/shortScenario.ts"),
+    import("../profiles.ts"),
     import("../schedules/schedules.ts"),
     import("./schedules.ts"),
     import("../explorer/explore.ts"),
@@ -53,9 +51,8 @@ async function find(
   const schedules = { ...common, ...ruleSchedules };
 
   function findBrokenInvariant(by: Run): string | undefined {
-    if (typeof by === "number") return simulate(drawScenario(by)).violation?.invariant;
-    const shortSeed = findShortSeed(by);
-    if (shortSeed !== null) return simulate(drawShortScenario(shortSeed)).violation?.invariant;
+    const drawn = findSeed(by);
+    if (drawn !== null) return simulate(profiles[drawn.profile](drawn.seed)).violation?.invariant;
     const [schedule, start] = [schedules[by], explored[by]];
     try {
       if (schedule !== undefined) return play(schedule).violation?.invariant;
@@ -69,7 +66,7 @@ async function find(
   }
 
   const seeds = Array.from({ length: seedCount }, (_, at) => at + 1);
-  const shortSeeds = seeds.map((seed) => `short seed ${seed}`);
+  const shortSeeds = seeds.flatMap((seed) => [`short seed ${seed}`, `recovery seed ${seed}`]);
   // Schedules come first, because seeds change their meaning with the core.
   const others = isSearch
     ? [...Object.keys(schedules), ...Object.keys(explored), ...shortSeeds, ...seeds]

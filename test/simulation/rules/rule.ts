@@ -1,4 +1,5 @@
 /** A rule of the protocol, and how to remove it from the core. */
+import type { Profile } from "../profiles.ts";
 
 /** A replacement in one source file of the core, or of the contract that the simulation runs. */
 export type Edit = {
@@ -10,15 +11,16 @@ export type Edit = {
 };
 
 /**
- * A seed, `short seed N`, or the name of a schedule. A schedule is played by hand, or is a starting point of the
+ * A seed, `short seed N`, `recovery seed N`, or the name of a schedule. A schedule is played by hand, or is a starting point of the
  * explorer.
  */
 export type Run = number | string;
 
-/** @returns null unless the run is a short one: see liveness/shortScenario.ts */
-export function findShortSeed(run: Run): number | null {
-  const seed = /^short seed (\d+)$/.exec(String(run))?.[1];
-  return seed === undefined ? null : Number(seed);
+/** @returns null if the run is a schedule */
+export function findSeed(run: Run): { readonly profile: Profile; readonly seed: number } | null {
+  if (typeof run === "number") return { profile: "long", seed: run };
+  const [, profile, seed] = /^(\w+) seed (\d+)$/.exec(run) ?? [];
+  return profile === "short" || profile === "recovery" ? { profile, seed: Number(seed) } : null;
 }
 
 export type Rule = {

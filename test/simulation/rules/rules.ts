@@ -2,6 +2,7 @@
 import { beginningRules } from "./beginnings.ts";
 import { channelRules } from "./channels.ts";
 import { coldStartRules } from "./coldStarts.ts";
+import { declaredRecoveryRules } from "./declaredRecoveries.ts";
 import { electionRules } from "./elections.ts";
 import { memberRules } from "./members.ts";
 import { recoveryRules } from "./recovery.ts";
@@ -22,6 +23,7 @@ export const rules: readonly Rule[] = [
   ...electionRules,
   ...channelRules,
   ...standstillRules,
+  ...declaredRecoveryRules,
 ];
 
 /** @throws Error if there is no rule of that name */

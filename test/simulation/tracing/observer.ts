@@ -2,6 +2,7 @@
 import type { Input } from "../../../node/src/consensus/input.ts";
 import { listSuspended } from "../../../node/src/consensus/state/membership.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
+import { checkRecoveries } from "../oracle/recoveries.ts";
 import type { Process, ProcessObserver } from "../process/process.ts";
 import { type Host, hasMadeUpLog, noteColdStart } from "../world/host.ts";
 import type { World } from "../world/world.ts";
@@ -17,6 +18,7 @@ export function createObserver(world: World, host: Host): ProcessObserver {
     ...oracle,
     stepped(process, before, input, taken) {
       if (trace.recording) traceStep(world, lastAck, { process, before, input, taken });
+      if (world.scenario.recoveries !== undefined) checkRecoveries(world, process, before, taken);
       if (!isReal(process, taken.replica)) return oracle.learned(taken);
       const committedTo = oracle.committedTo();
       oracle.stepped(process, before, input, taken);

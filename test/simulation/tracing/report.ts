@@ -15,7 +15,7 @@ export function reportFailure(scenario: Scenario): string {
   const cut = Math.max(trace.length - linesMax, 0);
   return [
     `seed ${scenario.seed}: ${violation?.detail}`,
-    `replay: npx dstack-cluster sim ${scenario.livenessCheck === "only" ? "--liveness " : ""}--seed ${scenario.seed}`,
+    `replay: npx dstack-cluster sim ${findOption(scenario)}--seed ${scenario.seed}`,
     `shrunk in ${runs} runs to ${faults.length} of ${scenario.faults.length} faults, ` +
       `${memberCount} members, ${clientCount} clients, ${Math.round(faultsMs)} ms, ` +
       JSON.stringify(network),
@@ -23,4 +23,9 @@ export function reportFailure(scenario: Scenario): string {
     ...(cut > 0 ? [`(${cut} lines before)`] : []),
     ...trace.slice(cut),
   ].join("\n");
+}
+
+function findOption({ recoveries, livenessCheck }: Scenario): string {
+  if (recoveries !== undefined) return "--recoveries ";
+  return livenessCheck === "only" ? "--liveness " : "";
 }

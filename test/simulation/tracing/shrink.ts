@@ -36,7 +36,9 @@ export function shrink(scenario: Scenario, runsMax = 150): Shrunk | null {
     }
   }
   const lastMs = best.faults.at(-1)?.atMs ?? 0;
-  for (const share of [0, 0.1, 0.3]) {
+  // Recoveries must be over before the healing.
+  const shares = scenario.recoveries === undefined ? [0, 0.1, 0.3] : [];
+  for (const share of shares) {
     const faultsMs = lastMs + (best.faultsMs - lastMs) * share;
     if (accept({ ...best, faultsMs })) break;
   }

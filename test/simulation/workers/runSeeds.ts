@@ -2,11 +2,12 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
+import type { Profile } from "../profiles.ts";
 import { searchFlags } from "./processRunner.ts";
 import type { Run, SeedRange } from "./seedRange.ts";
 import { sumRuns, type Totals } from "./totals.ts";
 
-type Seeds = { readonly first: number; readonly last: number | null; readonly isShort?: boolean };
+type Seeds = { readonly first: number; readonly last: number | null; readonly profile?: Profile };
 
 /**
  * Runs each seed from `first` on once, with as many workers as there are processors.
@@ -15,7 +16,7 @@ type Seeds = { readonly first: number; readonly last: number | null; readonly is
  * @throws Error if a worker fails; its own message goes to standard error
  */
 export async function runSeeds(
-  { first, last, isShort = false }: Seeds,
+  { first, last, profile = "long" }: Seeds,
   onRun: (run: Run) => boolean,
 ): Promise<Totals> {
   const startedMs = performance.now();
@@ -28,7 +29,7 @@ export async function runSeeds(
       enough ||= !onRun(run);
       return enough;
     };
-    return runWorker({ from: first + nth, every: workerCount, to: last, isShort }, isEnough);
+    return runWorker({ from: first + nth, every: workerCount, to: last, profile }, isEnough);
   });
   await Promise.all(ends);
   return sumRuns(runs, (performance.now() - startedMs) / 1_000);

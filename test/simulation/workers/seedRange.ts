@@ -1,6 +1,5 @@
 /** The task of one worker, and its reports. */
-import { drawShortScenario } from "../liveness/shortScenario.ts";
-import { drawScenario } from "../scenario.ts";
+import { type Profile, profiles } from "../profiles.ts";
 import { type Outcome, simulate } from "../simulate.ts";
 
 export type SeedRange = {
@@ -9,14 +8,13 @@ export type SeedRange = {
   readonly every: number;
   /** The last seed. Null: continue until the worker is ended. */
   readonly to: number | null;
-  /** Whether the seeds stand for short runs that end with the liveness check. */
-  readonly isShort: boolean;
+  readonly profile: Profile;
 };
 
 export type Run = { readonly seed: number } & Omit<Outcome, "trace">;
 
-export function* runSeedRange({ from, every, to, isShort }: SeedRange): Generator<Run> {
-  const draw = isShort ? drawShortScenario : drawScenario;
+export function* runSeedRange({ from, every, to, profile }: SeedRange): Generator<Run> {
+  const draw = profiles[profile];
   for (let seed = from; to === null || seed <= to; seed += every) {
     const { trace: _, ...outcome } = simulate(draw(seed));
     yield { seed, ...outcome };

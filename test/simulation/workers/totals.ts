@@ -40,6 +40,7 @@ export function sumRuns(runs: readonly Run[], seconds: number): Totals {
     admitted: sum(({ tally }) => tally.admitted),
     removed: sum(({ tally }) => tally.removed),
     anchored: sum(({ tally }) => tally.anchored),
+    recoveries: sum(({ tally }) => tally.recoveries),
   };
 }
 
@@ -52,6 +53,7 @@ export function describeTotals(totals: Totals): string {
     `${(runs / seconds).toFixed(1)} seeds/s, ` +
     `${(simulatedHours / seconds).toFixed(2)} simulated hours/s; ${terms} terms, ` +
     `${coldStarts} cold starts (${withoutSuspended} without a suspended member), ${admitted} admitted, ${removed} removed, ` +
+    (totals.recoveries === 0 ? "" : `${totals.recoveries} recoveries, `) +
     `${anchored} anchors, ${operations} client calls; ` +
     `${liveness.checks} majorities served, ${liveness.remedied} of them after a remedy, ` +
     `each within ${Math.ceil(liveness.silence)} suspicion times`

@@ -10,7 +10,7 @@ import type { Boot, Hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Roster } from "../../../node/src/consensus/state/roster.ts";
 import type { Block as Header } from "../../../node/src/runtime/ports.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
-import { type Call, type Ledger, toContractView } from "../contract/ledger.ts";
+import { type Call, countRecoveries, type Ledger, toContractView } from "../contract/ledger.ts";
 
 export type Transaction = {
   readonly name: string;
@@ -64,8 +64,8 @@ export type Chain = {
   loseTransactions(isLosing: boolean): void;
   /** Whether blocks are mined, transactions arrive, and all endpoints show the newest block. */
   isWorking(): boolean;
-  /** Ends all faults of the chain and its endpoints. */
-  repair(): void;
+  /** Ends all faults of the chain and its endpoints, except those of the sites before `firstSite`. */
+  repair(firstSite?: number): void;
   /** Makes the endpoint at `site` show the newest block from now on. */
   freezeEndpoint(site: number): void;
   /**
@@ -80,11 +80,14 @@ export type Chain = {
   showBlocks(site: number): ShownBlocks;
   mine(): void;
   /**
-   * Drops up to `depth` blocks, but never the genesis or the last confirmed cold start. Each of their transactions is
+   * Drops up to `depth` blocks, but never the first genesis or the last confirmed cold start. Each of their transactions is
    * lost for good with probability `lost`; the others wait again.
    */
   reorganise(depth: number, lost: number): void;
+  /** The contract's newest state. In the world of an abandoned cluster, it is the last state before the recovery. */
   head(): Ledger;
+  /** The contract's newest state in any world. */
+  contract(): Ledger;
 };
 
 type Block = {
@@ -162,7 +165,7 @@ export function createChain(options: {
   }
 
   function reorganise(depth: number, lost: number): void {
-    if (head().mandate === 0) return;
+    if (head().mandate === 0 && countRecoveries(head()) === 0) return;
     const firm = blocks.filter(({ number }) => number <= firmNumber).length;
     const kept = Math.max(blocks.length - depth, firm, 1);
     const again = blocks[kept - 1]?.ledger.roster ?? head().roster;
@@ -190,10 +193,10 @@ export function createChain(options: {
       isLosing = value;
     },
     isWorking: () => !halted && !isLosing && endpoints.every(isWorking),
-    repair() {
+    repair(firstSite = 0) {
       halted = false;
       isLosing = false;
-      for (const endpoint of endpoints) repairEndpoint(endpoint);
+      for (const endpoint of endpoints.slice(firstSite)) repairEndpoint(endpoint);
     },
     freezeEndpoint(site) {
       const endpoint = endpoints[site];
@@ -209,6 +212,7 @@ export function createChain(options: {
     mine,
     reorganise,
     head,
+    contract: head,
   };
 }
 
@@ -268,9 +272,12 @@ function showView(endpoint: Endpoint, blocks: readonly Block[], caller: Caller):
 
 /** Number of the block with the genesis, or with the last cold start that replicas may have acted on. */
 function firmAfter(blocks: readonly Block[], confirmations: number): number {
-  const confirmed = blocks.at(-confirmations)?.ledger.beginnings.length ?? 0;
-  const count = Math.max(confirmed, 1);
-  return blocks.find(({ ledger }) => ledger.beginnings.length >= count)?.number ?? 0;
+  const confirmed = blocks.at(-confirmations)?.ledger;
+  const recoveries = confirmed === undefined ? 0 : countRecoveries(confirmed);
+  const count = Math.max(confirmed?.beginnings.length ?? 0, recoveries === 0 ? 1 : 0);
+  const isFirm = ({ ledger }: Block) =>
+    count > 0 && countRecoveries(ledger) === recoveries && ledger.beginnings.length >= count;
+  return blocks.find(isFirm)?.number ?? 0;
 }
 
 function blockAfter(

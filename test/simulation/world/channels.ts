@@ -19,10 +19,12 @@ export type ChannelsOptions = {
   readonly answering: (site: number) => Boot | null;
   /** False while messages from this site get lost. */
   readonly isHeard: (site: number) => boolean;
+  /** The processes of other clusters that this one reaches, whatever its view lists. */
+  readonly strangers: () => readonly Process[];
 };
 
 export function createChannels(process: Process, options: ChannelsOptions): Channels {
-  const { answering, isHeard } = options;
+  const { isHeard } = options;
   const open = new Map<number, Boot>();
   const unheard = new Set<number>();
 
@@ -36,7 +38,9 @@ export function createChannels(process: Process, options: ChannelsOptions): Chan
   }
 
   function review(): void {
-    const known = sitesKnownTo(process.replica());
+    const strangers = new Map(options.strangers().map(({ site, boot }) => [site, boot]));
+    const answering = (site: number) => strangers.get(site) ?? options.answering(site);
+    const known = new Set([...sitesKnownTo(process.replica()), ...strangers.keys()]);
     for (const [site, present] of open) {
       if (known.has(site) && answering(site)?.bootKey === present.bootKey) {
         reportResponsiveness(site, present);

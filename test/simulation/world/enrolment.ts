@@ -2,6 +2,7 @@
 
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
+import { withToken } from "../contract/recoveries.ts";
 import { register, reregister } from "../contract/roster.ts";
 import { fastDigest } from "../digest.ts";
 import { isInPlay } from "../faults/taint.ts";
@@ -24,7 +25,10 @@ export function enrol(world: World, process: Process, view: ContractView): void 
   const own = { id: boot.member, bootKey: boot.bootKey };
   chain.send(site, {
     name: `registration of ${name}`,
-    call: listed === undefined ? register(own, fastDigest) : reregister(own, fastDigest),
+    call: withToken(
+      world.recoveries,
+      (listed === undefined ? register : reregister)(own, fastDigest),
+    ),
     onMined: () => onRegistered(world, process),
   });
 }

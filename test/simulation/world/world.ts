@@ -1,9 +1,13 @@
-/** A whole simulated cluster: hosts, network, chain, clients, and the oracle that checks them. */
+/**
+ * A whole simulated cluster: hosts, network, chain, clients, and the oracle that checks them. Each
+ * recovery adds a world with its own hosts and oracle, on the same clock, network and chain.
+ */
 
 import type { BootKey, Hash, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { findMember, type Roster } from "../../../node/src/consensus/state/roster.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
-import { emptyLedger, type Ledger } from "../contract/ledger.ts";
+import { countRecoveries, emptyLedger, type Ledger } from "../contract/ledger.ts";
+import { findLedgerOfCluster } from "../contract/recoveries.ts";
 import { fastDigest, fastTree } from "../digest.ts";
 import { letterOf } from "../names.ts";
 import { createOracle, type Oracle } from "../oracle/invariants.ts";
@@ -18,12 +22,18 @@ import { createNetwork, type Network } from "./network.ts";
 
 export type World = {
   readonly scenario: Scenario;
+  /** The number of recoveries before this cluster. */
+  readonly recoveries: number;
+  /** The worlds of all clusters of this contract, by that number. */
+  readonly clusters: World[];
+  /** The terms in which this cluster had an active leader. Only runs with recoveries record them. */
+  readonly activeTerms: number[];
   readonly queue: Queue;
   readonly trace: Trace;
   readonly network: Network;
   readonly chain: Chain;
   readonly oracle: Oracle;
-  /** One per site. */
+  /** One per site. Those at the sites of other clusters stay absent. */
   readonly hosts: readonly Host[];
   readonly processOf: Map<BootKey, Process>;
   /** All beginnings of logs that the chain has ever shown. */
@@ -56,6 +66,8 @@ export type Tally = {
   admitted: number;
   removed: number;
   anchored: number;
+  /** Declarations that were mined, even if the chain took them back. */
+  recoveries: number;
 };
 
 /** @param allows whether the fault model allows the roster that the contract would show next */
@@ -67,16 +79,25 @@ export function createWorld(
   const random = createRandom(scenario.seed).fork(3);
   const queue = createQueue();
   const trace = createTrace(recording, queue.nowMs);
-  const { memberCount, siteCount, confirmations, writeMs } = scenario;
+  const { memberCount, siteCount, confirmations } = scenario;
   const processOf = new Map<BootKey, Process>();
-  const begun = new Set<Hash>();
+  const chain = createChain({
+    genesis: emptyLedger(memberCount, fastDigest),
+    random: random.fork(5),
+    nowMs: queue.nowMs,
+    clockRate: scenario.attestation?.clockRate ?? 1,
+    note: trace.note,
+    siteCount,
+    confirmations,
+    allows: (roster) => world.clusters.every((cluster) => allows(cluster, roster)),
+    inspect: checkRemovals,
+  });
   const world: World = {
     scenario,
     queue,
     trace,
-    oracle: createOracle(fastDigest, fastTree),
-    begun,
-    hosts: Array.from({ length: siteCount }, (_, site) => createHost(site, writeMs, begun)),
+    clusters: [],
+    ...createClusterParts(scenario, chain, 0),
     processOf,
     enrolled: new Set(),
     misled: new Set(),
@@ -86,25 +107,22 @@ export function createWorld(
     nameOf: (key) => processOf.get(key)?.name ?? key.slice(0, 8),
     calm: { isFrozen: false, now: false, clientsSlowed: false },
     lastChange: { atMs: 0, member: null },
-    tally: { coldStarts: 0, withoutSuspended: 0, admitted: 0, removed: 0, anchored: 0 },
+    tally: {
+      coldStarts: 0,
+      withoutSuspended: 0,
+      admitted: 0,
+      removed: 0,
+      anchored: 0,
+      recoveries: 0,
+    },
     network: createNetwork({
       settings: scenario.network,
       random: random.fork(4),
       nowMs: queue.nowMs,
       after: queue.after,
     }),
-    chain: createChain({
-      genesis: emptyLedger(memberCount, fastDigest),
-      random: random.fork(5),
-      nowMs: queue.nowMs,
-      clockRate: scenario.attestation?.clockRate ?? 1,
-      note: trace.note,
-      siteCount,
-      confirmations,
-      allows: (roster) => allows(world, roster),
-      inspect: checkRemovals,
-    }),
   };
+  world.clusters.push(world);
   every(world, scenario.blockMs, () => {
     mine(world);
     return true;
@@ -112,22 +130,50 @@ export function createWorld(
   return world;
 }
 
-export function mine({ chain, oracle, tally, begun }: World): void {
-  const before = chain.head();
+/** Adds the world of the cluster that the next recovery begins. */
+export function addCluster(first: World): World {
+  const { scenario, chain, clusters } = first;
+  const parts = createClusterParts(scenario, chain, clusters.length);
+  const world = { ...first, ...parts, lastChange: { atMs: 0, member: null } };
+  clusters.push(world);
+  return world;
+}
+
+function createClusterParts({ siteCount, writeMs }: Scenario, chain: Chain, recoveries: number) {
+  const begun = new Set<Hash>();
+  return {
+    recoveries,
+    activeTerms: [],
+    oracle: createOracle(fastDigest, fastTree),
+    begun,
+    hosts: Array.from({ length: siteCount }, (_, site) => createHost(site, writeMs, begun)),
+    chain: { ...chain, head: () => findLedgerOfCluster(chain.contract(), recoveries) },
+  };
+}
+
+export function mine({ chain, clusters, tally }: World): void {
+  const before = chain.contract();
   chain.mine();
+  tally.recoveries += countRecoveries(chain.contract()) - countRecoveries(before);
+  for (const cluster of clusters)
+    noteBlock(cluster, findLedgerOfCluster(before, cluster.recoveries));
+}
+
+function noteBlock({ chain, oracle, tally, begun }: World, before: Ledger): void {
   const after = chain.head();
   if (after === before) return;
   oracle.shows(after);
   for (const beginning of after.beginnings) begun.add(beginning);
   const grown = after.roster.members.length - before.roster.members.length;
-  if (after.coldMandate > before.coldMandate) tally.coldStarts += 1;
+  if (before.mandate > 0 && after.coldMandate > before.coldMandate) tally.coldStarts += 1;
   if (before.mandate > 0 && grown > 0) tally.admitted += grown;
   if (grown < 0) tally.removed -= grown;
   if (after.anchor !== before.anchor) tally.anchored += 1;
 }
 
 /** No single host may remove the other members from the cluster. */
-function checkRemovals(before: Ledger, { roster }: Ledger): void {
+function checkRemovals(before: Ledger, { roster, abandoned }: Ledger): void {
+  if (abandoned !== before.abandoned) return;
   for (const { id } of before.roster.members) {
     const leaves = before.departing.has(id) || before.revoked.has(id);
     if (leaves || findMember(roster, id) !== undefined) continue;
