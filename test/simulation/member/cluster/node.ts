@@ -274,6 +274,8 @@ function createSeal({ onSeal }: Hosting): PrivateSeal {
     createSealer: async () => ({ seal: { recipients: [], signer: "", signature: "" }, encrypt }),
     readKeys: notModelled,
     findObstacle: notModelled,
+    endorse: notModelled,
+    findEndorsementProblem: notModelled,
     decrypt: notModelled,
   };
 }
