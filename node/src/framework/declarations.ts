@@ -13,6 +13,8 @@ export type ServiceOptions = {
   readonly addedFields?: AddedFieldsByRoute;
   /** Only for the service that stores uploaded files, which are outside the replicated state. */
   readonly uploads?: Uploads;
+  /** Only for the service that runs containers. Its daemons must remove those that an abandoned member has left. */
+  readonly startsWhileClosed?: boolean;
   /** Only for the stand-in for built-in services that are off: their names. */
   readonly standsInFor?: readonly string[];
 };

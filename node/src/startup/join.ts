@@ -11,6 +11,7 @@ import type { WritableNodeState } from "../runtime/nodeState.ts";
 import { toReadiness } from "../runtime/report/readiness.ts";
 import { getHealth } from "../runtime/report/report.ts";
 import { secretsService } from "../runtime/secrets/secretExchange.ts";
+import { awaitedRecoveryKey } from "../stateMachine/backup/recovery.ts";
 import { startAttestation } from "./attestation.ts";
 import { findContract, register, watchContract } from "./chain.ts";
 import type { Clients } from "./clients.ts";
@@ -111,7 +112,9 @@ function startServiceDaemons(
     services,
     getContext,
     failingDaemons: nodeState.failingDaemons,
-    isAbandoned: () => nodeState.member?.isAbandoned() === true,
+    isClosed: () =>
+      nodeState.member?.replicated.read((_store, _moment, lookup) => lookup(awaitedRecoveryKey)) !=
+      null,
     isReady: () => toReadiness(getHealth(nodeState, performance.now())).ok,
     log: log.child({ part: "services" }),
     count: metrics.count,

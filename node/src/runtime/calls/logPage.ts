@@ -32,10 +32,14 @@ export function readLogPage(
 export function shiftLogPage(page: LogPage, shift: number): LogPage {
   if (shift === 0) return page;
   return {
-    entries: Iterator.from(page.entries).map((entry) => ({ ...entry, index: entry.index + shift })),
+    entries: shiftRecords(page.entries, shift),
     firstIndex: page.firstIndex + shift,
     lastIndex: page.lastIndex + shift,
   };
+}
+
+function* shiftRecords(records: Iterable<LogRecord>, shift: number): Generator<LogRecord, void> {
+  for (const record of records) yield { ...record, index: record.index + shift };
 }
 
 function* toLogRecords(entries: readonly Entry[], mayRead: MayRead): Generator<LogRecord, void> {

@@ -1,6 +1,6 @@
 /**
- * Background tasks of services, which run on every member from its registration until it stops or is abandoned. A daemon that keeps
- * throwing makes its member unhealthy, until it has recovered.
+ * Background tasks of services, which run on every member from its registration until it stops, except while a recovery
+ * has closed it. A daemon that keeps throwing makes its member unhealthy, until it has recovered.
  */
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
@@ -20,8 +20,8 @@ export type DaemonsOptions = {
   readonly failingDaemons: Set<DaemonName>;
   /** Whether this member is in contact with the cluster. Until it is, failures are not the daemons' fault. */
   readonly isReady: () => boolean;
-  /** Whether a recovery has replaced this member's cluster. */
-  readonly isAbandoned: () => boolean;
+  /** Whether a recovery is declared that this member's state has not completed. */
+  readonly isClosed: () => boolean;
   readonly log: Pick<Log, "warn">;
   readonly count: Count;
   readonly signal: AbortSignal;
@@ -32,18 +32,21 @@ const pauses = { firstPauseMs: 1_000, pauseMsMax: 60_000 } as const;
 const failuresMax = 3;
 /** A daemon has recovered once it has run for this long. */
 const recoveryMs = 30_000;
-const abandonedPollMs = 500;
+const closedPollMs = 500;
 
 export function startDaemons(options: DaemonsOptions): void {
   const { services, getContext, isReady, log, signal } = options;
-  const abandonment = watchAbandonment(options);
+  const gate = createGate(options);
   for (const service of services) {
     for (const [daemon, run] of service.daemons) {
       const name = { service: service.name, daemon };
       const failures = trackFailures(options, name);
+      let skipsGate = service.options.startsWhileClosed === true;
       const attempt = async () => {
+        if (!skipsGate) await gate.waitUntilOpen();
+        skipsGate = false;
         const recovery = setTimeout(failures.reset, recoveryMs).unref();
-        const context = { ...getContext(service), signal: abandonment.signal() };
+        const context = { ...getContext(service), signal: gate.signal() };
         try {
           // Daemons have no deadline. It would cover only the code before the daemon's first `await`, and the deadline's
           // watchdog thread would use memory and CPU time on every idle node.
@@ -55,38 +58,39 @@ export function startDaemons(options: DaemonsOptions): void {
           throw concealForLog(service, error);
         } finally {
           clearTimeout(recovery);
-          await abandonment.waitUntilOver();
         }
         throw new Error("the daemon returned");
       };
       const onFailure = (error: unknown) => {
         const fields = { ...name, reason: getErrorMessage(error) };
-        if (!signal.aborted) log.warn(fields, "a service's daemon exited and will be restarted");
+        if (!gate.signal().aborted)
+          log.warn(fields, "a service's daemon exited and will be restarted");
       };
       retry(attempt, { ...pauses, onFailure, signal }).catch(() => undefined);
     }
   }
 }
 
-/**
- * A daemon still starts once at an abandoned member, so that it can stop what an earlier process has left. Abandonment
- * ends if the chain takes the recovery back, or if the node registers with the new cluster.
- */
-function watchAbandonment({ isAbandoned, signal }: DaemonsOptions) {
-  let over = Promise.withResolvers<void>();
-  let abandoned = new AbortController();
-  const timer = setInterval(() => {
-    if (isAbandoned()) abandoned.abort(new Error("a recovery has replaced this member's cluster"));
-    else if (abandoned.signal.aborted) {
-      abandoned = new AbortController();
-      over.resolve();
-      over = Promise.withResolvers<void>();
+/** A closed member has the real secrets, but its tables are empty or abandoned. */
+function createGate({ isClosed, signal }: DaemonsOptions) {
+  let [closed, opened] = [new AbortController(), Promise.withResolvers<void>()];
+
+  function update(): void {
+    if (isClosed()) closed.abort(new Error("a recovery has closed this member"));
+    else if (closed.signal.aborted) {
+      opened.resolve();
+      [closed, opened] = [new AbortController(), Promise.withResolvers<void>()];
     }
-  }, abandonedPollMs).unref();
+  }
+
+  const timer = setInterval(update, closedPollMs).unref();
   signal.addEventListener("abort", () => clearInterval(timer), { once: true });
   return {
-    signal: () => AbortSignal.any([signal, abandoned.signal]),
-    waitUntilOver: () => (abandoned.signal.aborted ? over.promise : Promise.resolve()),
+    signal: () => AbortSignal.any([signal, closed.signal]),
+    async waitUntilOpen(): Promise<void> {
+      update();
+      if (closed.signal.aborted) await opened.promise;
+    },
   };
 }
 

@@ -16,7 +16,7 @@ const name = { service: "probe", daemon: "counting" };
 function start(
   run: (context: Pick<AtMember, "signal">) => Promise<void>,
   isReady = true,
-  isAbandoned = () => false,
+  isClosed = () => false,
 ) {
   vi.useFakeTimers();
   const controller = new AbortController();
@@ -31,7 +31,7 @@ function start(
     getContext: () => ({}) as AtMember,
     failingDaemons,
     isReady: () => isReady,
-    isAbandoned,
+    isClosed,
     log,
     count: counts.count,
     signal: controller.signal,
@@ -80,18 +80,22 @@ test.each([
   expect(readFailing()).toEqual(noneFailing);
 });
 
-test("a daemon is stopped for as long as its member is abandoned", async () => {
-  let isAbandoned = false;
+test("a daemon does not run while a recovery has closed its member", async () => {
+  let isClosed = true;
   const signals: AbortSignal[] = [];
   async function run({ signal }: Pick<AtMember, "signal">): Promise<void> {
     signals.push(signal);
     await once(signal, "abort");
   }
-  start(run, true, () => isAbandoned);
-  isAbandoned = true;
+  start(run, true, () => isClosed);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(signals).toEqual([]);
+  isClosed = false;
+  await vi.advanceTimersByTimeAsync(10_000);
+  isClosed = true;
   await vi.advanceTimersByTimeAsync(10_000);
   expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
-  isAbandoned = false;
+  isClosed = false;
   await vi.advanceTimersByTimeAsync(10_000);
   expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
 });

@@ -81,6 +81,7 @@ async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 }
 
   return {
     fund,
+    openWallet: () => open(wallet),
     send,
     metrics,
     report: duties.report,
@@ -265,4 +266,29 @@ test("the leader gives up an effect only for root", async () => {
   await expect(store.executeRequest(request, { aborted: false })).rejects.toMatchObject({
     fault: { code: "command.denied" },
   });
+});
+
+test("a wallet's count needs a quorum, and waits for a pending transaction that is not recorded", async () => {
+  const behind: Endpoint = {
+    ...rpc,
+    call: async (method, params) =>
+      method === "eth_getTransactionCount" ? "0x0" : rpc.call(method, params),
+  };
+  const leader = await createLeader({ endpoints: [behind, rpc, rpc], quorum: 2 });
+  const wallet = await leader.openWallet();
+  await leader.pay(7n);
+  await leader.attempt();
+  expect(await wallet.confirmCount(1)).toBe(1);
+  await expect(wallet.confirmCount(0)).rejects.toThrow("which this cluster has not sent");
+  await mine();
+  expect(await wallet.confirmCount(0)).toBe(1);
+});
+
+test("a release needs a known target and a recovery", async () => {
+  const leader = await createLeader();
+  const release = (target: string) => leader.send("POST", "/@cluster/effects/release", { target });
+  for (const target of ["", "unknown", "0000000000000099-000001"])
+    expect(await release(target)).toMatchObject({ code: "request.invalid" });
+  for (const target of ["spender", await leader.pay(7n)])
+    expect(await release(target)).toMatchObject({ code: "effect.notHeld" });
 });
