@@ -150,8 +150,9 @@ abstract contract MembershipStorage {
         return _cluster.mandate != 0 || _cluster.recoveryCount != 0;
     }
 
+    /// @dev A registration reads the count anyway, so checking it first saves a storage slot.
     function _isVoid(uint256 tokenId) internal view returns (bool) {
-        return tokenId != 0 && tokenId <= _lastVoidTokenId;
+        return tokenId != 0 && _cluster.recoveryCount != 0 && tokenId <= _lastVoidTokenId;
     }
 
     function _quorum() internal view returns (uint256) {

@@ -11,7 +11,8 @@ import {Held, StateLeaf, StatePath, StateTree} from "./libraries/StateTree.sol";
 /// contract for anchors and certificates. Anyone may deploy one for any cluster.
 /// @dev The caller chooses the certificate, and may choose an old one. A proof shows only what a
 /// key held at `path.revision`. So refuse revisions older than the last one that you acted on, or
-/// use the latest anchor.
+/// use the latest anchor. After a recovery no earlier proof is accepted. Revisions still grow, but
+/// values may have gone back, and the log's indexes start at 1 again.
 contract ReceiptVerifier {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;

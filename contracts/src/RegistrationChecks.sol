@@ -50,18 +50,17 @@ abstract contract RegistrationChecks is MembershipStorage, IRegistrationChecks {
     function _requireUnused(address wallet, uint256 tokenId, bytes20 instanceId) private view {
         address nodeWallet = nodeWalletOf(tokenId);
         require(nodeWallet == wallet, IRoster.NotNodeWallet(tokenId, wallet, nodeWallet));
-        require(!_tokens[tokenId].revoked, INodeAccess.TokenRevoked(tokenId));
+        Token storage token = _tokens[tokenId];
+        require(!token.revoked, INodeAccess.TokenRevoked(tokenId));
         require(!_isVoid(tokenId), INodeAccess.TokenVoid(tokenId));
-        require(_tokens[tokenId].seat == 0, INodeAccess.TokenInUse(tokenId));
+        require(token.seat == 0, INodeAccess.TokenInUse(tokenId));
         Wallet storage known = _wallets[wallet];
         require(!_tokens[known.tokenId].revoked, IRoster.WalletRevoked(wallet));
         require(!_isVoid(known.tokenId), IRoster.WalletAbandoned(wallet));
         require(known.seat == 0, IRoster.WalletInUse(wallet));
-        require(
-            !_tokens[_instances[instanceId].tokenId].revoked,
-            INodeAccess.InstanceRevoked(instanceId)
-        );
-        require(_instances[instanceId].seat == 0, INodeAccess.InstanceInUse(instanceId));
+        Instance storage instance = _instances[instanceId];
+        require(!_tokens[instance.tokenId].revoked, INodeAccess.InstanceRevoked(instanceId));
+        require(instance.seat == 0, INodeAccess.InstanceInUse(instanceId));
     }
 
     /// @dev Requires that an allowed root signed the proof's app key, for an allowed epoch. A proof

@@ -141,6 +141,11 @@ abstract contract GasTest is ClusterTest {
         measured("verifyValue");
     }
 
+    function test_declareRecovery() public {
+        declareRecovery(SIZE);
+        measured("declareRecovery");
+    }
+
     function test_mint() public {
         vm.prank(OWNER);
         nft.mint(wallets(200));

@@ -5,7 +5,7 @@ import {KeyProof, NodeRecord, MandateReason} from "./MembershipTypes.sol";
 
 /// @title Registration, departure and revocation of nodes
 interface IRoster {
-    /// @notice The contract was deployed with these sizes, which never change.
+    /// @notice The contract was deployed with these sizes, or a recovery set `genesisSize`.
     event SizesSet(uint16 genesisSize, uint16 maxMembers);
     /// @notice A mandate began. This is the event that nodes follow.
     event MandateStarted(uint64 indexed mandate, uint8 indexed leader, MandateReason reason);
@@ -83,7 +83,7 @@ interface IRoster {
     function updatePeerEndpoint(string calldata peerEndpoint) external;
 
     /// @notice Replaces the caller's boot key after a restart. Only pending nodes, and genesis
-    /// members before mandate 1, may call it: no log names their boot keys yet.
+    /// members before a genesis, may call it: no log names their boot keys yet.
     function reregister(bytes32 bootKey, bytes32 quoteHash) external;
 
     /// @notice Announces a restart of the caller's node, which must be registered.

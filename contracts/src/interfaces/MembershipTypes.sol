@@ -11,7 +11,7 @@ enum MandateReason {
     ColdStart
 }
 
-/// @notice A wallet's standing. `Genesis`: registered before mandate 1, which has not begun yet.
+/// @notice A wallet's standing. `Genesis`: registered for a genesis that is not complete yet.
 /// `Pending`: registered later, and not admitted yet. `Left`: no longer registered. `Revoked` takes
 /// precedence over all others.
 enum NodeStanding {
@@ -24,7 +24,8 @@ enum NodeStanding {
 }
 
 /// @notice A token's standing. `Unused`: no node is registered with it. `Pending`: its node waits
-/// for mandate 1, or to be admitted. `Revoked` takes precedence over all others.
+/// for the genesis, or to be admitted. `Revoked` takes precedence over all others. A void token is
+/// `Unused`: see `isVoid`.
 enum TokenStanding {
     Unused,
     Pending,
@@ -33,7 +34,7 @@ enum TokenStanding {
     Revoked
 }
 
-/// @notice The constructor's settings. Name, symbol and sizes never change.
+/// @notice The constructor's settings. Name, symbol and `maxMembers` never change.
 struct Configuration {
     /// ERC-721 name and symbol of the tokens.
     string name;
@@ -89,14 +90,14 @@ struct Member {
 
 /// @notice The cluster at one block.
 struct ClusterView {
-    /// 0: not started, registrations are still being collected.
+    /// 0: registrations are being collected, for the first genesis or after a recovery.
     uint64 mandate;
     /// Slot of the leader; means nothing in mandate 0.
     uint8 leader;
-    /// Mandate of the last cold start, 0 if there was none.
+    /// Mandate of the last cold start, 0 if there was none. The genesis after a recovery is one.
     uint64 coldMandate;
     uint16 genesisSize;
-    /// The beginnings, oldest first: the genesis, then each cold start.
+    /// The beginnings, oldest first: the genesis, then each cold start. A recovery empties them.
     bytes32[] beginnings;
     /// Active members, ascending by slot.
     Member[] members;

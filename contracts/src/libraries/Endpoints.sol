@@ -11,7 +11,9 @@ library Endpoints {
     /// @notice Position of the first forbidden byte, or the length if there is none. All visible
     /// ASCII is allowed, except at sign and backslash.
     function firstForbidden(bytes calldata text) internal pure returns (uint256 position) {
-        while (position < text.length && _isAllowed(text[position])) ++position;
+        for (; position < text.length; ++position) {
+            if (!_isAllowed(text[position])) break;
+        }
     }
 
     /// @notice Whether the endpoint is http or https and a host, optionally with a port and a path.
@@ -20,7 +22,9 @@ library Endpoints {
         uint256 start = bytes8(endpoint) == "https://" ? 8 : 7;
         if (start == 7 && bytes7(endpoint) != "http://") return false;
         uint256 end = start;
-        while (end < endpoint.length && _isHostByte(endpoint[end])) ++end;
+        for (; end < endpoint.length; ++end) {
+            if (!_isHostByte(endpoint[end])) break;
+        }
         if (end == start) return false;
         return end == endpoint.length || endpoint[end] == ":" || endpoint[end] == "/";
     }

@@ -19,12 +19,13 @@ library Signatures {
     {
         if (signature.length != SIGNATURE_BYTES) return address(0);
         uint8 v = uint8(signature[64]);
-        if (v != vOrigin && v != vOrigin + 1) return address(0);
-        (signer,,) = ECDSA.tryRecover(
-            messageHash,
-            v - vOrigin + ETHEREUM_V,
-            bytes32(signature[:32]),
-            bytes32(signature[32:64])
-        );
+        // Unchecked: a v below the origin wraps around, and is refused like any other wrong one.
+        unchecked {
+            uint8 parity = v - vOrigin;
+            if (parity > 1) return address(0);
+            v = parity + ETHEREUM_V;
+        }
+        (signer,,) =
+            ECDSA.tryRecover(messageHash, v, bytes32(signature[:32]), bytes32(signature[32:64]));
     }
 }
