@@ -8,6 +8,7 @@ import {
 } from "@openzeppelin/contracts/token/ERC721/extensions/IERC721Metadata.sol";
 import {Base64} from "@openzeppelin/contracts/utils/Base64.sol";
 import {IERC5192} from "../src/interfaces/IERC5192.sol";
+import {RecoveryRequest} from "../src/interfaces/IRecoveries.sol";
 import {ClusterTest} from "./support/ClusterTest.sol";
 
 /// @notice The metadata, lock and events by which wallets show a token.
@@ -102,6 +103,24 @@ contract TokenURITest is ClusterTest {
         vm.prank(OWNER);
         nft.revoke(2);
         assertShown(2, "Revoked", "1");
+    }
+
+    function test_aRecoveryShowsAllUnrevokedTokensAsVoid() public {
+        startCluster(3);
+        mintTo(STRANGER);
+        RecoveryRequest memory request = recoveryRequest(3);
+        vm.startPrank(OWNER);
+        nft.revoke(2);
+        vm.expectEmit(address(nft));
+        emit IERC5192.Unlocked(1);
+        vm.expectEmit(address(nft));
+        emit IERC4906.BatchMetadataUpdate(1, 4);
+        nft.declareRecovery(request);
+
+        assertShown(1, "Void", "");
+        assertShown(2, "Revoked", "");
+        assertShown(4, "Void", "");
+        assertShown(nft.mint(STRANGER), "Unused", "");
     }
 
     function test_aChangeOfLeaderChangesNoMetadata() public {

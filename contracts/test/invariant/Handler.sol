@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {FormerMember} from "../../src/interfaces/IRecoveries.sol";
 import {
     Checkpoint,
     ClusterView,
@@ -11,11 +12,13 @@ import {
 import {ClusterTest} from "../support/ClusterTest.sol";
 
 /// @notice Drives a cluster of up to twelve nodes through random calls and notes what must not
-/// happen. No action reverts: what the contract refuses is forgotten.
+/// happen. No action reverts: what the contract refuses is forgotten. Each recovery brings twelve
+/// new nodes and tokens.
 contract Handler is ClusterTest {
     uint256 private constant NODE_COUNT = 12;
     uint64 private constant DEADLINE = type(uint64).max;
 
+    /// The highest mandate so far.
     uint64 public lastMandate;
     bool public mandateFell;
     bool public revokedMemberTookOffice;
@@ -27,10 +30,18 @@ contract Handler is ClusterTest {
     bool public departedWithoutConsent;
     bool public removedWithoutLeaving;
     bool public strangerGavePermit;
+    bool public recoveryIgnoredItsCaller;
+    bool public formerNodeActed;
+    /// For each recovery, the hash of the beginnings and members that the contract had before it.
+    bytes32[] public abandonedHashes;
     mapping(uint64 mandate => uint256) public votesCast;
 
     /// Deriving a wallet from its key takes longer than most calls of the contract.
     address[NODE_COUNT] private _wallets;
+    /// The number of the node that has the first of these wallets.
+    uint256 private _firstNode;
+    /// Between a recovery and its genesis, this is an abandoned beginning.
+    bytes32 private _lastBeginning;
     bytes32 private _lastRoster;
     /// The cluster before the latest call, encoded: the compiler cannot store it otherwise.
     bytes private _last;
@@ -42,22 +53,21 @@ contract Handler is ClusterTest {
         settings.owner = OWNER;
         nft = deploy(settings);
         vm.warp(1_800_000_000);
-        for (uint256 i = 0; i < NODE_COUNT; ++i) {
-            _wallets[i] = wallets(i);
-            mintTo(_wallets[i]);
-        }
+        createNodes();
         for (uint256 i = 0; i < 4; ++i) {
             register(i, i + 1);
         }
         lastMandate = nft.mandate();
+        _lastBeginning = newestBeginning();
         _lastRoster = rosterHash(nft.cluster().members);
         _last = abi.encode(nft.cluster());
     }
 
-    function doRegister(uint256 i) external {
-        i = node(i);
-        uint256 tokenId = nft.tokenFor(_wallets[i]);
-        attempt(_wallets[i], abi.encodeCall(nft.register, (tokenId, recordOf(i), proofOf(i))));
+    function doRegister(uint256 i) public {
+        address wallet = _wallets[node(i)];
+        i = _firstNode + node(i);
+        uint256 tokenId = nft.tokenFor(wallet);
+        attempt(wallet, abi.encodeCall(nft.register, (tokenId, recordOf(i), proofOf(i))));
     }
 
     function doLeave(uint256 i) external {
@@ -66,7 +76,7 @@ contract Handler is ClusterTest {
     }
 
     function doRetire(uint256 tokenId) external {
-        tokenId = node(tokenId) + 1;
+        tokenId = tokenId % nft.totalMinted() + 1;
         _asksForDeparture = true;
         attempt(nft.ownerOf(tokenId), abi.encodeCall(nft.retire, (tokenId)));
     }
@@ -74,7 +84,7 @@ contract Handler is ClusterTest {
     /// @dev Rarely, or soon nobody would be left.
     function doRevoke(uint256 tokenId, uint256 chance) external {
         if (chance % 8 != 3) return;
-        attempt(OWNER, abi.encodeCall(nft.revoke, (node(tokenId) + 1)));
+        attempt(OWNER, abi.encodeCall(nft.revoke, (tokenId % nft.totalMinted() + 1)));
     }
 
     function doReregister(uint256 i, bytes32 bootKey) external {
@@ -82,7 +92,7 @@ contract Handler is ClusterTest {
     }
 
     function doTransfer(uint256 tokenId, uint256 to) external {
-        tokenId = node(tokenId) + 1;
+        tokenId = tokenId % nft.totalMinted() + 1;
         address holder = nft.ownerOf(tokenId);
         bool inUse = isInUse(tokenId);
         bool done = attempt(
@@ -165,13 +175,14 @@ contract Handler is ClusterTest {
     function doColdStartWithPermit(uint256 seed, uint256 permitted, uint256 excused) external {
         ClusterView memory cluster = nft.cluster();
         uint256 count = cluster.members.length;
+        if (count == 0) return;
         uint256 absentSlots = uint256(1) << cluster.members[permitted % count].slot;
         attempt(OWNER, abi.encodeCall(nft.permitColdStart, (absentSlots)));
         if (seed % 2 == 0) return;
 
         bytes32[] memory bootKeys = coldBootKeys(vm.toString(seed), count);
         bootKeys[excused % count] = EXCUSED;
-        bytes32 former = newestBeginning();
+        bytes32 former = _lastBeginning;
         attempt(
             leader(), abi.encodeCall(nft.coldStartWithPermit, (cluster.mandate, bootKeys, former))
         );
@@ -193,7 +204,7 @@ contract Handler is ClusterTest {
 
     function doAnchor(uint256 signers, uint64 index) external {
         Checkpoint memory checkpoint = Checkpoint({
-            beginning: newestBeginning(),
+            beginning: _lastBeginning,
             index: uint64(bound(index, 0, 1000)),
             logRoot: bytes32(signers),
             stateHash: 0
@@ -206,16 +217,73 @@ contract Handler is ClusterTest {
 
     function doReport(uint256 i, uint256 chance) external {
         if (chance % 8 != 3) return;
-        i = node(i);
-        Checkpoint memory a = Checkpoint(newestBeginning(), 1, bytes32(uint256(1)), 0);
-        Checkpoint memory b = Checkpoint(newestBeginning(), 1, bytes32(uint256(2)), 0);
+        i %= _firstNode + NODE_COUNT;
+        Checkpoint memory a = Checkpoint(_lastBeginning, 1, bytes32(uint256(1)), 0);
+        Checkpoint memory b = Checkpoint(_lastBeginning, 1, bytes32(uint256(2)), 0);
         bytes memory signatureA = sign(i, checkpointDigest(a));
         bytes memory signatureB = sign(i, checkpointDigest(b));
         attempt(STRANGER, abi.encodeCall(nft.reportEquivocation, (a, signatureA, b, signatureB)));
     }
 
+    /// @dev Rarely, so that clusters have time to change. Some are left one member short.
+    function doRecover(uint256 chance, uint256 size, bool byOwner) external {
+        if (chance % 2 != 1) return;
+        size = size % 4 + 2;
+        bytes32 abandoned = hashOfPresentCluster();
+        bytes memory call = abi.encodeCall(nft.declareRecovery, (recoveryRequest(uint16(size))));
+        vm.prank(byOwner ? OWNER : STRANGER);
+        (bool done,) = address(nft).call(call);
+        if (done != byOwner) recoveryIgnoredItsCaller = true;
+        if (!done) return;
+
+        abandonedHashes.push(abandoned);
+        _last = abi.encode(nft.cluster());
+        _firstNode += NODE_COUNT;
+        createNodes();
+        for (uint256 i = chance % 3 == 0 ? 1 : 0; i < size; ++i) {
+            doRegister(i);
+        }
+    }
+
+    /// @dev A node from before a recovery tries to register again, and to act as a member.
+    function doActAsFormerNode(uint256 i, uint256 tokenId) external {
+        if (_firstNode == 0) return;
+        i %= _firstNode;
+        address wallet = wallets(i);
+        bool wasRegistered = nft.nodeOf(wallet).tokenId != 0;
+        tokenId = wasRegistered ? tokenId % nft.totalMinted() + 1 : i + 1;
+        attempt(nft.ownerOf(tokenId), abi.encodeCall(nft.assign, (tokenId, wallet)));
+        bytes[4] memory calls = [
+            abi.encodeCall(nft.register, (tokenId, recordOf(i), proofOf(i))),
+            abi.encodeCall(nft.castVote, (nft.mandate(), memberSlot(i), true)),
+            abi.encodeCall(nft.handOver, (nft.mandate(), memberSlot(i))),
+            abi.encodeCall(nft.leave, ())
+        ];
+        for (uint256 j = 0; j < calls.length; ++j) {
+            if (attempt(wallet, calls[j])) formerNodeActed = true;
+        }
+    }
+
     function contractUnderTest() external view returns (address) {
         return address(nft);
+    }
+
+    function createNodes() private {
+        for (uint256 i = 0; i < NODE_COUNT; ++i) {
+            _wallets[i] = wallets(_firstNode + i);
+            mintTo(_wallets[i]);
+        }
+    }
+
+    function hashOfPresentCluster() private view returns (bytes32) {
+        ClusterView memory cluster = nft.cluster();
+        FormerMember[] memory members =
+            new FormerMember[](cluster.mandate == 0 ? 0 : cluster.members.length);
+        for (uint256 i = 0; i < members.length; ++i) {
+            Member memory member = cluster.members[i];
+            members[i] = FormerMember(member.slot, member.wallet, member.revoked);
+        }
+        return keccak256(abi.encode(cluster.beginnings, members));
     }
 
     function attempt(address caller, bytes memory call) private returns (bool done) {
@@ -229,8 +297,11 @@ contract Handler is ClusterTest {
         ClusterView memory cluster = nft.cluster();
         ClusterView memory last = abi.decode(_last, (ClusterView));
         observeBeginnings(last, cluster);
-        observeDepartures(last, cluster);
         _last = abi.encode(cluster);
+        if (last.mandate == 0 && cluster.mandate == 0) return;
+
+        observeDepartures(last, cluster);
+        _lastBeginning = cluster.beginnings[cluster.beginnings.length - 1];
         bytes32 roster = rosterHash(cluster.members);
         if (cluster.mandate < lastMandate) mandateFell = true;
         if (cluster.mandate == lastMandate && roster != _lastRoster) {
@@ -310,7 +381,7 @@ contract Handler is ClusterTest {
     }
 
     function leader() private view returns (address) {
-        return leaderOf(nft.cluster()).wallet;
+        return nft.currentLeader();
     }
 
     function leaderOf(ClusterView memory cluster) private pure returns (Member memory) {
@@ -322,12 +393,12 @@ contract Handler is ClusterTest {
 
     function memberSlot(uint256 seed) private view returns (uint8) {
         Member[] memory members = nft.cluster().members;
-        return members[seed % members.length].slot;
+        return members.length == 0 ? 0 : members[seed % members.length].slot;
     }
 
     function memberWallet(uint256 seed) private view returns (address) {
         Member[] memory members = nft.cluster().members;
-        return members[seed % members.length].wallet;
+        return members.length == 0 ? STRANGER : members[seed % members.length].wallet;
     }
 
     /// @dev Signed by the members whose bits are set, counted from the first member.
@@ -340,7 +411,7 @@ contract Handler is ClusterTest {
         for (uint256 i = 0; i < members.length; ++i) {
             if ((signers >> i) & 1 == 0) continue;
             bitmap |= uint256(1) << members[i].slot;
-            proof = bytes.concat(proof, sign(nodeWith(members[i].wallet), digest));
+            proof = bytes.concat(proof, sign(_firstNode + nodeWith(members[i].wallet), digest));
         }
     }
 

@@ -4,6 +4,7 @@ pragma solidity 0.8.37;
 import {StdAssertions} from "forge-std/StdAssertions.sol";
 import {StdInvariant} from "forge-std/StdInvariant.sol";
 import {IDstackMembershipNFT} from "../../src/interfaces/IDstackMembershipNFT.sol";
+import {FormerMember, Recovery} from "../../src/interfaces/IRecoveries.sol";
 import {
     ClusterView,
     Member,
@@ -34,7 +35,8 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         Member[] memory members = cluster.members;
         Member[] memory pending = nft.pending();
         mandateNeverFalls();
-        leaderIsAnActiveMember(cluster);
+        if (cluster.mandate == 0) nothingIsDecidedBeforeAGenesis(cluster, pending);
+        else leaderIsAnActiveMember(cluster);
         revokedMemberNeverTakesOffice();
         rosterChangesOnlyWithTheMandate();
         lookupsAgreeWithTheRoster(members, pending);
@@ -50,11 +52,47 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         excusedFormerMembersOnceRegisteredAndAreNotActive(members);
         onlyTheOwnerAndTheGuardianGivePermits();
         tokenInUseStaysWithItsHolder();
+        theOwnerCanAlwaysRecoverAndNobodyElseCan();
+        abandonedClustersAreKeptAndNeverReturn(cluster);
+        anchorBelongsToThePresentCluster(cluster);
+    }
+
+    function nothingIsDecidedBeforeAGenesis(ClusterView memory cluster, Member[] memory pending)
+        private
+        view
+    {
+        assertGt(nft.recoveries().length, 0);
+        assertLt(cluster.members.length, cluster.genesisSize);
+        assertEq(cluster.beginnings.length + cluster.coldMandate + pending.length, 0);
+        assertEq(nft.coldStartPermit() + nft.excusedFormerMembers().length, 0);
+    }
+
+    function theOwnerCanAlwaysRecoverAndNobodyElseCan() private view {
+        assertFalse(handler.recoveryIgnoredItsCaller());
+    }
+
+    function abandonedClustersAreKeptAndNeverReturn(ClusterView memory cluster) private view {
+        assertFalse(handler.formerNodeActed());
+        Recovery[] memory recoveries = nft.recoveries();
+        for (uint64 i = 0; i < recoveries.length; ++i) {
+            (bytes32[] memory beginnings, FormerMember[] memory members) =
+                nft.abandonedCluster(i + 1);
+            assertEq(keccak256(abi.encode(beginnings, members)), handler.abandonedHashes(i));
+            if (cluster.mandate != 0) assertGt(cluster.coldMandate, recoveries[i].lastMandate);
+            for (uint256 j = 0; j < beginnings.length; ++j) {
+                assertFalse(hasBeginning(cluster, beginnings[j]));
+            }
+        }
+    }
+
+    function anchorBelongsToThePresentCluster(ClusterView memory cluster) private view {
+        bytes32 beginning = nft.latestAnchor().beginning;
+        assertTrue(beginning == 0 || hasBeginning(cluster, beginning));
     }
 
     function mandateNeverFalls() private view {
         assertFalse(handler.mandateFell());
-        assertEq(nft.mandate(), handler.lastMandate());
+        if (nft.mandate() != 0) assertEq(nft.mandate(), handler.lastMandate());
     }
 
     function leaderIsAnActiveMember(ClusterView memory cluster) private pure {
@@ -77,10 +115,9 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         private
         view
     {
+        NodeStanding seated = nft.mandate() == 0 ? NodeStanding.Genesis : NodeStanding.Active;
         for (uint256 i = 0; i < members.length; ++i) {
-            assertLookups(
-                members[i], members[i].revoked ? NodeStanding.Revoked : NodeStanding.Active
-            );
+            assertLookups(members[i], members[i].revoked ? NodeStanding.Revoked : seated);
         }
         for (uint256 i = 0; i < pending.length; ++i) {
             assertLookups(pending[i], NodeStanding.Pending);
@@ -97,7 +134,7 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
 
     function quorumIsAMajorityAndTheRosterIsBounded(uint256 memberCount) private view {
         assertEq(nft.quorum(), memberCount / 2 + 1);
-        assertGt(memberCount, 0);
+        assertTrue(memberCount > 0 || nft.mandate() == 0);
         assertLe(memberCount, nft.maxMembers());
     }
 
@@ -167,6 +204,18 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertEq(nft.tokenFor(member.wallet), member.tokenId);
         assertEq(nft.isRevoked(member.tokenId), member.revoked);
         assertTrue(nft.locked(member.tokenId));
+        assertFalse(nft.isVoid(member.tokenId));
+    }
+
+    function hasBeginning(ClusterView memory cluster, bytes32 beginning)
+        private
+        pure
+        returns (bool)
+    {
+        for (uint256 i = 0; i < cluster.beginnings.length; ++i) {
+            if (cluster.beginnings[i] == beginning) return true;
+        }
+        return false;
     }
 
     function bitmapOf(Member[] memory members) private pure returns (uint256 bitmap) {
