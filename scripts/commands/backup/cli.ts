@@ -26,6 +26,9 @@ local one, writes a backup without them, unencrypted.
 With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token. Reach a cluster in CVMs through
 \`connect\`.
 
+With --last-signed, --rpc and --contract verify the node at --url, in place of --pin. That also works for a member of a
+cluster that a recovery has ended.
+
 --check needs no cluster and no password. If it finds a member, it also asks whether the sealed private state opens.
 It reports whether a recovery could use the file, which does not change the exit code.
 `;
@@ -71,7 +74,7 @@ export function command(): Command {
     )
     .option(
       "--root <file>",
-      "with --check and --rpc: the root certificate of the members' quotes, as for `verify` (default: Intel's)",
+      "with --rpc: the root certificate of the members' quotes, as for `verify` (default: Intel's)",
     );
   withBackupFileOptions(backup, "with --check: ");
   return groupOptions(backup, optionGroups);
@@ -82,7 +85,8 @@ export function parseBackupOptions(args: readonly string[]): BackupOptions {
   const backup = command().parse(args, { from: "user" });
   const [file = ""] = backup.args;
   const options = { file, ...backup.opts<Omit<BackupOptions, "file">>() };
-  const checkOptions = ["--identity", "--roster", "--save-roster", "--rpc", "--contract", "--root"];
+  const checkOptions = ["--identity", "--roster", "--save-roster"];
+  if (!options.lastSigned) checkOptions.push("--rpc", "--contract", "--root");
   const misplaced = backup.options.find(
     (option) =>
       checkOptions.includes(option.long ?? "") &&

@@ -27,6 +27,7 @@ import { checkBackupSigners } from "../shared/backupSigners.ts";
 import { resolveAccess, withStore } from "../shared/openStore.ts";
 import { type BackupOptions, parseBackupOptions } from "./cli.ts";
 import { checkRecovery, checkSeal } from "./readiness.ts";
+import { withVerifiedPin } from "./survivorPin.ts";
 
 const incompleteAdvice =
   "The backup is INCOMPLETE. `restore` accepts it, but keep your last complete backup too.";
@@ -35,7 +36,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBackupOptions(args);
   if (options.check) return await withSource(options, (source) => check(source, options));
   requireUnused(options.file);
-  if (options.lastSigned) return await exportLastSigned(options);
+  if (options.lastSigned) return await exportLastSigned(await withVerifiedPin(options));
   return await withStore(options, (etcd) => backUp(etcd, options.file)).catch((cause: unknown) => {
     if (!mayLackQuorum(cause)) throw cause;
     throw new Error(

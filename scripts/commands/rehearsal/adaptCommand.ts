@@ -139,7 +139,10 @@ function listAdditions(
     args.includes(option) ? [] : [option, ...value];
   const trust = [...add("--root", root), ...add("--kms", kms)];
   if (name === "verify") return trust;
-  if (name === "logs" || (name === "backup" && args.includes("--check")))
+  if (
+    name === "logs" ||
+    (name === "backup" && args.some((arg) => /^--(check|last-signed)$/.test(arg)))
+  )
     return add("--root", root);
   if (name === "connect") return args.includes("--strict") ? trust : add("--root", root);
   if (name !== "deploy" || !(args.includes("--phala") || args.includes("--vmm"))) return [];
