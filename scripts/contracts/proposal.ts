@@ -40,7 +40,16 @@ export function formatCallArguments(data: `0x${string}`): string | null {
   if (calledFunction === undefined) return null;
   const values =
     calledFunction.inputs.length === 0 ? [] : [AbiFunction.decodeData(calledFunction, data)].flat();
-  return [AbiItem.getSignature(calledFunction), ...values.map(String)].map(shellWord).join(" ");
+  return [AbiItem.getSignature(calledFunction), ...values.map(formatValue)]
+    .map(shellWord)
+    .join(" ");
+}
+
+/** A struct is written as a tuple, as `cast` expects it. */
+export function formatValue(value: unknown): string {
+  if (typeof value !== "object" || value === null) return String(value);
+  const parts = Object.values(value).map(formatValue).join();
+  return Array.isArray(value) ? `[${parts}]` : `(${parts})`;
 }
 
 const proposalCreatedEvent = AbiEvent.fromAbi(clusterGovernorAbi, "ProposalCreated");

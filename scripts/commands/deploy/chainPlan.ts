@@ -20,9 +20,11 @@ import {
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { type Plan, planDeployment } from "../../operations/deploy/plan.ts";
+import { type ChainState, type Plan, planDeployment } from "../../operations/deploy/plan.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
+import { isUndeclared, planRecoverySteps } from "../../operations/deploy/recoverySteps.ts";
+import { recordOperation } from "../../operations/deploy/recoveryTerms.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import { findScheduledPrunings } from "../../operations/deploy/scheduledPruning.ts";
 import {
@@ -55,6 +57,8 @@ export type ChainPlan = Plan &
     readonly owner: Address;
     /** The steps that a timelock delays; null if there are none. */
     readonly operation: TimelockOperation | null;
+    /** Whether the contract still lacks the deployment's recovery. */
+    readonly declaresRecovery: boolean;
     readonly voter: Voter;
     readonly warnings: readonly string[];
   };
@@ -92,19 +96,15 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
   ) {
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
   }
-  const planned = planDeployment(desiredState, chainState);
-  const newTimelock = findNewTimelock(deployment, planned.steps);
-  const routed = await routeThroughTimelock(
-    rpc,
-    planned.steps,
-    signer?.address ?? null,
-    newTimelock,
-  );
+  const planned = await planSteps(rpc, desiredState, chainState, {
+    options,
+    signer: signer?.address ?? null,
+  });
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
   const prunings = await findScheduledPrunings(rpc, desiredState, chainState.membership);
   const checked = await checkSettings(rpc, options, resolved);
   const refusals = [...rootRefusals, ...prunings, ...planned.refusals, ...checked.refusals];
-  const steps = addDataFees(adjustGas(routed.steps, costs), dataFee);
+  const steps = addDataFees(adjustGas(planned.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const problems = [...planned.problems, ...unreachable];
   const settings = { deployment, appCompose, allowed: chainState.membership };
@@ -117,7 +117,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
   const fundsWallets = [...steps, ...admissions].some(({ value }) => value > 0n);
   return {
     ...resolved,
-    deployment,
+    deployment: planned.deployment,
     options,
     signer,
     price,
@@ -126,14 +126,15 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     owner,
     steps,
     admissions,
-    operation: routed.operation,
+    operation: planned.operation,
+    declaresRecovery: isUndeclared(deployment, chainState.membership),
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
     later: [
       ...planned.later,
       ...formatImageMove(options, deployment),
-      ...formatOperation(routed.operation),
+      ...formatWait({ deployment, operation: planned.operation }),
     ],
     warnings: [
       ...findForgottenProvider(options, deployment),
@@ -146,6 +147,42 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
       }),
       ...(fundsWallets || !isDeployed ? fundWarnings : []),
     ],
+  };
+}
+
+/** The lines about an operation that a timelock delays. */
+export function formatWait({
+  operation,
+  deployment,
+}: Pick<ChainPlan, "operation" | "deployment">): readonly string[] {
+  const holder = deployment.recovery?.unfinished?.holder;
+  return formatOperation(operation, holder && `the account ${holder}`);
+}
+
+async function planSteps(
+  rpc: Endpoint,
+  desired: DesiredState,
+  chainState: ChainState,
+  {
+    options: { recovery },
+    signer,
+  }: { readonly options: DeployOptions; readonly signer: Address | null },
+): Promise<Plan & Pick<ChainPlan, "operation" | "deployment">> {
+  const { deployment } = desired;
+  const planned =
+    recovery === undefined
+      ? planDeployment(desired, chainState)
+      : planRecoverySteps(desired, chainState, { ...recovery, signer });
+  const newTimelock = findNewTimelock(deployment, planned.steps);
+  const routed = await routeThroughTimelock(rpc, planned.steps, signer, newTimelock);
+  if (!isUndeclared(deployment, chainState.membership))
+    return { ...planned, ...routed, deployment };
+  const recorded = await recordOperation(rpc, deployment, routed.operation);
+  return {
+    ...planned,
+    ...routed,
+    ...recorded,
+    refusals: [...planned.refusals, ...recorded.refusals],
   };
 }
 

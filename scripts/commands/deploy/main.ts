@@ -6,6 +6,7 @@ import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { rehearseTransactions } from "../../operations/deploy/rehearse.ts";
 import {
   formatEther,
@@ -21,6 +22,8 @@ import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import { parseDeployOptions } from "./cli.ts";
 import { withFolderLock } from "./folderLock.ts";
+import { withRecovery } from "./recovery.ts";
+import { formatRestoreHint, recoveryToJson } from "./recoveryReport.ts";
 import { sendPlan } from "./sendPlan.ts";
 
 const callTimeoutMs = 30_000;
@@ -36,8 +39,9 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 export function deployWithLock(options: DeployOptions): Promise<Result> {
+  const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
   return withFolderLock(options, () =>
-    planAndSend(createRetryingEndpoint(options.rpc, callTimeoutMs), options),
+    withRecovery(rpc, options, process.env, (chosen) => planAndSend(rpc, chosen)),
   );
 }
 
@@ -76,11 +80,18 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
   if (outcome === "plan-again")
     return await planAndSend(rpc, { ...options, remove: [], isQuiet: true });
   const { left, isDone, membership } = outcome;
+  const isRecovering = deployment.recovery?.unfinished !== undefined && !plan.declaresRecovery;
+  if (isRecovering && membership.mandate > 0) await finishRecovery(options.dir);
+  const restoreHint =
+    isRecovering && options.recovery ? formatRestoreHint(options, deployment.contract) : [];
+  const nextSteps = plan.declaresRecovery
+    ? "Run this again once the owner has declared the recovery."
+    : null;
   const state = { ...voter, dir: options.dir, deployment, unknown: plan.unknown, membership };
   return {
     exitCode: isDone ? exitCode : exitCodes.failure,
     document: { ...document, left: stepsToJson(left, price), members: membersToJson(state) },
-    text: [formatNextSteps(state), ...later, ...proposal].join("\n"),
+    text: [nextSteps ?? formatNextSteps(state), ...restoreHint, ...later, ...proposal].join("\n"),
   };
 }
 
@@ -97,6 +108,7 @@ function planToJson(plan: ChainPlan): object {
   return {
     contract: deployment.contract,
     ...(deployment.jobBook ? { receiptVerifier, jobBook } : {}),
+    ...recoveryToJson(plan.options),
     missing: stepsToJson(steps, price),
     monthlyRpcCalls: estimateDeploymentCalls(deployment),
     refusals,

@@ -19,8 +19,8 @@ import {
   writeDeployment,
 } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
-import { formatOperation } from "../../operations/deploy/timelockSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { readSecret, storeSecrets } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
@@ -40,6 +40,7 @@ import {
 } from "../../operations/provision/rollout.ts";
 import { HopelessError, waitUntilSolved } from "../../operations/provision/wait.ts";
 import { auditCluster } from "../../operations/verify/auditCluster.ts";
+import type { VerifyOptions } from "../../operations/verify/options.ts";
 import {
   formatReport,
   isAccepted,
@@ -47,13 +48,15 @@ import {
   reportToJson,
 } from "../../operations/verify/report.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
-import { planChain } from "./chainPlan.ts";
+import { formatWait, planChain } from "./chainPlan.ts";
 import { checkMembers } from "./checkMembers.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
 import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
 import { formatClosing, formatProvisionPlan, provisionPlanToJson } from "./provisionReport.ts";
+import { proveBackup, restoreBackup } from "./provisionRestore.ts";
+import { withRecovery } from "./recovery.ts";
 import { InterruptedRunError, sendPlan } from "./sendPlan.ts";
 
 const callTimeoutMs = 30_000;
@@ -61,38 +64,45 @@ const verifyTimeoutMs = 60_000;
 
 /** @param environment holds the provider's credentials, and the members' secrets */
 export function provision(options: DeployOptions, environment = process.env): Promise<Result> {
-  return withFolderLock(options, async () => {
-    const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
-    const plan = await withMismatches(async (mismatches) => {
-      const planned = await planProvision(rpc, options, environment, mismatches);
-      await checkMembers(planned, mismatches);
-      // Somebody who cannot pay yet still wants to see the plan.
-      if (mismatches.isEmpty()) printPlan(planned);
-      await mismatches.attempt(() => requireBalance(rpc, planned));
-      mismatches.add(await findLimitProblems(planned));
-      return planned;
-    });
-    const document = provisionPlanToJson(plan);
-    if (options.dryRun) return { exitCode: exitCodes.success, document };
-    const actions = [
-      ...listTransactions(plan),
-      ...plan.placements,
-      ...plan.outdated,
-      ...plan.imageChanges,
-    ];
-    if (actions.length > 0 && !options.yes && !(await confirm("Go on?"))) {
-      return { exitCode: exitCodes.failure, document, text: "Nothing was done." };
-    }
-    try {
-      return await execute(rpc, plan, document);
-    } catch (error) {
-      if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
-      const orMove =
-        plan.formerImages.length > 0 ? ", or give --move-to-os-image another image" : "";
-      const advice = error instanceof HopelessError ? `; fix the cause first${orMove}` : "";
-      throw new InterruptedRunError(`${describeError(error)}${advice}`, error);
-    }
+  const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
+  return withFolderLock(options, () =>
+    withRecovery(rpc, options, environment, (chosen) => planAndExecute(rpc, chosen, environment)),
+  );
+}
+
+async function planAndExecute(
+  rpc: Endpoint,
+  options: DeployOptions,
+  environment: NodeJS.ProcessEnv,
+): Promise<Result> {
+  const plan = await withMismatches(async (mismatches) => {
+    const planned = await planProvision(rpc, options, environment, mismatches);
+    await checkMembers(planned, mismatches);
+    // Somebody who cannot pay yet still wants to see the plan.
+    if (mismatches.isEmpty()) printPlan(planned);
+    await mismatches.attempt(() => requireBalance(rpc, planned));
+    mismatches.add(await findLimitProblems(planned));
+    return planned;
   });
+  const document = provisionPlanToJson(plan);
+  if (options.dryRun) return { exitCode: exitCodes.success, document };
+  const actions = [
+    ...listTransactions(plan),
+    ...plan.placements,
+    ...plan.outdated,
+    ...plan.imageChanges,
+  ];
+  if (actions.length > 0 && !options.yes && !(await confirm("Go on?"))) {
+    return { exitCode: exitCodes.failure, document, text: "Nothing was done." };
+  }
+  try {
+    return await execute(rpc, plan, document);
+  } catch (error) {
+    if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
+    const orMove = plan.formerImages.length > 0 ? ", or give --move-to-os-image another image" : "";
+    const advice = error instanceof HopelessError ? `; fix the cause first${orMove}` : "";
+    throw new InterruptedRunError(`${describeError(error)}${advice}`, error);
+  }
 }
 
 function printPlan(plan: ProvisionPlan): void {
@@ -103,7 +113,7 @@ function printPlan(plan: ProvisionPlan): void {
 
 async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Promise<Result> {
   const { rollout, placements, outdated, formerHashes, formerImages } = plan;
-  const { dir } = plan.options;
+  const { dir, recovery } = plan.options;
   let { hosting } = plan.options;
   const save = async (change: Partial<Hosting>) => {
     hosting = { ...hosting, ...change };
@@ -114,13 +124,28 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   const sendMore = (change: Partial<DeployOptions>) =>
     send(rpc, { ...plan.options, hosting, remove: [], wait: false, prune: false, ...change });
 
+  const restore = recovery && {
+    rpc,
+    plan,
+    source: recovery.plan.source,
+    verifyOptions: chooseVerifyOptions(plan),
+  };
+  let { remove } = plan.options;
+  if (restore && plan.chain.declaresRecovery) {
+    printLine("\nTrial of the backup");
+    await send(rpc, { ...plan.options, recovery: { ...recovery, isPreparing: true } });
+    remove = [];
+    await updateNewcomers(plan);
+    await proveBackup(restore, (members) => save({ members }));
+  }
+
   printLine("\nContract");
   await storeSecrets(dir, plan.secrets);
-  let waitLines = await send(rpc, { ...plan.options, prune: false });
+  let waitLines = await send(rpc, { ...plan.options, hosting, remove, prune: false });
 
   const newNames = plan.newcomers;
   if (newNames.length > 0) printLine("\nCVMs");
-  await updateNewcomers(plan);
+  if (!plan.chain.declaresRecovery) await updateNewcomers(plan);
   const newcomers = [];
   // One at a time, so that a file that does not boot costs only one CVM.
   for (const name of rollout.members) {
@@ -147,6 +172,10 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     await awaitRemovals(rpc, plan);
     await updateMembers(rollout, hosting.members, imageChanges);
   }
+  if (restore) {
+    printLine("\nRestore");
+    await restoreBackup(restore, hosting.members);
+  }
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
   for (const member of await listMembers(rollout, hosting.members))
     if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);
@@ -155,8 +184,28 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     waitLines = await send(rpc, pruning);
   }
 
+  return await conclude(plan, { document, hosting, waitLines, save });
+}
+
+type Progress = {
+  readonly document: object;
+  readonly hosting: Hosting;
+  readonly waitLines: readonly string[];
+  readonly save: (change: Partial<Hosting>) => Promise<void>;
+};
+
+async function conclude(
+  plan: ProvisionPlan,
+  { document, hosting, waitLines, save }: Progress,
+): Promise<Result> {
+  const { rollout, deployment } = plan;
+  const { dir, record, recovery } = plan.options;
   printLine("\nVerification");
-  const report = await verify(plan);
+  const report = await auditCluster(chooseVerifyOptions(plan), {
+    record,
+    kms: deployment.kms,
+    osImage: deployment.osImages,
+  });
   printLine(formatReport(report));
   const verified = {
     ...document,
@@ -170,11 +219,13 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
       document: { ...verified, error: "the cluster fails verification: do not use it" },
     };
   const password = readSecret(dir, fileNames.rootPassword);
-  if (!hosting.hasServed) printLine(`\n${await tryFirstKey(plan, report, password)}`);
+  if (!hosting.hasServed && recovery === undefined)
+    printLine(`\n${await tryFirstKey(plan, report, password)}`);
   await save({ hasServed: true });
   const unused = (await rollout.provider.listCvms(rollout.contract)).filter(({ id }) =>
     rollout.members.every((name) => hosting.members[name]?.cvm !== id),
   );
+  await finishRecovery(dir);
   return {
     exitCode: exitCodes.success,
     document: verified,
@@ -225,7 +276,7 @@ async function send(rpc: Endpoint, options: DeployOptions): Promise<readonly str
   for (const line of splitStepsBySender(plan.voter, plan.steps).proposal) printLine(line);
   if (problems.length > 0) throw new Error(problems.join("\nerror: "));
   if (outcome.isDone) return plan.later;
-  const waitLines = formatOperation(plan.operation);
+  const waitLines = formatWait(plan);
   if (waitLines.length === 0) throw new Error("the contract is not ready, as the lines above say");
   if (options.prune) return waitLines;
   printLine(waitLines.join("\n"));
@@ -262,15 +313,15 @@ async function fetchDevices(
   );
 }
 
-function verify({
-  options: { rpc, root, record },
+function chooseVerifyOptions({
+  options: { rpc, root },
   deployment,
   rollout,
   retired,
-}: ProvisionPlan): Promise<Report> {
+}: ProvisionPlan): VerifyOptions {
   const hashes = new Set([rollout.composeHash, ...retired.map(({ cvm }) => cvm.composeHash)]);
   const { root: _, ...defaults } = localVerifyOptions();
-  const options = {
+  return {
     ...defaults,
     ...(root === undefined ? {} : { root }),
     target: deployment.contract,
@@ -278,7 +329,6 @@ function verify({
     composeHash: [...hashes].map((hash) => hash.slice(2)),
     timeoutMs: verifyTimeoutMs,
   };
-  return auditCluster(options, { record, kms: deployment.kms, osImage: deployment.osImages });
 }
 
 /** @returns what happened */

@@ -65,7 +65,7 @@ type NewDevices = {
 
 /** A new cluster on unknown devices allows any, until its CVMs have shown theirs. It has no secrets before then. */
 export function chooseDevices(
-  { device: named }: DeployOptions,
+  { device: named, recovery }: DeployOptions,
   previous: Deployment | null,
   { placements, devices, existing }: NewDevices,
 ): Pick<DeployOptions, "device" | "anyDevice"> {
@@ -73,9 +73,10 @@ export function chooseDevices(
     named,
     devices.filter((one) => one !== null),
   );
+  const former = recovery === undefined ? [] : Object.values(previous?.hosting?.members ?? {});
+  const known = [...existing.map(({ cvm }) => cvm), ...former.filter(({ cvm }) => cvm !== null)];
   const unknown = placements.find(
-    ({ machine }, at) =>
-      devices[at] === null && !existing.some(({ cvm }) => cvm.machine === machine.name),
+    ({ machine }, at) => devices[at] === null && !known.some((cvm) => cvm.machine === machine.name),
   );
   if (unknown === undefined || named.length > 0) return { device };
   if (previous === null || previous.devices === "any") return { device: [], anyDevice: true };

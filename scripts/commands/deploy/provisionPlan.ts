@@ -15,7 +15,6 @@ import {
   type Deployment,
   fileNames,
   type Hosting,
-  readDeployment,
 } from "../../operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
@@ -23,6 +22,7 @@ import { readPrices } from "../../operations/deploy/gas.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { readAllowlists } from "../../operations/deploy/membership.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { readStartingDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
 import {
@@ -186,7 +186,8 @@ async function readFormerEntries(
   { previous, deployment, isDeployed, draftOptions }: Draft,
   neededHashes: readonly Bytes32[],
 ): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages">> {
-  if (!isDeployed) return { formerHashes: [], formerImages: [] };
+  // A pruning would be a second operation of the timelock, so a recovery leaves it to a later run.
+  if (!isDeployed || draftOptions.recovery) return { formerHashes: [], formerImages: [] };
   const { contract, formerOsImages: osImages = [] } = deployment;
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };
   const allowed = await readAllowlists(rpc, contract, query);
@@ -226,7 +227,7 @@ async function draftPlan(
   { attempt }: Mismatches,
 ) {
   const { dir } = given;
-  const previous = await readDeployment(dir);
+  const previous = await readStartingDeployment(given);
   requireProviderOptions(given, previous);
   const chainId = await createViemActions(rpc).getChainId();
   const { draftOptions, secrets } = await addDefaults(rpc, given, previous, chainId);
@@ -262,6 +263,7 @@ async function draftPlan(
     secrets,
     source: {
       unset: given.unset,
+      formerMembers: given.recovery ? Object.keys(placed).toReversed() : [],
       dir,
       environment,
       values,

@@ -10,6 +10,7 @@ import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deplo
 import type { Cvm } from "../../operations/provision/provider.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
+import { recoveryToJson } from "./recoveryReport.ts";
 
 export function formatProvisionPlan(plan: ProvisionPlan): string {
   const { deployment, rollout, options, placements, outdated, secrets, cvmDescription } = plan;
@@ -56,6 +57,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
         hasOtherFile ? "with the new file" : "with its new environment",
       ]),
     ]),
+    ...(options.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
     "Verify the cluster.",
   ];
   return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
@@ -84,6 +86,7 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
       prune: formerHashes,
       pruneOsImages: plan.formerImages,
     },
+    ...recoveryToJson(plan.options),
     warnings: chain.warnings,
   };
 }
@@ -98,11 +101,19 @@ export function formatClosing(
   const [password, backupKey] = [join(dir, fileNames.rootPassword), join(dir, fileNames.backupKey)];
   const user = hasPassword ? `"root:$(cat ${shellWord(password)})"` : "root";
   const rootOption = root === undefined ? "" : ` --root ${shellWord(root)}`;
+  const leftOver = unused.map(
+    ({ id, machine }) =>
+      `The CVM ${id} on ${machine} is not a member. It costs money until you delete it.`,
+  );
+  if (options.recovery !== undefined) {
+    return [
+      ...leftOver,
+      `The cluster ${deployment.contract} is recovered, and serves. Its users and passwords are those of the backup.`,
+      `Stop any old CVM that still runs, take a new backup, and replace your copies of ${dir}.`,
+    ].join("\n");
+  }
   return [
-    ...unused.map(
-      ({ id, machine }) =>
-        `The CVM ${id} on ${machine} is not a member. It costs money until you delete it.`,
-    ),
+    ...leftOver,
     `The cluster ${deployment.contract} serves. To use it, run this, and then etcdctl in another terminal:`,
     `  npx dstack-cluster connect ${deployment.contract} --rpc ${formatRpc(options.rpc)}${rootOption}`,
     `  etcdctl --user=${user} get greeting`,

@@ -1,4 +1,5 @@
 /** Determines what to deploy, from the folder, the options, the chain, and the nodes' responses. */
+
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
@@ -6,15 +7,12 @@ import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
-import {
-  type Address,
-  type Deployment,
-  readDeployment,
-} from "../../operations/deploy/deployment.ts";
+import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMixUp } from "../../operations/deploy/mixUps.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { readStartingDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { fetchRegisteredMembers } from "../../operations/deploy/running.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { findWallets } from "../../operations/deploy/wallets.ts";
@@ -41,7 +39,7 @@ export async function resolveOptions(
 ): Promise<ResolvedOptions> {
   const { dir, record, composeHash, member } = options;
   const chainId = await createViemActions(rpc).getChainId();
-  const previousDeployment = await readDeployment(dir);
+  const previousDeployment = await readStartingDeployment(options);
   const chosenDeployment = chooseDeployment(previousDeployment, options, chainId);
   const mixUp = findMixUp(chosenDeployment, options);
   if (mixUp !== null) throw new UsageError(mixUp);

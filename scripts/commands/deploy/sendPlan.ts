@@ -1,4 +1,5 @@
 /** Saves a deployment, sends the steps of its plan, and waits until they are final. */
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
@@ -9,6 +10,7 @@ import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
 import type { Membership } from "../../operations/deploy/membership.ts";
 import type { Step } from "../../operations/deploy/planTypes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
+import { keepFormerDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { sendSteps } from "../../operations/deploy/sendSteps.ts";
 import type { TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
@@ -37,13 +39,14 @@ export class InterruptedRunError extends Error {
 /**
  * The caller holds the lock of the folder, and has checked that the plan has no refusals.
  *
- * @returns "plan-again" if the timelock has executed its operation. That may allow further steps, such as lending a token
- * that it has minted.
+ * @returns "plan-again" if the timelock has executed its operation, or a recovery was declared. That may allow further
+ * steps, such as lending a new token.
  */
 export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome | "plan-again"> {
   const { options, deployment, desiredState, steps, signer, operation, owner } = plan;
   const { dir } = options;
   const { contract } = deployment;
+  await keepFormerDeployment(dir, deployment);
   // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
   await writeDeployment(dir, deployment);
   await writeFiles(dir, deployment, plan.appCompose, plan.previousDeployment);
@@ -63,7 +66,9 @@ export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome 
   // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show
   // it.
   if (isDeployed) await writeDeployment(dir, { ...deployment, creation: undefined });
-  if (operation?.state === "ready" && left.length === 0) return "plan-again";
+  const isDeclaration = plan.declaresRecovery && options.recovery?.isPreparing !== true;
+  const unblocks = operation === null ? isDeclaration : operation.state === "ready";
+  if (unblocks && left.length === 0) return "plan-again";
   try {
     const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });

@@ -1,4 +1,5 @@
 /** Shows proposals, settings and accounts. It reads only the chain, not the cluster. */
+
 import * as AbiFunction from "ox/AbiFunction";
 import {
   clusterGovernorAbi,
@@ -11,6 +12,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { readGovernanceAddresses } from "../../contracts/governance.ts";
 import { legacyMembershipAbi } from "../../contracts/legacyMembershipAbi.ts";
+import { formatValue } from "../../contracts/proposal.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
@@ -169,5 +171,5 @@ function formatCall({ to, value, data }: Call): string {
   const valueSuffix = value === 0n ? "" : `, with ${formatEther(value)}`;
   if (abiFunction === undefined) return `${to} ${data}${valueSuffix}`;
   const values = abiFunction.inputs.length === 0 ? [] : AbiFunction.decodeData(abiFunction, data);
-  return `${to} ${abiFunction.name}(${[values].flat().map(String).join(", ")})${valueSuffix}`;
+  return `${to} ${abiFunction.name}(${[values].flat().map(formatValue).join(", ")})${valueSuffix}`;
 }

@@ -21,7 +21,7 @@ type WorkspaceOptions = {
   readonly dir: string;
   readonly providers: Pick<
     SimulatedProviders,
-    "rpc" | "kms" | "operator" | "root" | "vmmUrls" | "values" | "environment"
+    "rpc" | "kms" | "operator" | "root" | "vmmUrls" | "values" | "environment" | "machinesUrl"
   >;
   readonly contract: string;
   /** The made-up release to upgrade to. */
@@ -30,6 +30,7 @@ type WorkspaceOptions = {
 };
 
 const runningFile = "running.json";
+const lossScript = "lose-machines.sh";
 
 /** A terminal may have these for a real cluster. */
 const realVariables = [
@@ -72,12 +73,17 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   await writeFile(running.script, formatScript(options, workspace, marker), { mode: 0o600 });
   // For scripts that stay in their own folder, and pass the rehearsal's options themselves.
   await writeFile(join(dir, "rehearsal.sh"), `${formatExports(environment).join("\n")}\n`);
+  const loss = `curl -fsS --noproxy '*' -X DELETE ${options.providers.machinesUrl}`;
+  await writeFile(
+    join(dir, lossScript),
+    `# Deletes the rehearsal's CVMs and their disks.\n${loss}\n`,
+  );
   return running.script;
 }
 
 /** From now on, the terminals that have entered the workspace refuse all commands. Its files stay. */
-export function closeWorkspace(dir: string): Promise<void> {
-  return rm(join(dir, runningFile), { force: true });
+export async function closeWorkspace(dir: string): Promise<void> {
+  for (const name of [runningFile, lossScript]) await rm(join(dir, name), { force: true });
 }
 
 /** With a package.json here, npx runs these programs, and npm does not reach the scripts of the clone. */

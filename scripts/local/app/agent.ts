@@ -16,11 +16,20 @@ export type AppAgent = {
 };
 
 /** The agent runs in this process, and ends with it. Each call is another instance of the app that `name` identifies. */
-export async function startAppAgent(name: string): Promise<AppAgent> {
+export async function startAppAgent(
+  name: string,
+  simulatorArgs: readonly string[] = [],
+): Promise<AppAgent> {
   const socketDir = await mkdtemp(join(tmpdir(), "dstack-app-"));
   process.once("exit", () => rmSync(socketDir, { recursive: true, force: true }));
   const instance = randomUUID().slice(0, 8);
-  const defaults = parseCommandLine(["--socket-dir", socketDir, "--instance", instance]);
+  const defaults = parseCommandLine([
+    "--socket-dir",
+    socketDir,
+    "--instance",
+    instance,
+    ...simulatorArgs,
+  ]);
   const settings = { ...defaults, appCompose: buildAppCompose(name) };
   const { identity } = await startSimulator(settings, pino({ level: "silent" }));
   const { appId, composeHash } = identity;

@@ -43,8 +43,8 @@ export type Cvms = {
   readRootEpoch(): Promise<number>;
   /** The new CVM is stopped. @throws Error if there is no room */
   create(settings: CvmSettings): Promise<SimulatedCvm>;
-  /** Stops the CVM, and removes it from `all`, as if it had been deleted. */
-  lose(cvm: SimulatedCvm): void;
+  /** Removes the CVM from `all` at once. Resolves once it has stopped, and its disk is deleted. */
+  lose(cvm: SimulatedCvm): Promise<void>;
 };
 
 export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
@@ -57,6 +57,7 @@ export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
 
 export function createCvms(options: CvmsOptions): Cvms {
   const all: SimulatedCvm[] = [];
+  const erasers = new Map<SimulatedCvm, () => Promise<void>>();
   let count = 0;
   return {
     all,
@@ -64,13 +65,14 @@ export function createCvms(options: CvmsOptions): Cvms {
     async create(settings) {
       if (count === nodeCountMax) throw new Error(`a rehearsal has room for ${nodeCountMax} CVMs`);
       count += 1;
-      const cvm = await createCvm(options, settings, count);
+      const { cvm, erase } = await createCvm(options, settings, count);
+      erasers.set(cvm, erase);
       all.push(cvm);
       return cvm;
     },
-    lose(cvm) {
-      cvm.stop();
+    async lose(cvm) {
       if (all.includes(cvm)) all.splice(all.indexOf(cvm), 1);
+      await erasers.get(cvm)?.();
     },
   };
 }
@@ -79,7 +81,7 @@ async function createCvm(
   options: CvmsOptions,
   settings: CvmSettings,
   number: number,
-): Promise<SimulatedCvm> {
+): Promise<{ readonly cvm: SimulatedCvm; readonly erase: () => Promise<void> }> {
   const { processes, gateway, basePort } = options;
   const { appId, machine: device, image, domain } = settings;
   const identity = {
@@ -137,5 +139,10 @@ async function createCvm(
     },
     stop: () => enqueue("stopping", () => machine.stop().then(() => "stopped")),
   };
-  return cvm;
+  async function erase(): Promise<void> {
+    cvm.stop();
+    await queue;
+    await machine.deleteDisk();
+  }
+  return { cvm, erase };
 }

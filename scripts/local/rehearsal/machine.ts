@@ -3,7 +3,7 @@
  * deployment's app-compose.json, and runs the node as a process with the variables of its container.
  */
 import { randomUUID } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { simulatedVariables } from "../../../node/src/config/measuredVariables.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
@@ -41,6 +41,7 @@ export type Machine = {
   waitUntilHealthy(): Promise<void>;
   /** Keeps the disk. */
   stop(): Promise<void>;
+  deleteDisk(): Promise<void>;
 };
 
 export async function createMachine(
@@ -114,6 +115,7 @@ export async function createMachine(
       return await processes.run([nodeMain], { ...environment, ...ownVariables });
     },
     waitUntilHealthy: () => processes.waitFor(name, async () => (await checkHealth(url)).problem),
+    deleteDisk: () => rm(disk, { recursive: true, force: true }),
     async stop() {
       await processes.stop(name);
       await processes.stop(agent);

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
-import type { Hono } from "hono";
+import { Hono } from "hono";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
@@ -40,6 +40,8 @@ export type SimulatedProviders = {
   /** The variables with which a command reaches all this. */
   readonly environment: Readonly<Record<string, string>>;
   readonly cvms: Cvms;
+  /** A DELETE of this URL loses all CVMs and their disks. */
+  readonly machinesUrl: string;
   /** How the simulated Phala Cloud cheats from now on. */
   readonly dishonesty: Set<Dishonesty>;
   readonly conditions: PhalaConditions;
@@ -129,6 +131,7 @@ export async function startSimulatedProviders(
       values: { RPC_URLS: rpc, PCCS_URL: `http://${host}:${getPccsPort(basePort)}` },
       environment,
       cvms,
+      machinesUrl: await listen(createLossRoute(cvms)),
       dishonesty,
       conditions,
       startBucket: () => startBucket(processes, join(scratch, "s3"), getPccsPort(basePort) + 1),
@@ -138,4 +141,12 @@ export async function startSimulatedProviders(
     await close();
     throw error;
   }
+}
+
+function createLossRoute(cvms: Cvms): Hono {
+  return new Hono().delete("/", async ({ text }) => {
+    const lost = [...cvms.all];
+    await Promise.all(lost.map(cvms.lose));
+    return text(`Deleted ${lost.length} simulated CVMs and their disks.\n`);
+  });
 }

@@ -48,6 +48,7 @@ export function chooseDeployment(
     contracts: isSameContract ? (previous?.contracts ?? {}) : {},
     lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
     ...(hosting === undefined ? {} : { hosting }),
+    ...(isSameContract && previous?.recovery ? { recovery: previous.recovery } : {}),
   };
   return withTimelock(chosen, previous?.timelock, options);
 }

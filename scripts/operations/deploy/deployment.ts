@@ -53,6 +53,17 @@ const hosting = z.strictObject({
   hasServed: z.boolean(),
 });
 
+const unfinishedRecovery = z.strictObject({
+  /** Identifies the backup, as in the declaration. */
+  ticketHash: bytes32,
+  /** By the chain's clock. */
+  expirySeconds: z.int().positive(),
+  /** The account for which the new tokens are minted. */
+  holder: address,
+  /** The timelock's operation that has the declaration. */
+  operation: z.strictObject({ address, id: bytes32 }).optional(),
+});
+
 const schema = z.strictObject({
   chainId: z.number().int(),
   /** dstack's KMS contract. */
@@ -107,16 +118,22 @@ const schema = z.strictObject({
   lost: z.array(address),
   /** Absent if the operator starts the CVMs. */
   hosting: hosting.optional(),
+  /** The recovery that `members` belong to; absent if there was none. */
+  recovery: z
+    .strictObject({ number: z.int().positive(), unfinished: unfinishedRecovery.optional() })
+    .optional(),
 });
 
 export type Address = z.infer<typeof address>;
 export type Bytes32 = z.infer<typeof bytes32>;
 export type Creation = Readonly<z.infer<typeof creation>>;
 export type Hosting = Readonly<z.infer<typeof hosting>>;
+export type UnfinishedRecovery = Readonly<z.infer<typeof unfinishedRecovery>>;
 export type Deployment = Readonly<z.infer<typeof schema>>;
 
 export const fileNames = {
   deployment: "deployment.json",
+  beforeRecovery: "before-recovery.json",
   appCompose: "app-compose.json",
   rootPassword: "root-password",
   backupKey: "backup-key.txt",

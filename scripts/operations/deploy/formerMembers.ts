@@ -1,6 +1,8 @@
 /** Finds the wallet of a member that the contract has removed. The contract's views do not list such members. */
+
 import * as AbiEvent from "ox/AbiEvent";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { membershipReader } from "../../contracts/membership.ts";
@@ -21,16 +23,19 @@ export async function findFormerWallet(
   contract: Address,
   text: string,
 ): Promise<Address | null> {
+  // The members from before a recovery have another log, and their void tokens keep their names.
+  const lastVoidId = BigInt((await readRecoveries(rpc, contract)).at(-1)?.lastTokenId ?? 0);
   if (/^0x[0-9a-f]{40}$/i.test(text)) {
     const wallet = text.toLowerCase() as Address;
     // It may have registered again, and wait to be admitted.
-    return (await readNode(rpc, contract, wallet)).tokenId === 0n ? null : wallet;
+    return (await readNode(rpc, contract, wallet)).tokenId <= lastVoidId ? null : wallet;
   }
   const reader = membershipReader(rpc, contract);
   const [tokenCount, { members, pending }] = [await reader.tokenCount(), await reader.membership()];
   const isRegistered = (wallet: Address) =>
     [...members, ...pending].some((node) => node.wallet === wallet);
   for await (const tokenId of findTokens(rpc, contract, text.toLowerCase(), tokenCount)) {
+    if (tokenId <= lastVoidId) break;
     const assigned = (await reader.token(tokenId)).wallet as Address;
     // The token may have been assigned to a successor since. Then only the logs have its former wallet.
     for (const wallet of [...(await readRegistrations(rpc, contract, tokenId)), assigned]) {

@@ -28,6 +28,9 @@ export const gasLimits = {
   assign: 55_000n,
   retire: 60_000n,
   transfer: 21_000n,
+  /** Once, and for each node whose membership it ends. */
+  declareRecovery: 450_000n,
+  abandonedNode: 60_000n,
   receiptVerifier: 1_400_000n,
   jobBook: 2_700_000n,
   token: 2_500_000n,

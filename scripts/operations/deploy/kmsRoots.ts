@@ -22,7 +22,7 @@ export type KmsRootPlan = {
 export type KmsRootState = {
   /** The root that the KMS uses now. */
   readonly kmsRoot: Address;
-  readonly membership: Pick<Membership, "kmsRoot" | "kmsRoots" | "mandate" | "nodes">;
+  readonly membership: Pick<Membership, "kmsRoot" | "kmsRoots" | "mandate" | "recovery" | "nodes">;
   readonly runningMembers: readonly RunningMember[];
 };
 
@@ -50,7 +50,7 @@ export function planKmsRoots(
   if (mistake !== null) return { ...none, problems: [`${mistake}; ${earlyRemovalRemedy}`] };
   const oldRoots = allowed.filter((root) => root !== kmsRoot);
   if (oldRoots.length === 0) return none;
-  if (membership.mandate === 0)
+  if (membership.mandate === 0 && membership.recovery === undefined)
     return { ...none, calls: [toCall("setKmsRoot", kmsRoot, "accept keys of")] };
   if (membership.kmsRoots === null) {
     const found = `the cluster uses keys of the KMS root ${membership.kmsRoot}, and the KMS contract names ${kmsRoot}`;

@@ -1,9 +1,12 @@
 /** Reads the parts of the membership contract's state that a deployment depends on. */
+
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readKmsRoots } from "../../../node/src/chain/contract/kmsRoots.ts";
+import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import { contractRevision, listsRevision } from "../../../node/src/chain/contract/version.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { DeclaredRecovery } from "../../../node/src/stateMachine/backup/recovery.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
@@ -20,8 +23,10 @@ export type Membership = Allowlists & {
   /** Whether the owner has ever replaced the root that the shared secrets come from. */
   readonly hasRotated: boolean;
   readonly appId: Address;
-  /** 0: the cluster has not started. */
+  /** 0: the cluster has not started, or not since `recovery`. */
   readonly mandate: number;
+  /** The newest one, if any was declared. */
+  readonly recovery?: DeclaredRecovery;
   /** The number of tokens. Their ids count from 1. */
   readonly tokenCount: bigint;
   /** The tokens of the nodes that were in the query. */
@@ -67,8 +72,10 @@ export async function readMembership(
   );
   const kmsRoots = await readKmsRoots(createViewCalls(rpc, contract), "latest");
   const ids = nodes.map(([, { tokenId }]) => tokenId).filter((id) => id !== 0n);
+  const recovery = (await readRecoveries(rpc, contract)).at(-1);
   return {
     mandate,
+    ...(recovery && { recovery }),
     owner: await readAddress("owner"),
     kmsRoot: await readAddress("kmsRoot"),
     kmsRoots: (kmsRoots?.roots.map(String) as Address[] | undefined) ?? null,

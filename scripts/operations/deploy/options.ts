@@ -3,6 +3,7 @@
 import type { ClusterValues } from "../release/appCompose.ts";
 import type { Recorder } from "../report/recorder.ts";
 import type { Address, Bytes32, Hosting } from "./deployment.ts";
+import type { RecoveryRun } from "./recoveryFolder.ts";
 import type { SignerOptions } from "./signer.ts";
 import type { MemberIdentifiers } from "./wallets.ts";
 
@@ -70,6 +71,14 @@ export type DeployOptions = SignerOptions & {
   readonly keep?: boolean;
   /** A report whose replies take the place of the simulated Phala Cloud. */
   readonly replay?: string;
+  /** The backup from which to recover the cluster. */
+  readonly recover?: string;
+  /** The file with the backup's key. */
+  readonly identity?: string;
+  /** Confirms a recovery that might be a mistake, such as a second one from the same backup. */
+  readonly recoveryNumber?: number;
+  /** Not from the command line. It is present once `recover` has been checked. */
+  readonly recovery?: RecoveryRun;
   /** Not from the command line. It collects what the report of a failure needs. */
   readonly recorder?: Recorder;
   /** Not from the command line. It replaces what the folder records. */

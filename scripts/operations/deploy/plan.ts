@@ -119,7 +119,7 @@ function registrationStep({ kms, contract }: DesiredState["deployment"]): Step {
   return { what, by: "anyone", to: kms, data, value: 0n, gas: gasLimits.registerApp };
 }
 
-function allowlistSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
+export function allowlistSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
   const { deployment, composeHashes } = desired;
   const { devices, osImages } = deployment;
   const anyDevice = devices === "any";

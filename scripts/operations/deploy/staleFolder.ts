@@ -4,8 +4,25 @@ import type { DesiredState } from "./planTypes.ts";
 
 /** Without a provider, the operator may well change the contract by other means. */
 export function findStaleRecords(desired: DesiredState, membership: Membership): readonly string[] {
+  if (predatesRecovery(desired, membership)) {
+    return [
+      `recovery ${membership.recovery?.number} has replaced all members, but this folder is from before it: expected the newest copy of the folder`,
+    ];
+  }
   if (desired.deployment.hosting === undefined) return [];
   return [...findRemovedMembers(desired, membership), ...findRemovedImages(desired, membership)];
+}
+
+/** By hand, a folder that lists the new members' wallets is as good as the one that declared the recovery. */
+function predatesRecovery({ deployment }: DesiredState, { recovery, nodes }: Membership): boolean {
+  if ((deployment.recovery?.number ?? 0) >= (recovery?.number ?? 0)) return false;
+  const standings = Object.values(deployment.members).map(
+    (wallet) => nodes.get(wallet ?? "0x")?.standing,
+  );
+  return (
+    deployment.hosting !== undefined ||
+    (standings.includes("left") && !standings.includes("active"))
+  );
 }
 
 function findRemovedMembers(

@@ -14,11 +14,12 @@ const transferOwnership = AbiFunction.fromAbi(membershipAbi, "transferOwnership"
 const acceptOwnership = AbiFunction.fromAbi(membershipAbi, "acceptOwnership");
 
 export function planHandover(
-  { contract, contracts, timelock: terms, members }: DesiredState["deployment"],
+  { contract, contracts, timelock: terms, members, recovery }: DesiredState["deployment"],
   { owner, pendingOwner }: Membership,
 ): { readonly steps: readonly Step[]; readonly later: readonly string[] } {
   const { timelock } = contracts;
-  if (terms === undefined || timelock === undefined || owner === timelock)
+  // A recovery must not wait for a second operation.
+  if (terms === undefined || timelock === undefined || owner === timelock || recovery?.unfinished)
     return { steps: [], later: [] };
   // Otherwise the timelock would hold the members' tokens, and replacing a member would wait for its delay.
   if (Object.values(members).includes(null))

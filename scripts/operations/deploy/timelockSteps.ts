@@ -81,7 +81,10 @@ export async function routeThroughTimelock(
 }
 
 /** @returns what the user has to do next; no lines if the operation is ready */
-export function formatOperation(operation: TimelockOperation | null): readonly string[] {
+export function formatOperation(
+  operation: TimelockOperation | null,
+  signer = "any signer",
+): readonly string[] {
   if (operation === null || operation.state === "ready") return [];
   const { address, id, delaySeconds, readyAt, calls } = operation;
   const when =
@@ -91,9 +94,19 @@ export function formatOperation(operation: TimelockOperation | null): readonly s
   return [
     `The timelock ${address} delays this operation:`,
     ...calls.map(({ what }) => `  ${what}`),
-    `To execute it, run this command again ${when}, with any signer.`,
+    `To execute it, run this command again ${when}, with ${signer}.`,
     `To withdraw it, the multisig calls cancel(${id}) of the timelock.`,
   ];
+}
+
+/** @returns from when the operation can be executed; null if it is not scheduled, or was executed */
+export async function readReadySeconds(
+  rpc: Endpoint,
+  { address, id }: Pick<TimelockOperation, "address" | "id">,
+): Promise<number | null> {
+  const read = { address, abi, functionName: "getTimestamp", args: [id] } as const;
+  const seconds = await createViemActions(rpc).readContract(read);
+  return seconds > doneMark ? Number(seconds) : null;
 }
 
 /** As `--timelock-delay` takes it. */

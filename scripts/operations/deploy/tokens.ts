@@ -206,6 +206,7 @@ function planGrants(
  * the other members' tokens, who can act when a machine dies.
  */
 function chooseHolder(deployment: Deployment, { owner, tokens, nodes }: Membership): Address {
+  if (deployment.recovery?.unfinished) return deployment.recovery.unfinished.holder;
   const isGoverned = owner === findVoteContracts(deployment)?.timelock;
   if (!isGoverned && deployment.timelock === undefined) return owner;
   const ids = Object.values(deployment.members).map((wallet) => nodes.get(wallet ?? "0x")?.tokenId);

@@ -25,9 +25,10 @@ export async function checkContract(
     osImages,
     wallets: Object.values(members).filter((wallet) => wallet !== null),
   });
-  const { mandate, appId, owner } = membership;
+  const { mandate, appId, owner, recovery } = membership;
   const accounts = await describeAccounts(rpc, contract, owner);
-  const progress = mandate === 0 ? "the cluster has not started" : `mandate ${mandate}`;
+  const since = recovery === undefined ? "" : ` since recovery ${recovery.number}`;
+  const progress = mandate === 0 ? `the cluster has not started${since}` : `mandate ${mandate}`;
   return [
     appId === contract
       ? healthy("contract", `${contract}, ${progress}, ${accounts}`)

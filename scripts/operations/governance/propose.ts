@@ -161,7 +161,7 @@ function countInputs(signature: string): number {
   }
 }
 
-const findSignatures = (words: readonly string[]) => words.filter((word) => word.includes("("));
+const findSignatures = (words: readonly string[]) => words.filter((word) => /^\w+\s*\(/.test(word));
 
 /** Simulates the calls as if the timelock made them now. */
 async function simulateCalls(calls: readonly Call[], context: GovernanceContext): Promise<void> {

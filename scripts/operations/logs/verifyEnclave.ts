@@ -1,5 +1,5 @@
 /**
- * Verifies a node before it gets root's password. Its quote must bind the TLS key to a wallet from the contract's KMS,
+ * Verifies a node before it gets a secret. Its quote must bind the TLS key to a wallet from the contract's KMS,
  * and to code, an OS image and a device that the contract allows. The node needs no chain, token or quorum for that.
  */
 import { z } from "zod";
@@ -38,7 +38,11 @@ const proofSchema = z.looseObject({ wallet: z.string(), tlsKey: z.string(), even
  * @returns the pin of the node's TLS key
  * @throws UnavailableError if the node has no proof now; Error if it fails a check, or its release is too old
  */
-export async function verifyEnclave(expected: ExpectedMember, sources: Sources): Promise<string> {
+export async function verifyEnclave(
+  expected: ExpectedMember,
+  sources: Sources,
+  secret = "the password",
+): Promise<string> {
   const { url } = expected;
   const { proof, peer } = await fetchProof(url, sources.options.timeoutMs);
   const member = {
@@ -53,9 +57,7 @@ export async function verifyEnclave(expected: ExpectedMember, sources: Sources):
     .map((finding) => `${finding.check}: expected ${finding.expected}, got ${finding.actual}`);
   if (channel.result === "skipped") problems.push(channel.actual);
   if (problems.length === 0) return channel.actual;
-  throw new Error(
-    `${url} fails verification, so the password was not sent: ${problems.join("; ")}`,
-  );
+  throw new Error(`${url} fails verification, so ${secret} was not sent: ${problems.join("; ")}`);
 }
 
 async function fetchProof(url: string, timeoutMs: number) {

@@ -25,6 +25,8 @@ export type EnvironmentSource = {
   readonly unset?: readonly string[] | undefined;
   readonly values: Deployment["values"];
   readonly members: readonly string[];
+  /** In a recovery only their files have the secrets. The newest comes first. */
+  readonly formerMembers?: readonly string[];
   readonly contract: Address;
   readonly composeHash: Bytes32;
 };
@@ -75,7 +77,9 @@ export async function buildEnvironment(
   );
   // A new member has the same secrets as the others.
   const files = await Promise.all(
-    [member, ...source.members].map((name) => readEnvironment(dir, name)),
+    [member, ...source.members, ...(source.formerMembers ?? [])].map((name) =>
+      readEnvironment(dir, name),
+    ),
   );
   const secrets = Object.entries(secretUses).flatMap(([name, isUsed]) => {
     if (unset.includes(name)) return [];

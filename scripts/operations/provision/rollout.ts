@@ -129,10 +129,20 @@ export async function awaitWallet(
   // Phala Cloud names a CVM's gateway only once the CVM exists, and starts a further one with the others' file.
   if (booted.member.isOutdated) await updateMember(rollout, placed, booted.member);
   await requireReleaseFile(rollout, name, booted.member.cvm);
+  const { url, wallet } = await awaitResponse(rollout, placed, name);
+  printLine(`  ${name} runs at ${url}, with the wallet ${wallet}`);
+  return { url, wallet };
+}
+
+/** Waits until the member's node reports its wallet. It need not serve. */
+export async function awaitResponse(
+  rollout: Rollout,
+  placed: Placed,
+  name: string,
+): Promise<{ url: string; wallet: Address }> {
   const { member, state } = await awaitMember(rollout, placed, name, (_, { wallet, problem }) =>
     wallet === null ? (problem ?? "it has no wallet yet") : null,
   );
-  printLine(`  ${name} runs at ${member.url}, with the wallet ${state.wallet}`);
   return { url: member.url as string, wallet: state.wallet as Address };
 }
 

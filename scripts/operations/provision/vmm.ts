@@ -52,6 +52,7 @@ const statusSchema = z.object({
   vms: z.array(
     z.object({
       id: z.string().regex(/^\w[\w-]*$/),
+      name: z.string().default(""),
       status: z.string(),
       app_id: z.string(),
       instance_id: z.string().nullish(),
@@ -187,8 +188,9 @@ async function listCvms(
   const { vms } = await openVmmApi(options, url).query("Status", statusSchema);
   return vms
     .filter(({ app_id, status }) => toLowerHex(app_id) === contract && status !== "removing")
-    .map(({ id, status, instance_id, boot_error, configuration }) => ({
+    .map(({ id, name, status, instance_id, boot_error, configuration }) => ({
       id,
+      name,
       machine: url,
       state: toState(status),
       composeHash: hashFile(configuration.compose_file),

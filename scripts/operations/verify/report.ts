@@ -221,14 +221,22 @@ function formatRootHints({ verdict, trust }: Report): readonly string[] {
 function formatSurvivorHint({ verdict, target }: Report): readonly string[] {
   if (!target.pinned || verdict.passing >= verdict.quorum || verdict.logs.forks.length > 0)
     return [];
-  if (describeUnfinishedRecovery(verdict) !== null)
-    return ["If the recovery has stopped, run the command that began it again: docs/recover.md."];
+  const isRecovering = describeUnfinishedRecovery(verdict) !== null;
+  const command = isRecovering ? "restore FILE -i KEY" : "backup FILE --last-signed --user root";
   const commands = verdict.members.flatMap((member) => {
     const [pin, origin] = [findSurvivorPin(member), URL.parse(member.endpoint)?.origin];
     // A host chooses its endpoint, which must not end the shell's quotes.
     if (pin === null || origin === undefined || origin.includes("'")) return [];
-    return `  dstack-cluster backup FILE --last-signed --user root --url '${origin}' --pin '${pin}'`;
+    return `  dstack-cluster ${command} --url '${origin}' --pin '${pin}'`;
   });
+  if (isRecovering) {
+    return [
+      "If the recovery has stopped, run the command that began it again: docs/recover.md.",
+      ...commands
+        .slice(0, 1)
+        .flatMap((line) => ["If you deploy by hand, restore the backup:", line]),
+    ];
+  }
   const recover = "bring the cluster back with `deploy --recover FILE`, as in docs/recover.md.";
   if (commands.length === 0) {
     const responding = verdict.members.filter(({ answers }) => answers);

@@ -63,6 +63,7 @@ export async function createOperator(
   return {
     ...providers,
     dir,
+    record,
     countTransactions,
     startDeploy,
     call,

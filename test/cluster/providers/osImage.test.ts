@@ -59,7 +59,7 @@ test("after its image is delisted, a lost member is replaced, and all move to th
 
   conditions.listedImages.delete(oldImage.name);
   const lost = cvms.all[1] ?? expect.fail();
-  cvms.lose(lost);
+  await cvms.lose(lost);
   const survivors = cvms.all.map(({ instanceId, bootCount }) => ({
     instanceId,
     bootCount: bootCount + 1,

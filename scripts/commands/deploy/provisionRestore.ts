@@ -1,0 +1,159 @@
+/** Sends the backup of a recovery to the new CVMs, over connections that end in verified enclaves. */
+
+import assert from "node:assert";
+import { z } from "zod";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
+import { UnavailableError } from "../../clusterAccess/request.ts";
+import { UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { createProgressReporter } from "../../lib/progress.ts";
+import { printLine } from "../../lib/terminal.ts";
+import type { BackupSource } from "../../operations/backup/backupFile.ts";
+import { formatCounts } from "../../operations/backup/source.ts";
+import { trySeal } from "../../operations/backup/trySeal.ts";
+import type { Hosting } from "../../operations/deploy/deployment.ts";
+import { listAllowedEntries } from "../../operations/deploy/membership.ts";
+import { type ExpectedMember, verifyEnclave } from "../../operations/logs/verifyEnclave.ts";
+import { awaitResponse, awaitWallet, createCvm } from "../../operations/provision/rollout.ts";
+import { HopelessError, waitUntilSolved } from "../../operations/provision/wait.ts";
+import { restoreDeclared } from "../../operations/recovery/restoreDeclared.ts";
+import { type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
+import { openContract } from "../../operations/verify/contract.ts";
+import { loadTrust } from "../../operations/verify/findTarget.ts";
+import { createNodeClient } from "../../operations/verify/node.ts";
+import type { VerifyOptions } from "../../operations/verify/options.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+
+export type RestoreContext = {
+  readonly rpc: Endpoint;
+  readonly plan: ProvisionPlan;
+  readonly source: BackupSource;
+  readonly verifyOptions: VerifyOptions;
+};
+
+type Placed = Hosting["members"];
+
+const responseTimeoutMs = 10_000;
+const statusSchema = z.object({
+  role: z.string(),
+  waitingFor: z.string().optional(),
+  recovery: z.object({ number: z.number() }).optional(),
+});
+
+/**
+ * A declaration cannot be undone, so one new CVM first shows that it boots and has the backup's keys. That is not possible
+ * while the machines of all new members wait for the owner's approval.
+ */
+export async function proveBackup(
+  context: RestoreContext,
+  save: (placed: Placed) => Promise<void>,
+): Promise<void> {
+  const { rollout, options, existing } = context.plan;
+  let placed = options.hosting.members;
+  const placement = existing.length > 0 ? undefined : await findAllowedPlacement(context);
+  const name = existing[0]?.name ?? placement?.member;
+  if (name === undefined) {
+    printLine(
+      "  No new CVM can try the backup yet, because the contract does not allow their machines or their image.",
+    );
+    return;
+  }
+  if (placement !== undefined) {
+    await createCvm(rollout, placed, placement, (changed) => {
+      placed = changed;
+      return save(changed);
+    });
+  }
+  await withEnclaves(context, [await awaitWallet(rollout, placed, name)], async (etcd) => {
+    let refusal: string | null = null;
+    await waitUntilSolved(name, async () => {
+      const { problem, text } = await trySeal(etcd, context.source);
+      if (problem !== null) refusal = text;
+      return null;
+    });
+    if (refusal !== null)
+      throw new UsageError(
+        `${name} cannot use the backup, so this run has declared nothing: ${refusal}`,
+      );
+  });
+  printLine(`  ${name} can open the backup`);
+}
+
+async function findAllowedPlacement({ rpc, plan }: RestoreContext) {
+  const { devices = [], osImages = [] } =
+    (await listAllowedEntries(rpc, plan.rollout.contract)) ?? {};
+  // A VMM does not report its device, which may be any of those that the operator has named.
+  return plan.placements.find(
+    ({ machine: { device }, image }) =>
+      osImages.includes(image.hash) &&
+      (device === null ? plan.options.device : [device]).every((one) => devices.includes(one)),
+  );
+}
+
+/** Waits until the new members have formed their cluster, and runs or resumes the restore. */
+export async function restoreBackup(context: RestoreContext, placed: Placed): Promise<void> {
+  const { source, plan } = context;
+  const { rollout, deployment } = plan;
+  const members = [];
+  for (const name of rollout.members)
+    members.push({ name, ...(await awaitResponse(rollout, placed, name)) });
+  for (const { name, url } of members) {
+    await waitUntilSolved(name, async () => {
+      const status = await createNodeClient(url, responseTimeoutMs).fetchJson(
+        statusSchema,
+        "/status",
+      );
+      if (status.kind === "none") return status.reason;
+      const { role, recovery, waitingFor = "a leader" } = status.value;
+      if (recovery?.number !== deployment.recovery?.number)
+        return "it has not read the declaration";
+      return role === "leader" || role === "follower" ? null : `it is waiting for ${waitingFor}`;
+    });
+  }
+  const report = createProgressReporter();
+  const onPosition = (position: number) =>
+    report(`${position} of ${source.request.itemCount} items written`);
+  const { revision, notes } = await withEnclaves(context, members, (etcd) => {
+    printLine("  The new members are verified, and get the backup.");
+    return restoreDeclared(etcd, source, { onPosition }).catch((error: unknown) => {
+      // This file has the declared state hash, so another reader of the backup has staged wrong records.
+      if (!hasCondition(error, "backupDamaged")) throw error;
+      return restoreDeclared(etcd, source, { onPosition, startsOver: true });
+    });
+  });
+  const sealed = source.sealed
+    ? `, and ${formatCounts({ keys: source.sealed.keys })} of private state`
+    : "";
+  printLine(
+    `  Restored ${formatCounts(source.counts)}${sealed}. The cluster is at revision ${revision}.`,
+  );
+  for (const note of [...notes, ...source.notes]) printLine(`  - ${note}`);
+}
+
+async function withEnclaves<Value>(
+  { rpc, plan, verifyOptions }: RestoreContext,
+  members: readonly ExpectedMember[],
+  use: (etcd: Etcd) => Promise<Value>,
+): Promise<Value> {
+  const { PCCS_URL } = plan.deployment.values;
+  const options = { ...verifyOptions, ...(PCCS_URL ? { pccs: PCCS_URL } : {}) };
+  const contract = openContract([rpc], plan.rollout.contract, 1);
+  const sources = { options, contract, trust: loadTrust(options, null) };
+  const verified: Member[] = [];
+  for (const member of members) {
+    await waitUntilSolved(member.url, async () => {
+      const pin = await verifyEnclave(member, sources, "the backup").catch((cause: unknown) => {
+        throw cause instanceof UnavailableError
+          ? cause
+          : new HopelessError(describeError(cause), { cause });
+      });
+      verified.push({ url: member.url, pin });
+      return null;
+    });
+  }
+  const [first, ...others] = verified;
+  assert(first !== undefined);
+  const etcd = await openEtcd({ ...first, others, user: null });
+  return await use(etcd).finally(() => etcd.close());
+}

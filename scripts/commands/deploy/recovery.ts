@@ -1,0 +1,138 @@
+/**
+ * `deploy --recover`: checks the backup, and turns the folder's deployment into one with new members. The ordinary
+ * `deploy` then does the work.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { type Result, UsageError } from "../../lib/command.ts";
+import { readTokenNames } from "../../lib/memberNames.ts";
+import { printLine, printProgress } from "../../lib/terminal.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import { withSource } from "../../operations/backup/openSource.ts";
+import { type Deployment, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { DesiredState } from "../../operations/deploy/planTypes.ts";
+import { replaceMembers } from "../../operations/deploy/recoveryFolder.ts";
+import { findRecoveryStage } from "../../operations/deploy/recoveryStage.ts";
+import { chooseRecoveryTerms } from "../../operations/deploy/recoveryTerms.ts";
+import { openSigner } from "../../operations/deploy/signer.ts";
+import { openProvider } from "../../operations/provision/openProvider.ts";
+import { planRecovery, toRecoveryRequest } from "../../operations/recovery/planRecovery.ts";
+import { requireProviderOptions } from "./providerOptions.ts";
+import { describeFinished, formatWayBack, printRecoveryPlan } from "./recoveryReport.ts";
+
+type Deployed = DesiredState["deployment"];
+
+/** Members' numbers only rise, so the newest tokens have the highest. */
+const namedTokensMax = 64;
+
+/** The caller holds the lock of the folder. The backup stays open while `deploy` runs. */
+export async function withRecovery(
+  rpc: Endpoint,
+  options: DeployOptions,
+  environment: NodeJS.ProcessEnv,
+  deploy: (options: DeployOptions) => Promise<Result>,
+): Promise<Result> {
+  const { recover: file, dir, recoveryNumber } = options;
+  if (file === undefined) {
+    await requireNoUnfinishedRecovery(rpc, dir);
+    return await deploy(options);
+  }
+  const saved = await requireFolder(rpc, options);
+  const ownKey = join(dir, fileNames.backupKey);
+  const identity = options.identity ?? (existsSync(ownKey) ? ownKey : undefined);
+  printProgress("Checking the backup.");
+  return await withSource({ file, identity }, async (source) => {
+    const declared = (await readRecoveries(rpc, saved.contract)).map((one) => one.ticketHash);
+    const number = declared.length + 1;
+    // The stage and the declaration must rest on the same count, even if a recovery is declared just now.
+    const plan = { ...(await planRecovery(rpc, saved.contract, source)), number };
+    const { ticketHash } = toRecoveryRequest(plan, { genesisSize: 1, expiry: 0 });
+    const stage = findRecoveryStage({
+      recorded: saved.recovery,
+      declared,
+      ticketHash,
+      number: recoveryNumber,
+    });
+    const opened = { ...options, ...(identity && { identity }) };
+    if (stage === "finished") return await describeFinished(rpc, opened, saved);
+    if (stage === "declared") {
+      if (plan.declared === null)
+        throw new UsageError(
+          `the declaration does not have this backup's values: to replace it, pass --recovery-number ${number}`,
+        );
+      printLine(
+        `Recovery ${declared.length} is declared, and goes on with ${source.description}.\n`,
+      );
+      return await deploy({ ...opened, recovery: { plan, deployment: saved } });
+    }
+    const earlier = stage === "planned" ? saved.recovery?.unfinished : undefined;
+    const signer = (await openSigner(options, { rpc, priceMax: 0n }))?.address ?? null;
+    const unfinished = await chooseRecoveryTerms(rpc, {
+      deployment: saved,
+      earlier,
+      ticketHash,
+      signer,
+    });
+    if (earlier !== undefined && earlier.expirySeconds !== unfinished.expirySeconds)
+      printLine("The earlier declaration expires before it can be executed, so this is a new one.");
+    const renewed = stage === "new" ? await chooseMembers(rpc, saved, options, environment) : saved;
+    await printRecoveryPlan(rpc, saved.contract, plan, unfinished);
+    const deployment = { ...renewed, recovery: { number, unfinished } };
+    return await deploy({ ...opened, recovery: { plan, deployment } });
+  });
+}
+
+/** By hand, the ordinary command admits the new members too. */
+async function requireNoUnfinishedRecovery(rpc: Endpoint, dir: string): Promise<void> {
+  const { contract, recovery, hosting } = (await readDeployment(dir)) ?? {};
+  if (recovery?.unfinished === undefined || !contract) return;
+  const isDeclared = (await readRecoveries(rpc, contract)).length >= recovery.number;
+  if (isDeclared && hosting === undefined) return;
+  const wayBack = isDeclared ? "" : `. ${formatWayBack(dir, recovery.unfinished)}`;
+  throw new UsageError(
+    `recovery ${recovery.number} is not finished in ${dir}: expected --recover with its backup${wayBack}`,
+  );
+}
+
+async function requireFolder(rpc: Endpoint, options: DeployOptions): Promise<Deployed> {
+  const { dir } = options;
+  const saved = await readDeployment(dir);
+  if (saved?.contract == null || saved.creation !== undefined) {
+    throw new UsageError(
+      `${dir} has no deployed cluster to recover: expected --dir with a copy of the cluster's folder, which may be older than its last change of members`,
+    );
+  }
+  if (options.phala === true || options.vmm !== undefined) requireProviderOptions(options, saved);
+  else if (saved.hosting !== undefined)
+    throw new UsageError(
+      `${dir} was deployed with --${saved.hosting.provider}: expected that option as well`,
+    );
+  const chainId = await createViemActions(rpc).getChainId();
+  if (chainId !== saved.chainId)
+    throw new UsageError(`--rpc is on chain ${chainId}, but ${dir} is for chain ${saved.chainId}`);
+  return { ...saved, contract: saved.contract };
+}
+
+/** By default the new cluster has the size of the old one, which the contract knows better than an old folder. */
+async function chooseMembers(
+  rpc: Endpoint,
+  saved: Deployed,
+  options: DeployOptions,
+  environment: NodeJS.ProcessEnv,
+): Promise<Deployment> {
+  const reader = membershipReader(rpc, saved.contract);
+  const [{ members }, lastId] = [await reader.membership(), await reader.tokenCount()];
+  const length = Math.min(Number(lastId), namedTokensMax);
+  const ids = Array.from({ length }, (_, index) => lastId - BigInt(index));
+  const provider = saved.hosting && (await openProvider(saved, options, environment));
+  const staying = members.filter(({ departing, revoked }) => !departing && !revoked);
+  return replaceMembers(saved, {
+    count: options.members ?? Math.max(staying.length, Object.keys(saved.members).length),
+    tokenNames: [...(await readTokenNames(rpc, saved.contract, ids)).values()],
+    cvms: (await provider?.listCvms(saved.contract)) ?? [],
+  });
+}

@@ -1,0 +1,107 @@
+/** The texts of `deploy --recover`. */
+import { join } from "node:path";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { exitCodes, type Result } from "../../lib/command.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
+import {
+  type Address,
+  fileNames,
+  type UnfinishedRecovery,
+} from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { DesiredState } from "../../operations/deploy/planTypes.ts";
+import { fetchMemberState } from "../../operations/provision/memberState.ts";
+import type { RecoveryPlan } from "../../operations/recovery/planRecovery.ts";
+
+export async function printRecoveryPlan(
+  rpc: Endpoint,
+  contract: Address,
+  { number, source, losses }: RecoveryPlan,
+  { holder, expirySeconds }: UnfinishedRecovery,
+): Promise<void> {
+  const expiry = new Date(expirySeconds * 1_000).toISOString();
+  printLine(`Recovery ${number} takes ${contract} back to ${source.description}.`);
+  for (const loss of losses) printLine(`  ${loss}`);
+  printLine(
+    `The declaration is valid until ${expiry}. ${holder} gets the new tokens, and lends them to the members.\n`,
+  );
+  const { serving, responding } = await probeMembers(rpc, contract);
+  if (serving !== undefined) {
+    printError(
+      `warning: the old cluster still serves, at ${serving}. A recovery ends it, and loses its writes since the backup: ` +
+        "replace lost members with --remove instead, or take a new backup first",
+    );
+  } else if (responding !== undefined) {
+    printError(
+      `warning: the old member at ${responding} still responds, and may have a newer state: ` +
+        "save that with `dstack-cluster backup --last-signed`, as in docs/recover.md, and recover from that file",
+    );
+  }
+}
+
+/** It fails unless the cluster serves, so that no script takes a second loss for repaired. */
+export async function describeFinished(
+  rpc: Endpoint,
+  options: DeployOptions,
+  { contract, recovery, hosting }: DesiredState["deployment"],
+): Promise<Result> {
+  const { number = 0 } = recovery ?? {};
+  const isServing = (await probeMembers(rpc, contract)).serving !== undefined;
+  const lines = [
+    `Nothing was changed: recovery ${number} has used this backup already, and ${isServing ? "the cluster" : "no member"} serves.`,
+    ...(isServing || hosting !== undefined ? [] : formatRestoreHint(options, contract)),
+    `To roll the cluster back to it once more, pass --recovery-number ${number + 1}.`,
+  ];
+  return {
+    exitCode: isServing ? exitCodes.success : exitCodes.failure,
+    document: { contract, recovery: { number, wasFinished: true, isServing } },
+    text: lines.join("\n"),
+  };
+}
+
+/** For a cluster that is deployed by hand. */
+export function formatRestoreHint(
+  { recover = "FILE", identity }: DeployOptions,
+  contract: Address,
+): readonly string[] {
+  const key = identity === undefined ? "" : ` -i ${shellWord(identity)}`;
+  return [
+    "The new members serve nobody until the backup is restored.",
+    "Once they have all registered, `verify` still fails, but prints the URL and the pin for `restore`:",
+    `  npx dstack-cluster verify ${contract} --rpc …`,
+    `  npx dstack-cluster restore ${shellWord(recover)}${key} --url … --pin …`,
+  ];
+}
+
+export function formatWayBack(dir: string, { operation }: UnfinishedRecovery): string {
+  const withdrawal =
+    operation === undefined
+      ? "make sure that the owner does not send the declaration"
+      : `have the multisig call cancel(${operation.id}) if it has scheduled that`;
+  return `To give it up, ${withdrawal}, and rename ${join(dir, fileNames.beforeRecovery)} to ${fileNames.deployment}`;
+}
+
+export function recoveryToJson({ recovery }: DeployOptions): object {
+  if (recovery === undefined) return {};
+  const { plan, deployment } = recovery;
+  const { revision } = plan.source.request;
+  return { recovery: { number: deployment.recovery?.number, revision, losses: plan.losses } };
+}
+
+/** @returns the URLs of one member that serves, and of one that responds */
+async function probeMembers(rpc: Endpoint, contract: Address) {
+  const { members } = await membershipReader(rpc, contract).membership();
+  const states = await Promise.all(
+    members.map(async ({ endpoint }) => ({
+      url: printable(endpoint),
+      ...(await fetchMemberState(endpoint)),
+    })),
+  );
+  return {
+    serving: states.find(({ problem }) => problem === null)?.url,
+    responding: states.find(({ wallet }) => wallet !== null)?.url,
+  };
+}

@@ -1,0 +1,95 @@
+/** Plans the transactions of a recovery. This file does no I/O. */
+import * as AbiFunction from "ox/AbiFunction";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { toRecoveryRequest } from "../recovery/planRecovery.ts";
+import type { Address } from "./deployment.ts";
+import { gasLimits } from "./gas.ts";
+import type { Membership } from "./membership.ts";
+import { allowlistSteps, type ChainState, type Plan, planDeployment } from "./plan.ts";
+import type { DesiredState, Step } from "./planTypes.ts";
+import type { RecoveryRun } from "./recoveryFolder.ts";
+
+const declareRecovery = AbiFunction.fromAbi(membershipAbi, "declareRecovery");
+
+export function isUndeclared(
+  { recovery }: DesiredState["deployment"],
+  membership: Membership,
+): boolean {
+  return (recovery?.number ?? 0) > (membership.recovery?.number ?? 0);
+}
+
+/**
+ * Until the declaration is mined, the calls do not depend on the new members' wallets. So a timelock gets all of them in
+ * one operation, and each later run finds that operation again.
+ */
+export function planRecoverySteps(
+  desired: DesiredState,
+  chainState: ChainState,
+  { plan, isPreparing, signer }: RecoveryRun & { readonly signer: Address | null },
+): Plan {
+  const { deployment } = desired;
+  const { membership } = chainState;
+  const unfinished = deployment.recovery?.unfinished;
+  const refusals = findRefusals(desired, chainState);
+  if (unfinished === undefined || !isUndeclared(deployment, membership)) {
+    const planned = planDeployment(desired, chainState);
+    return { ...planned, refusals: [...refusals, ...planned.refusals] };
+  }
+  const names = Object.keys(deployment.members);
+  const members = Object.fromEntries(names.map((name) => [name, null]));
+  const afterwards = planDeployment(
+    { ...desired, deployment: { ...deployment, members } },
+    { ...chainState, spareTokens: [], runningMembers: [] },
+  );
+  const request = toRecoveryRequest(plan, {
+    genesisSize: names.length,
+    expiry: unfinished.expirySeconds,
+  });
+  const declaration: Step = {
+    what: `declare recovery ${plan.number}, which ends all memberships`,
+    by: membership.owner,
+    to: deployment.contract,
+    data: AbiFunction.encodeData(declareRecovery, [request]),
+    value: 0n,
+    gas:
+      gasLimits.declareRecovery +
+      gasLimits.abandonedNode * BigInt(membership.remainingWallets.length),
+  };
+  const steps = isPreparing
+    ? allowlistSteps(desired, chainState).filter(({ by }) => by === signer)
+    : [declaration, ...afterwards.steps];
+  return { ...afterwards, steps, refusals: [...refusals, ...afterwards.refusals] };
+}
+
+function findRefusals(
+  { deployment, composeHashes }: DesiredState,
+  { membership, kmsRoot }: ChainState,
+): readonly string[] {
+  const refusals = composeHashes
+    .filter((hash) => !membership.composeHashes.includes(hash))
+    .map(
+      (hash) =>
+        `a recovery allows no new compose hash, and the new members would have ${hash}: expected the release and the values that the cluster last had`,
+    );
+  const [secretsRoot] = membership.kmsRoots ?? [];
+  if (secretsRoot !== kmsRoot) {
+    refusals.push(
+      `the backup needs keys of the KMS root ${secretsRoot}, but new machines get those of ${kmsRoot}: restore it into a new cluster instead`,
+    );
+  }
+  if (isUndeclared(deployment, membership)) return refusals;
+  const wallets: readonly unknown[] = Object.values(deployment.members);
+  const { number, genesisSize = 0 } = membership.recovery ?? {};
+  if (membership.mandate === 0 && wallets.length < genesisSize)
+    refusals.push(
+      `recovery ${number} was declared for more members: expected --members ${genesisSize}`,
+    );
+  if (
+    membership.remainingWallets.some((wallet) => ![...wallets, ...deployment.lost].includes(wallet))
+  ) {
+    refusals.push(
+      `recovery ${number} has members that this folder does not list: expected the newest copy of the folder`,
+    );
+  }
+  return refusals;
+}

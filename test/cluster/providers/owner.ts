@@ -1,0 +1,71 @@
+/** What the operator of a deployed cluster, and its timelock's multisig, do around a recovery. */
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
+import { fileNames, readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
+import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
+import { type CommandResult, runCli } from "../../support/commandLine.ts";
+import { startConnect } from "../../support/connect.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { patienceMs } from "../../support/patience.ts";
+import type { Operator } from "./operator.ts";
+
+export type Owner = Awaited<ReturnType<typeof createOwner>>;
+
+export const multisig = "0x3c44cdddb6a900fa2b585dd299e03d12fa4293bc";
+export const timelockOptions = ["--timelock", multisig, "--timelock-delay", "2s"];
+export const patience = { timeout: 240_000, interval: 500 };
+
+export async function createOwner({ dir, rpc: rpcUrl, root, environment }: Operator) {
+  const contract = (await readDeployment(dir))?.contract ?? expect.fail("expected a contract");
+  const password = readSecret(dir, fileNames.rootPassword) ?? "";
+  const rpc = createRpcEndpoint(rpcUrl, 0, patienceMs);
+  const readTime = async () => (await createViemActions(rpc).getBlock()).timestamp;
+  const connect = (...more: readonly string[]) =>
+    startConnect([contract, "--rpc", rpcUrl, "--root", root, ...more], { env: environment });
+  async function send(transaction: object): Promise<void> {
+    const hash = await rpc.call("eth_sendTransaction", [{ from: multisig, ...transaction }]);
+    await waitForReceipt(rpc, hash as `0x${string}`, patienceMs);
+  }
+  return {
+    contract,
+    password,
+    rpc,
+    connect,
+    send,
+    countRecoveries: async () => (await readRecoveries(rpc, contract)).length,
+    /** Sends the call that the command has printed for the multisig, and waits for the delay. */
+    async schedule({ stdout, stderr }: CommandResult): Promise<void> {
+      const [, to, data] =
+        /sent by the timelock's multisig:\n.*\n +to +(\w+)\n +data +(\w+)/.exec(stdout) ??
+        expect.fail(stdout + stderr);
+      await send({ to, data });
+      const scheduled = await readTime();
+      await expect.poll(readTime, patience).toBeGreaterThan(scheduled + 2n);
+    },
+    async takeBackup(): Promise<string> {
+      const [file, proxy] = [join(temporaryFolder(), "night.backup"), await connect()];
+      await runCli(["backup", file, "--url", proxy.url, "--user", "root"], {
+        ETCDCTL_PASSWORD: password,
+      });
+      await proxy.stop();
+      return file;
+    },
+    copyFolder(): string {
+      const copy = temporaryFolder();
+      cpSync(dir, copy, { recursive: true });
+      return copy;
+    },
+  };
+}
+
+/** @returns the result, if it has this exit code and has printed these texts */
+export function expectExit(result: CommandResult, code: number, ...texts: readonly string[]) {
+  const output = result.stdout + result.stderr;
+  expect(result.code, output).toBe(code);
+  for (const text of texts) expect(output).toContain(text);
+  return result;
+}
