@@ -26,6 +26,8 @@ export function depart(
   { staysUp, by }: { readonly staysUp: boolean; readonly by: "operator" | "owner" },
 ): void {
   if (host.purpose !== "serving" || !canDoWithout(world, host)) return;
+  // The chain may still take back the genesis of a recovery, which would then need this member again.
+  if (world.recoveries > 0 && world.oracle.committedTo() === 0) return;
   if (by === "owner" && !canVoteWithout(world, host)) return;
   host.purpose = "leaving";
   host.staysUp = staysUp;
