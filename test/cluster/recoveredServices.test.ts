@@ -108,9 +108,8 @@ test.skipIf(!hasEtcdctl)(
     expect([index > 1e12, term > before.term, value]).toEqual([true, true, before.value]);
     const page = { entries: [{ index, term, result: value }] };
     await expect.poll(() => call(`GET /log?from=${index}&limit=1`), patience).toMatchObject(page);
-    expect(JSON.stringify(await call(`GET /receipts/${index}`))).toContain(
-      "dstack-cluster/counter",
-    );
+    const { entry } = await call<{ entry: string }>(`GET /receipts/${index}`);
+    expect(entry).toContain(Buffer.from("dstack-cluster/counter").toString("hex"));
 
     const successors = [await hold("lock", "door"), await hold("elect", "chair", "bob")];
     for (const { revision } of successors) expect(revision).toBeGreaterThan(1e12);
