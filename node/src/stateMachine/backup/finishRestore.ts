@@ -7,6 +7,7 @@ import { noBytes, prefixInterval, toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 import type { Handlers } from "../handlerTypes.ts";
+import { importedKey, importsPrivateState } from "../private/grants.ts";
 import type { Transaction } from "../transaction.ts";
 import {
   type AdaptInput,
@@ -31,6 +32,7 @@ export function* finishRestore(
   const services = Object.keys(handlers).map((name) => name.slice(servicePrefix.length));
   if (adaptedServices === null) {
     raiseRevision(transaction, progress);
+    if (importsPrivateState(progress)) transaction.put("system", importedKey, toBytes("1"));
     const allNotes = listGeneralNotes(transaction, progress, services);
     return { progress: { ...progress, adaptedServices: [], notes: allNotes }, isFinished: false };
   }

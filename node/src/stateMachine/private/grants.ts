@@ -11,7 +11,7 @@ import { type Bytes, prefixInterval, singleKey, toBytes } from "../../store/byte
 import { visitKeys } from "../../store/keyspace.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Moment, Store } from "../../store/store.ts";
-import { finishedKey, readProgress } from "../backup/progress.ts";
+import { finishedKey, type RestorePlan, readProgress } from "../backup/progress.ts";
 import { ownersVersion, readClusterVersion } from "../clusterVersion.ts";
 import { createLookup, type Lookup } from "../etcd/rights.ts";
 import type { Outcome } from "../handlerTypes.ts";
@@ -21,6 +21,8 @@ import type { Transaction } from "../transaction.ts";
 export const recordGrantsService = "private-grants";
 /** Its value is a `RecordStart`. While it is absent, grants need no record. */
 export const grantsStartKey = toBytes("privateGrants/start");
+/** Exists once private state has come from another cluster. Backups include it, so it outlasts a recovery. */
+export const importedKey = toBytes("privateGrants/imported");
 /** Followed by `CONTRACT/APP_ID/COMPOSE_HASH`. The value is a `Sighting`. */
 export const grantPrefix = toBytes("privateGrants/1/");
 
@@ -39,7 +41,7 @@ export type GrantsCommand = {
 export type GrantRecord = RecordStart & {
   /** False until all members run a release that keeps the record. */
   readonly isKept: boolean;
-  /** Whether private state came from a backup. The record then has the earlier cluster's grants only up to that backup. */
+  /** Whether private state came from another cluster's backup. The record then has the earlier cluster's grants only up to that backup. */
   readonly isRestored: boolean;
   readonly grants: readonly RecordedGrant[];
 };
@@ -95,9 +97,14 @@ export function readGrantRecord(store: Store, moment: Moment): GrantRecord {
   return {
     isKept: start !== null,
     upgrade: start === null ? null : (JSON.parse(start) as RecordStart).upgrade,
-    isRestored: restore?.hasPrivateState === true,
+    isRestored: lookup(importedKey) !== null || (restore !== null && importsPrivateState(restore)),
     grants,
   };
+}
+
+/** A recovery imports nothing, because the contract still lists the grants that came after its backup. */
+export function importsPrivateState({ hasPrivateState, origin }: RestorePlan): boolean {
+  return hasPrivateState === true && origin.recovery === undefined;
 }
 
 function putStart(transaction: Transaction, start: RecordStart): void {
