@@ -18,7 +18,7 @@ import { type AppAgent, startAppAgent } from "../../local/app/agent.ts";
 import { grantRoles } from "../../local/app/grantRoles.ts";
 import { runProgram } from "../../local/app/runProgram.ts";
 import { openSidecar } from "../../operations/connect/sidecar.ts";
-import { verifyMembers } from "../../operations/connect/verified.ts";
+import { createMemberVerifier } from "../../operations/connect/verified.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { type AppOptions, parseAppOptions } from "./cli.ts";
 
@@ -60,7 +60,7 @@ async function signIn(
   const { server } = await openSidecar({
     port,
     agent: agent.socket,
-    verify: () => verifyMembers({ ...localVerifyOptions(), dataDir, quorum: true }),
+    verify: createMemberVerifier({ ...localVerifyOptions(), dataDir, quorum: true }),
     formatOwnerOptions: () => formatDataDirOption(layout),
     report: printError,
     roles,

@@ -15,6 +15,15 @@ vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ address: onChain.contract, read }),
 }));
+vi.mock("../../../../scripts/operations/connect/strict.ts", () => ({
+  // The real audit finds a weakness if no member runs the allowed compose hash.
+  createStrictCheck:
+    () =>
+    async ({ verdict }: { verdict: Verdict }) => ({
+      refusal: verdict.passing === 0 ? "no member runs it" : null,
+      isCurrent: true,
+    }),
+}));
 const read = vi.fn(async () => onChain);
 
 const { root: _root, ...defaults } = localVerifyOptions();
@@ -111,4 +120,20 @@ test("--max-recoveries refuses a further recovery, while running and at the star
   await expect(verifyMembers({ ...options, recoveriesMax: 0 })).rejects.toThrow(
     "--max-recoveries 0 refuses this cluster",
   );
+});
+
+test("with --strict too, members that wait for their restore are watched, and verified again soon", async () => {
+  const findings = [failed("roster", "recovery", { expected: "restored", actual: "not restored" })];
+  const members = createVerdict().members.map((member) => ({ ...member, findings }));
+  const cluster = { ...recovered, view: { ...recovered.view, anchor: null } };
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValue({ ...createVerdict(), members, cluster });
+  const { trusted, reverify } = await verifyMembers({ ...options, audit: { record: "" } });
+  read.mockResolvedValueOnce(cluster);
+  expect(await reverify(trusted.members)).toMatchObject({
+    members: [],
+    untrusted: records.map(({ endpoint }) => endpoint),
+    reverifyAfterMs: 5_000,
+  });
 });
