@@ -68,7 +68,9 @@ test("doctor, start and status explain an awaited recovery, and restore finishes
   expect(readWallet()).not.toBe(oldWallet);
   expect(existsSync(join(cluster.layout.abandonedDir, "1", "node1"))).toBe(true);
   expect((await attempt("status")).stdout).toContain("start --recover FILE");
-  expect((await attempt("doctor")).stdout).toContain("they wait for the file");
+  const { stdout: diagnoses } = await attempt("doctor");
+  expect(diagnoses).toContain("they wait for the file");
+  expect(diagnoses).not.toContain("permit-cold-start");
   expect(await check()).toMatchObject(proved);
 
   expect((await attempt("restore", file, "--without-private")).stderr).toContain("leave out");

@@ -13,10 +13,15 @@ const filesSchema = z.object({
   repairedValues: z.number(),
 });
 /** Members of earlier releases lack the field. */
-const healthSchema = z.object({ files: filesSchema.nullish() });
+const healthSchema = z.object({ files: filesSchema.nullish(), condition: z.string().optional() });
 
 type Files = z.infer<typeof filesSchema>;
-type Report = { readonly name: string; readonly isHealthy: boolean; readonly files: Files | null };
+type Report = {
+  readonly name: string;
+  readonly isHealthy: boolean;
+  readonly files: Files | null;
+  readonly isRestoring?: boolean;
+};
 
 const rescueRemedy =
   "keep the running members and all disks; if they are a quorum and wait for a member that is lost for good, run `dstack-cluster permit-cold-start NAME`; " +
@@ -35,7 +40,8 @@ export async function checkFiles(
   );
   return [
     ...reports.flatMap(({ name, files }) => (files === null ? [] : diagnoseFiles(name, files))),
-    diagnoseRestart(reports),
+    // A restore goes on after a restart, and its members need no rescue.
+    ...(reports.every(({ isRestoring }) => isRestoring) ? [] : [diagnoseRestart(reports)]),
   ];
 }
 
@@ -49,7 +55,8 @@ async function fetchHealth(endpoint: string, timeoutMs: number): Promise<Omit<Re
   });
   const health = await client.fetchJson(healthSchema, "/health?verbose");
   if (health.kind === "none") return { isHealthy: false, files: null };
-  return { isHealthy: isServing, files: health.value.files ?? null };
+  const { files = null, condition } = health.value;
+  return { isHealthy: isServing, files, isRestoring: condition === "restoring" };
 }
 
 function diagnoseFiles(name: string, files: Files): Diagnosis {
