@@ -95,7 +95,8 @@ test("clients see the writes that follow a backup", async () => {
       expect(output).toContain("abandoned");
     expect(seenFlags).toEqual(["abandoned,kept"]);
   }, patience);
-  for (const { child } of watches.late) child.kill("SIGSTOP");
+  // Otherwise gRPC's pause between two attempts to connect would grow with the outage, up to two minutes.
+  for (const { child } of [...watches.early, ...watches.late]) child.kill("SIGSTOP");
 });
 
 test("after the declaration, an old member that returns passes for the cluster nowhere", async () => {
@@ -113,8 +114,8 @@ test("after the declaration, an old member that returns passes for the cluster n
 test("until the restore, verify fails, and no client sees the empty store", async () => {
   await cluster.recovery.replaceMembers({ keepsOld: true });
   expect((await verify()).output).toMatch(/NOT verified: .* its backup is not restored yet\.$/);
+  for (const { child } of watches.early) child.kill("SIGCONT");
   await expect(readSecret(sidecar)).rejects.toThrow();
-  for (const { child } of watches.early) expect(child.exitCode).toBeNull();
 });
 
 test("a running sidecar, and one that starts before the restore, serve the backup's private keys", async () => {
@@ -134,7 +135,7 @@ test("a running sidecar, and one that starts before the restore, serve the backu
 
 test("etcd's watches are cancelled, and a table's watch reports the rollback", async () => {
   for (const { child } of watches.late) child.kill("SIGCONT");
-  for (const watch of [...watches.early, ...watches.late])
+  for (const watch of [...watches.late, ...watches.early])
     await expect.poll(() => watch.output, patience).toContain("has been compacted");
   await expect.poll(() => seenFlags, patience).toEqual(["abandoned,kept", "kept"]);
 });
