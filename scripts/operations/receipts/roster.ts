@@ -85,6 +85,9 @@ export type SavedRecovery = Readonly<z.infer<typeof recoverySchema>>;
 const blockSchema = z.object({ number: hexNumber, hash: hexText });
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 const abandonedFunction = AbiFunction.fromAbi(membershipAbi, "abandonedCluster");
+const nodeOfFunction = AbiFunction.fromAbi(membershipAbi, "nodeOf");
+/** In the contract's `NodeStanding`. */
+const revokedStanding = 5;
 
 /**
  * @param blockNumber the latest block if not given
@@ -134,13 +137,25 @@ async function readSavedRecoveries(
   block: BlockSelector,
 ): Promise<readonly SavedRecovery[]> {
   const { callAt, decodeOrThrow } = createViewCalls(rpc, contract);
+
+  /** The owner can still revoke a void token, if its wallet's key has leaked. */
+  async function readMember(member: SavedRoster["members"][number]) {
+    const data = await callAt(nodeOfFunction, [member.wallet], block);
+    const { standing } = decodeOrThrow(() => AbiFunction.decodeResult(nodeOfFunction, data));
+    return toSavedMember({ ...member, revoked: standing === revokedStanding });
+  }
+
   const recoveries: SavedRecovery[] = [];
   for (const { number, checkpoint, lastMandate } of await readRecoveries(rpc, contract, block)) {
     const data = await callAt(abandonedFunction, [BigInt(number)], block);
     const [beginnings, members] = decodeOrThrow(() =>
       AbiFunction.decodeResult(abandonedFunction, data),
     );
-    const abandoned = { mandate: lastMandate, beginnings, members: members.map(toSavedMember) };
+    const abandoned = {
+      mandate: lastMandate,
+      beginnings,
+      members: await Promise.all(members.map(readMember)),
+    };
     recoveries.push(recoverySchema.parse({ number, checkpoint, abandoned }));
   }
   return recoveries;

@@ -18,6 +18,7 @@ export type ScheduledSearch = {
 
 const events = Abi.from([
   "event CallScheduled(bytes32 indexed id, uint256 indexed index, address target, uint256 value, bytes data, bytes32 predecessor, uint256 delay)",
+  "event CallExecuted(bytes32 indexed id, uint256 indexed index, address target, uint256 value, bytes data)",
   "event MinDelayChange(uint256 oldDuration, uint256 newDuration)",
 ]);
 const timelockAbi = Abi.from(["function getTimestamp(bytes32 id) view returns (uint256)"]);
@@ -30,13 +31,18 @@ export async function findScheduled(
   rpc: Endpoint,
   { contract, owner, block, recovery }: ClusterOnChain,
 ): Promise<ScheduledSearch> {
+  const none = { items: [], isComplete: true };
+  if ((await contractRevision(rpc, contract)) < recoveryRevision) return none;
   const { kind, address } = await readController(rpc, owner as Address);
-  if (kind !== "timelock" || (await contractRevision(rpc, contract)) < recoveryRevision)
-    return { items: [], isComplete: true };
+  if (kind !== "timelock") return none;
   const { getLogs, readContract } = createViemActions(rpc);
 
   async function fetchPage(range: BlockRange) {
     const logs = await getLogs({ address, events, ...range, strict: true });
+    // An operation can imitate the constructor's event, by setting the delay to 0 and back.
+    const executions = new Set(
+      logs.flatMap((log) => (log.eventName === "CallExecuted" ? log.transactionHash : [])),
+    );
     return {
       items: logs.flatMap((log) =>
         log.eventName === "CallScheduled" && log.args.target.toLowerCase() === contract
@@ -44,7 +50,10 @@ export async function findScheduled(
           : [],
       ),
       hasCreation: logs.some(
-        (log) => log.eventName === "MinDelayChange" && log.args.oldDuration === 0n,
+        (log) =>
+          log.eventName === "MinDelayChange" &&
+          log.args.oldDuration === 0n &&
+          !executions.has(log.transactionHash),
       ),
     };
   }
