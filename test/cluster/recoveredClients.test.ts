@@ -1,12 +1,17 @@
 /** What clients, `verify` and `receipt` see of a recovery, in the production shape. The tests are its steps, in order. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, expect, test, vi } from "vitest";
 import { createClient } from "../../node/client/index.ts";
+import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
 import { get } from "../../scripts/clusterAccess/request.ts";
 import { main as receipt } from "../../scripts/commands/receipt/main.ts";
+import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { call } from "../../scripts/lab/bench/gateway.ts";
 import { run } from "../scripts/commands/verify/run.ts";
 import { increment } from "../support/clients.ts";
@@ -163,4 +168,14 @@ test("receipts show their history, from the chain and offline, and the backup is
     expect(await check("new")).toMatchObject({ holds: true, history: undefined });
   }
   await runCli(["backup", "--check", file, ...local()]);
+});
+
+test("an old receipt no longer holds once the owner revokes its signers", async () => {
+  const outbox = await openOutbox(createRpcEndpoint(cluster.rpcUrl, 0, patienceMs));
+  for (const tokenId of [1n, 2n]) {
+    const data = AbiFunction.encodeData(membershipAbi, "revoke", [tokenId]);
+    await outbox.send("revoke a token", { to: cluster.deployment.contract, data });
+  }
+  await outbox.waitUntilMined(patienceMs);
+  expect((await receipt([toPath("kept"), ...local()])).document).toMatchObject({ holds: false });
 });

@@ -1,6 +1,5 @@
 /** The runtime's interfaces to the outside. Adapters implement them, and `startup/` connects them. */
 
-import type { DeclaredRecovery } from "../stateMachine/backup/recovery.ts";
 import type { Checkpoint, SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { Omission, Promised, Write } from "../consensus/effect.ts";
 import type { Message } from "../consensus/message.ts";
@@ -9,6 +8,7 @@ import type { Entry } from "../consensus/state/entry.ts";
 import type { Boot, BootKey, Hash, Mandate, MemberId, Term } from "../consensus/state/ids.ts";
 import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
+import type { DeclaredRecovery } from "../stateMachine/backup/recovery.ts";
 import type { CommandFault } from "../stateMachine/outcome.ts";
 import type { CounterName, HistogramName, LabelsOf } from "./report/metrics.ts";
 import type { StoreFiles, StoreFilesOptions } from "./state/storeFiles.ts";

@@ -1,5 +1,5 @@
 /** What a node reports about the contract's newest recovery. */
-import { describeDeclaredBackup, readAwaitedRecovery } from "../../stateMachine/backup/recovery.ts";
+import { readAwaitedRecovery } from "../../stateMachine/backup/recovery.ts";
 import type { Member } from "../memberTypes.ts";
 import type { NodeStatus } from "../nodeApi.ts";
 
@@ -14,7 +14,8 @@ export function getRecoveryStatus(member: Member | null): Pick<NodeStatus, "reco
 export function describeAwaitedBackup(member: Member | null): string | null {
   const awaited = member && findAwaited(member);
   if (awaited === null) return null;
-  return `recovery ${awaited.number} waits for ${describeDeclaredBackup(awaited)}: run the command with --recover again if it was interrupted`;
+  const { number, revision, backupTimeMs } = awaited;
+  return `recovery ${number} waits for the backup of revision ${revision}, taken at ${new Date(backupTimeMs).toISOString()}: run the command with --recover again if it was interrupted`;
 }
 
 /** @returns what an old member waits for; null for any other node */

@@ -103,7 +103,3 @@ export function isDeclaredTicket(recovery: DeclaredRecovery, ticketHash: string)
   const digits = [...ticketHash].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0"));
   return recovery.ticketHash === `0x${digits.join("")}`;
 }
-
-export function describeDeclaredBackup({ revision, backupTimeMs }: DeclaredRecovery): string {
-  return `the backup of revision ${revision}, taken at ${new Date(backupTimeMs).toISOString()}`;
-}

@@ -1,7 +1,7 @@
 /** The leader's checks of a restore's commands during a recovery. They take the place of root's permission. */
 import type { RestoreCommand } from "./commands.ts";
 import type { RestoreProgress } from "./progress.ts";
-import { describeDeclaredBackup, isDeclaredTicket, type KnownRecovery } from "./recovery.ts";
+import { isDeclaredTicket, type KnownRecovery } from "./recovery.ts";
 
 /**
  * @param awaited by the leader's own view, which may differ from that of the member that has checked the endorsement
@@ -30,5 +30,5 @@ export function findRecoveryRefusal(
 }
 
 export function describeOtherBackup(recovery: KnownRecovery): string {
-  return `this cluster restores only what its owner has declared: expected all of ${describeDeclaredBackup(recovery)}`;
+  return `this cluster restores only what its owner has declared: expected the unchanged backup of revision ${recovery.revision}`;
 }
