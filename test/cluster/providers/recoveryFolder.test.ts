@@ -1,4 +1,7 @@
 /** `deploy --recover` on a host of your own and by hand: wrong files, copies of the folder, and changes of mind. */
+import { execFileSync } from "node:child_process";
+import { foundryProgram } from "../../../scripts/lib/foundry.ts";
+import { computeTimelockAddress } from "../../../scripts/contracts/governance.ts";
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
@@ -14,7 +17,14 @@ import { fetchMemberState } from "../../../scripts/operations/provision/memberSt
 import { tryCli } from "../../support/commandLine.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { createOperator, type Operator } from "./operator.ts";
-import { createOwner, expectExit, patience, timelockOptions } from "./owner.ts";
+import {
+  createOwner,
+  expectExit,
+  multisig,
+  type Owner,
+  patience,
+  timelockOptions,
+} from "./owner.ts";
 
 const timeoutMs = 1_200_000;
 
@@ -166,6 +176,49 @@ test(
     await schedule(expectExit(await deploy("--recover", earlier), 1, "this is a new one"));
     expectExit(await deploy("--recover", earlier), 0);
     expect(await owner.countRecoveries()).toBe(2);
+    await expectOtherOwners(operator, owner, deploy, file);
   },
   timeoutMs,
 );
+
+/** Impersonated accounts stand in for the timelock's handover and for the votes. */
+async function expectOtherOwners(
+  { dir, operator }: Operator,
+  { rpc, contract, send, countRecoveries }: Owner,
+  deploy: Operator["deploy"],
+  file: string,
+): Promise<void> {
+  const reader = membershipReader(rpc, contract);
+  async function call(from: string, words: string): Promise<void> {
+    await rpc.call("anvil_impersonateAccount", [from]);
+    await rpc.call("anvil_setBalance", [from, "0xde0b6b3a7640000"]);
+    const output = execFileSync("sh", ["-c", `"$0" calldata ${words}`, foundryProgram("cast")]);
+    await send({ from, to: contract, data: output.toString().trim() });
+  }
+  async function handOver(to: string): Promise<void> {
+    await call(await reader.owner(), `'transferOwnership(address)' ${to}`);
+    await call(to, "'acceptOwnership()'");
+  }
+  async function recover(number: number, printedCall: RegExp): Promise<void> {
+    const args = ["--recover", file, "--recovery-number", `${number}`];
+    const { stdout } = expectExit(await deploy(...args), 1);
+    for (const [, words = ""] of stdout.matchAll(printedCall))
+      await call(await reader.owner(), words);
+    expectExit(await deploy(...args), 0, "No transactions are needed");
+    expect(await countRecoveries()).toBe(number);
+  }
+  const { timelock: _, ...saved } = (await readDeployment(dir)) ?? expect.fail();
+  await writeDeployment(dir, saved);
+  await handOver(multisig);
+  await recover(3, /^ +call +(.*)$/gm);
+
+  await deploy("--governed", operator);
+  const governance = (await readDeployment(dir))?.contracts.governance ?? expect.fail();
+  await handOver(computeTimelockAddress(governance));
+  await recover(4, /--call \w+ (.*?)(?= --)/g);
+  expect(await reader.spareTokens(operator, 9)).toHaveLength(1);
+
+  await writeDeployment(dir, { ...saved, contract: null, recovery: undefined });
+  expectExit(await deploy(), 0);
+  expectExit(await deploy("--recover", file), 1, "another cluster");
+}
