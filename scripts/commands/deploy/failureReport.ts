@@ -9,6 +9,9 @@ import { createObserver, createRecorder, type Recorder } from "../../operations/
 
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
+/** The run has stopped for the owner's timelock. Nothing went wrong, so it needs no report. */
+export class TimelockWait extends Error {}
+
 /** The run's error and exit code stay as they are. */
 export async function withFailureReport(
   options: DeployOptions,
@@ -36,6 +39,7 @@ export async function withFailureReport(
     }
     if (outcome.exitCode === exitCodes.success) return outcome;
     const error = await running.then(describeFailure, (thrown: unknown) => thrown);
+    if (error instanceof Error && error.cause instanceof TimelockWait) return outcome;
     const { path: report, note } = await tryToReport(recorder, options, error, outcome.document);
     return { ...outcome, note, document: { ...outcome.document, report } };
   } finally {

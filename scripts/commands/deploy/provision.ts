@@ -50,6 +50,7 @@ import {
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { formatWait, planChain } from "./chainPlan.ts";
 import { checkMembers } from "./checkMembers.ts";
+import { TimelockWait } from "./failureReport.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
@@ -265,14 +266,18 @@ function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions
  * @returns the lines about what a later run has to do, such as a pruning that waits for a timelock
  * @throws Error unless all other transactions are mined
  */
-async function send(rpc: Endpoint, options: DeployOptions): Promise<readonly string[]> {
+async function send(
+  rpc: Endpoint,
+  options: DeployOptions,
+  hasSent = false,
+): Promise<readonly string[]> {
   const plan = await planChain(rpc, options);
   const { refusals, problems } = plan;
   if (refusals.length > 0) throw new Error([...refusals, ...problems].join("\nerror: "));
-  if (plan.steps.length === 0 && plan.operation === null)
+  if (!hasSent && plan.steps.length === 0 && plan.operation === null)
     printLine("  No transactions are needed.");
   const outcome = await sendPlan(rpc, plan);
-  if (outcome === "plan-again") return await send(rpc, { ...options, remove: [] });
+  if (outcome === "plan-again") return await send(rpc, { ...options, remove: [] }, true);
   for (const line of splitStepsBySender(plan.voter, plan.steps).proposal) printLine(line);
   if (problems.length > 0) throw new Error(problems.join("\nerror: "));
   if (outcome.isDone) return plan.later;
@@ -280,7 +285,7 @@ async function send(rpc: Endpoint, options: DeployOptions): Promise<readonly str
   if (waitLines.length === 0) throw new Error("the contract is not ready, as the lines above say");
   if (options.prune) return waitLines;
   printLine(waitLines.join("\n"));
-  throw new Error("the contract's changes wait for its timelock");
+  throw new TimelockWait("the contract's changes wait for its timelock");
 }
 
 /** From quotes that nobody has verified yet. A wrong device would keep its member from joining, and fail `verify`. */

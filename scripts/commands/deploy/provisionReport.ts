@@ -109,7 +109,7 @@ export function formatClosing(
     return [
       ...leftOver,
       `The cluster ${deployment.contract} is recovered, and serves. Its users and passwords are those of the backup.`,
-      `Stop any old CVM that still runs, take a new backup, and replace your copies of ${dir}.`,
+      `Stop any old CVM that still runs, take a new backup, and replace your copies of the folder ${dir}.`,
     ].join("\n");
   }
   return [

@@ -55,7 +55,7 @@ export async function proveBackup(
   const name = existing[0]?.name ?? placement?.member;
   if (name === undefined) {
     printLine(
-      "  No new CVM can try the backup yet, because the contract does not allow their machines or their image.",
+      "  Skipped, because the new machines or their image are allowed only together with the declaration. If the new members refuse the file, you can declare another.",
     );
     return;
   }

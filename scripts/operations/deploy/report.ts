@@ -10,12 +10,12 @@ import { formatGovernanceHint, type Voter } from "./votes.ts";
 /** @param price wei per gas @param heading describes the steps, before their cost */
 export function formatPlan(steps: readonly Step[], price: bigint, heading = "Missing"): string {
   if (steps.length === 0) return "No transactions are needed.";
-  const rows = steps.map((step, index) => [
-    `${index + 1}`,
-    step.what,
-    `${step.gas} gas`,
-    formatEther(stepCost(step, price)),
-  ]);
+  const rows = steps.flatMap((step, index) => {
+    // A timelock's operation lists all of its calls.
+    const [first = "", ...more] = step.what.length > 120 ? step.what.split("; ") : [step.what];
+    const row = [`${index + 1}`, first, `${step.gas} gas`, formatEther(stepCost(step, price))];
+    return [row, ...more.map((call) => ["", `  and ${call}`])];
+  });
   return [
     `${heading}, with maximum costs:`,
     ...columns([...rows, ["", "total", "", formatEther(totalCost(steps, price))]]).map(

@@ -182,7 +182,7 @@ async function compareWithAnchor(
   const distance =
     entries > 0
       ? `The backup is ${entries.toLocaleString("en")} log entries behind the last anchor of its log, in block ${anchor?.blockNumber}.`
-      : "The backup is not behind any anchor of its log.";
+      : "The chain has no anchor after the backup, so it does not show how many writes are lost.";
   const hasRunSince = present.index > 0n || later.some((each) => each.abandonedAnchor !== null);
   if (ending === undefined || !hasRunSince) return [distance];
   return [distance, `Everything that was written since recovery ${ending.number} is lost too.`];

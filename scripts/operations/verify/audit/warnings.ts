@@ -227,7 +227,10 @@ function checkComposeHashes(contract: ContractFacts, members: Members): readonly
     ...contract.composeHashes.flatMap((hash) =>
       warnIf(!members.some(({ composeHash }) => composeHash === hash), "compose hash", {
         found: `no member runs ${hash}, but the contract lets a host boot it with the cluster's keys`,
-        remedy: "start the members on it, or remove it with `deploy --prune` or removeComposeHash",
+        remedy:
+          members.length === 0
+            ? "start the members on it; if they are lost, `deploy --recover` needs it"
+            : "start the members on it, or remove it with `deploy --prune` or removeComposeHash",
       }),
     ),
     ...warnIf(!contract.hasAllComposeHashes, "compose hash", {
