@@ -81,7 +81,9 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
     return await planAndSend(rpc, { ...options, remove: [], isQuiet: true });
   const { left, isDone, membership } = outcome;
   const isRecovering = deployment.recovery?.unfinished !== undefined && !plan.declaresRecovery;
-  if (isRecovering && membership.mandate > 0) await finishRecovery(options.dir);
+  // With a provider, the recovery ends only after its restore.
+  if (isRecovering && membership.mandate > 0 && deployment.hosting === undefined)
+    await finishRecovery(options.dir);
   const restoreHint =
     isRecovering && options.recovery ? formatRestoreHint(options, deployment.contract) : [];
   const nextSteps = plan.declaresRecovery

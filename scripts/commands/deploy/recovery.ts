@@ -38,7 +38,7 @@ export async function withRecovery(
 ): Promise<Result> {
   const { recover: file, dir, recoveryNumber } = options;
   if (file === undefined) {
-    await requireNoUnfinishedRecovery(rpc, dir);
+    await requireNoUnfinishedRecovery(rpc, options);
     return await deploy(options);
   }
   const saved = await requireFolder(rpc, options);
@@ -86,12 +86,15 @@ export async function withRecovery(
   });
 }
 
-/** By hand, the ordinary command admits the new members too. */
-async function requireNoUnfinishedRecovery(rpc: Endpoint, dir: string): Promise<void> {
-  const { contract, recovery, hosting } = (await readDeployment(dir)) ?? {};
+/** After the declaration, a run without a provider may admit new members, or allow a value that they need. */
+async function requireNoUnfinishedRecovery(
+  rpc: Endpoint,
+  { dir, phala, vmm }: DeployOptions,
+): Promise<void> {
+  const { contract, recovery } = (await readDeployment(dir)) ?? {};
   if (recovery?.unfinished === undefined || !contract) return;
   const isDeclared = (await readRecoveries(rpc, contract)).length >= recovery.number;
-  if (isDeclared && hosting === undefined) return;
+  if (isDeclared && phala !== true && vmm === undefined) return;
   const wayBack = isDeclared ? "" : `. ${formatWayBack(dir, recovery.unfinished)}`;
   throw new UsageError(
     `recovery ${recovery.number} is not finished in ${dir}: expected --recover with its backup${wayBack}`,

@@ -29,7 +29,8 @@ export function planRecoverySteps(
 ): Plan {
   const { deployment } = desired;
   const { membership } = chainState;
-  const unfinished = deployment.recovery?.unfinished;
+  // If an endpoint lags behind the declaration, the contract refuses this number. It would accept the next one.
+  const { number = 0, unfinished } = deployment.recovery ?? {};
   const refusals = findRefusals(desired, chainState);
   if (unfinished === undefined || !isUndeclared(deployment, membership)) {
     const planned = planDeployment(desired, chainState);
@@ -41,12 +42,15 @@ export function planRecoverySteps(
     { ...desired, deployment: { ...deployment, members } },
     { ...chainState, spareTokens: [], runningMembers: [] },
   );
-  const request = toRecoveryRequest(plan, {
-    genesisSize: names.length,
-    expiry: unfinished.expirySeconds,
-  });
+  const request = toRecoveryRequest(
+    { source: plan.source, number },
+    {
+      genesisSize: names.length,
+      expiry: unfinished.expirySeconds,
+    },
+  );
   const declaration: Step = {
-    what: `declare recovery ${plan.number}, which ends all memberships`,
+    what: `declare recovery ${number}, which ends all memberships`,
     by: membership.owner,
     to: deployment.contract,
     data: AbiFunction.encodeData(declareRecovery, [request]),
@@ -69,7 +73,7 @@ function findRefusals(
     .filter((hash) => !membership.composeHashes.includes(hash))
     .map(
       (hash) =>
-        `a recovery allows no new compose hash, and the new members would have ${hash}: expected the release and the values that the cluster last had`,
+        `a recovery allows no new compose hash, and the new members would have ${hash}: expected the release and the values that the cluster last had. To change one, first run deploy with it, without --recover and without a provider`,
     );
   const [secretsRoot] = membership.kmsRoots ?? [];
   if (secretsRoot !== kmsRoot) {

@@ -6,7 +6,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import * as AbiFunction from "ox/AbiFunction";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
 import {
   fileNames,
@@ -53,7 +53,11 @@ test(
   async () => {
     const operator = await createOperator(1);
     const { cvms, dir, deployUntil, readGreeting, environment, record } = operator;
+    // The new members need this secret, which only the old members' files have.
+    Object.assign(operator.values, { RPC_URLS: `${operator.rpc}/?key={key}` });
+    vi.stubEnv("RPC_KEYS", "an-api-key");
     expectExit(await operator.deploy("--members", "1"), 0);
+    vi.unstubAllEnvs();
     const deploy = (...more: readonly string[]) => operator.deploy("--share-machines", ...more);
     const owner = await createOwner(operator);
     const [earlier, newer] = [await owner.takeBackup(), owner.copyFolder()];
@@ -77,9 +81,12 @@ test(
       "Admission",
       ": done",
       "get the backup",
-      "Restored",
     ];
     for (const line of lines) await deployUntil(line, "--recover", file);
+    const signing = ["--dir", dir, "--record", record, "--unlocked", operator.operator, "--yes"];
+    expectExit(await tryCli(["deploy", ...signing, "SUSPECT_AFTER_MS=3000"], environment), 0);
+    await deployUntil("Restored", "--recover", file);
+    expect(cvms.all.at(-1)?.appCompose).toBe(readFileSync(join(dir, fileNames.appCompose), "utf8"));
     expectExit(await deploy("--recover", file), 0);
     expect(cvms.all.map(({ name }) => name.split("-").at(-1))).toEqual(["node2", "node3", "node4"]);
     expectExit(await deploy("--recover", earlier), 2, "--recovery-number 3");
