@@ -4,6 +4,7 @@ import { readSavedKeys } from "../../node/src/tee/own/savedKeys.ts";
 import {
   expectAtAll,
   expectNewSecrets,
+  expectRecovery,
   fillCluster,
   names,
   patience,
@@ -69,3 +70,5 @@ test("a member of the new epoch restarts with its keys", async () => {
   await waitUntilAllServe();
   await expectAtAll("/status", { node: { appEpoch: 1 } });
 });
+
+test("the cluster recovers only from a backup from after the rotation", expectRecovery);

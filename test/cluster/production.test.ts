@@ -77,6 +77,8 @@ test("one provider fails alone, the members replace their leader without it, and
   await cli("fault", "provider", "1", "503");
   expect((await callProvider(1, "eth_chainId")).status).toBe(503);
   expect((await callProvider(2, "eth_chainId")).status).toBe(200);
+  const asRoot = { ...environment, ETCDCTL_PASSWORD: started.rootPassword };
+  await runCli(["backup", join(dataDir, "today.backup"), "--user", "root"], asRoot);
   // The command succeeds only once the members have read from the contract that it names the new leader.
   await cli("fault", "kill", "leader");
   await cli("fault", "heal");

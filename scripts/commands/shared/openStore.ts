@@ -1,5 +1,6 @@
 /** Connects to the store that a command's options name, and signs in. */
 
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { findMembers } from "../../clusterAccess/find.ts";
 import {
   getNamedMembers,
@@ -8,8 +9,9 @@ import {
 } from "../../clusterAccess/options.ts";
 import { UsageError } from "../../lib/command.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
+import { openContract } from "../../operations/verify/contract.ts";
 import type { MemberVerdict } from "../../operations/verify/examine.ts";
-import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
+import { examineCluster } from "../../operations/verify/verifyTarget.ts";
 import type { StoreAccessOptions } from "./storeAccess.ts";
 import { localVerifyOptions } from "./verifyOptions.ts";
 
@@ -64,7 +66,14 @@ async function findVerifiedMembers(
   local: LocalOptions,
   findPin: FindPin,
 ): Promise<readonly Member[]> {
-  const { verdict } = await verifyAndNameFailures({ ...localVerifyOptions(), ...local });
+  // A majority of the providers is enough, as for `connect`.
+  const { verdict } = await examineCluster(
+    { ...localVerifyOptions(), ...local },
+    {
+      openContract: ({ endpoints, contract }) =>
+        openContract(endpoints, contract, quorumSize(endpoints.length)),
+    },
+  );
   return urls.flatMap((url) => {
     const pin = verdict.members
       .filter(({ endpoint }) => endpoint === url)

@@ -153,7 +153,7 @@ async function requireSameKeys(calls: ViewCalls, keySource: string): Promise<rea
   const [kmsRoot, ...laterRoots] = roots;
   if (kmsRoot === undefined || toKeyringRoot({ kmsRoot, appEpoch: oldest }) !== keySource) {
     throw new RecoveryRefusal(
-      "the KMS root or the app's key was rotated after this backup, so new members could not open it: expected a backup from after the rotation",
+      "the KMS root or the app's key was rotated after this backup, so new members could not open it: expected a backup from after the rotation; if you have none, see docs/reference/recovery.md#rotated-keys",
     );
   }
   if (laterRoots.length > 0 || current !== oldest) {
@@ -172,7 +172,7 @@ async function compareWithAnchor(
   { certified, endorsement }: BackupHeader,
   recoveries: readonly DeclaredRecovery[],
 ): Promise<readonly string[]> {
-  const [ending, ...later] = recoveries.slice(endorsement?.recoveries ?? 0);
+  const ending = recoveries[endorsement?.recoveries ?? 0];
   const present = AbiFunction.decodeResult(
     anchorFunction,
     await callAt(anchorFunction, [], "latest"),
@@ -183,7 +183,9 @@ async function compareWithAnchor(
     entries > 0
       ? `The backup is ${entries.toLocaleString("en")} log entries behind the last anchor of its log, in block ${anchor?.blockNumber}.`
       : "The chain has no anchor after the backup, so it does not show how many writes are lost.";
-  const hasRunSince = present.index > 0n || later.some((each) => each.abandonedAnchor !== null);
-  if (ending === undefined || !hasRunSince) return [distance];
-  return [distance, `Everything that was written since recovery ${ending.number} is lost too.`];
+  if (ending === undefined) return [distance];
+  return [
+    distance,
+    `A further recovery from it also loses everything that was written since recovery ${ending.number}.`,
+  ];
 }

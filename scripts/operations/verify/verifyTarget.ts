@@ -8,16 +8,7 @@ import type { VerifyOptions } from "./options.ts";
 import type { Report } from "./report.ts";
 import { type VerifyMethod, verifyCluster } from "./verify.ts";
 
-/**
- * Verifies the cluster, and looks up the members' names only if a member fails. This is for commands that mention
- * members only when they refuse a cluster.
- *
- * @throws UsageError; Error if the chain cannot be read
- */
-export async function verifyAndNameFailures(options: VerifyOptions): Promise<Report> {
-  return nameFailures(await examineCluster(options));
-}
-
+/** Looks up the members' names only if one fails, for commands that mention members only when they refuse a cluster. */
 export async function nameFailures(report: Report): Promise<Report> {
   return report.verdict.members.every(({ passes }) => passes) ? report : withMemberNames(report);
 }

@@ -1,11 +1,18 @@
 /** A cluster on dstack with data, secrets and coins, for the tests that rotate its keys. */
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, expect } from "vitest";
 import { derivePublicKey } from "../../../node/src/services/hpke.ts";
 import { sealEnv } from "../../../node/src/services/sealedEnv.ts";
 import { get, post } from "../../../scripts/clusterAccess/request.ts";
+import {
+  anyKey,
+  connectTls,
+  hashKey,
+  readPeerCertificate,
+} from "../../../scripts/clusterAccess/tls.ts";
 import { writeSecrets } from "../../../scripts/operations/connect/secrets.ts";
 import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
@@ -33,9 +40,13 @@ let before: { readonly secret: string; readonly password: string; readonly walle
 
 export const run = (...args: readonly string[]) => tryCli(args, { ETH_RPC_URL: anvil.url });
 
-export async function deploy(...args: readonly string[]): Promise<string> {
+function tryDeploy(...args: readonly string[]) {
   const paths = ["--dir", deployment, "--record", join(folder, "releases.json")];
-  const result = await run("deploy", "--yes", "--unlocked", operator, ...paths, ...args);
+  return run("deploy", "--yes", "--unlocked", operator, ...paths, ...args);
+}
+
+export async function deploy(...args: readonly string[]): Promise<string> {
+  const result = await tryDeploy(...args);
   expect(withoutWarnings(result)).toMatchObject({ code: 0, stderr: "" });
   return result.stdout;
 }
@@ -94,12 +105,14 @@ export function useRotatedCluster(epochOption: "--root-epoch" | "--app-epoch"): 
       anvil.rpc<readonly string[]>("eth_accounts"),
       recordPlaceholderRelease(folder, "1.0.0"),
     ]);
+    const identity = await generateIdentity();
+    await writeFile(join(folder, "key"), identity);
     const output = await deploy(
       ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
       ...[
         `RPC_URLS=${anvil.url}`,
         `PCCS_URL=${pccs.pccs}`,
-        "BACKUP_RECIPIENTS=age1m0jmjaelskg6l48jxs4t8ve2vm4n3vg2l54jekzz3mkq7zgpyecs7pw54a",
+        `BACKUP_RECIPIENTS=${await identityToRecipient(identity)}`,
         "SNAPSHOT_EVERY=100",
         "CHAIN_POLL_MS=500",
       ],
@@ -133,6 +146,7 @@ export async function fillCluster(): Promise<void> {
   before = { secret, password: await readPassword("node1"), wallet: await lookUpWallet(null) };
   await anvil.rpc("anvil_setBalance", [before.wallet, "0xde0b6b3a7640000"]);
   await pay(1);
+  await backUp("before");
 }
 
 /** Checks that the cluster has new secrets and a new wallet, and has kept its data and its coins. */
@@ -148,4 +162,38 @@ export async function expectNewSecrets(): Promise<void> {
   await pay(2);
   const balance = BigInt(await anvil.rpc("eth_getBalance", [wallet, "latest"]));
   expect(balance).toBeGreaterThan(990_000_000_000_000_000n);
+}
+
+async function findAccess(): Promise<readonly string[]> {
+  const [url = ""] = machines.urls;
+  const socket = await connectTls(new URL(url), { pin: anyKey });
+  const key = hashKey(readPeerCertificate(socket) ?? expect.fail());
+  socket.destroy();
+  return ["--url", url, "--pin", `sha256//${key.toString("base64")}`];
+}
+
+async function backUp(name: string): Promise<void> {
+  const result = await run("backup", join(folder, name), ...(await findAccess()));
+  expect(result.code, result.stderr).toBe(0);
+}
+
+/** Loses all machines. Only a backup from after the rotation brings the cluster back, without its former secrets. */
+export async function expectRecovery(): Promise<void> {
+  const { secret } = await read(machines.urls[0], "/keeper/secrets/env");
+  await backUp("after");
+  const toFile = (name: string) => [join(folder, name), "-i", join(folder, "key")];
+  expect((await tryDeploy("--recover", ...toFile("before"))).stderr).toContain("was rotated");
+  await waitUntilAllServe();
+
+  await Promise.all(names.map((name) => machines.replace(name, 1)));
+  await deploy("--recover", ...toFile("after"));
+  const members = (await readAll("/status")).map(
+    ({ node }, at) => `--member=node${at + 4}=${node.wallet}`,
+  );
+  await deploy("--recover", ...toFile("after"), ...members);
+  await expectAtAll("/health", { reason: expect.stringContaining("recovery 1 waits") });
+  const restored = await run("restore", ...toFile("after"), ...(await findAccess()));
+  expect(restored.code, restored.stderr).toBe(0);
+  await expectAtAll("/keeper/secrets/env", { secret, former: [] });
+  await pay(3);
 }

@@ -49,6 +49,7 @@ test("no other code renames, links or syncs files, except for these reasons", ()
     "scripts/lib/npmProgram.ts": "moves a folder",
     "scripts/local/chain/chainState.ts": "moves a damaged file aside",
     "scripts/local/programCopies/copyProgram.ts": "moves a folder, and checks it before each use",
+    "scripts/local/recovery/machines.ts": "moves folders aside",
     "scripts/operations/release/oci.ts": "moves a file that another program wrote",
     "scripts/operations/worker/attempt.ts": "gives an input a second name",
   };

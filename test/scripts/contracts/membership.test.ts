@@ -12,11 +12,19 @@ const [holder, wallet, stranger] = ["0d", "a1", "5f"].map((digits) => `0x${digit
 const tokenCount = 5_000;
 /** The functions' names by their selectors. */
 const names = new Map(
-  (["VERSION", "totalMinted", "tokenFor", "ownerOf", "nodeWalletOf", "isRevoked"] as const).map(
-    (name) => {
-      return [AbiFunction.getSelector(AbiFunction.fromAbi(membershipAbi, name)), name] as const;
-    },
-  ),
+  (
+    [
+      "VERSION",
+      "recoveries",
+      "totalMinted",
+      "tokenFor",
+      "ownerOf",
+      "nodeWalletOf",
+      "isRevoked",
+    ] as const
+  ).map((name) => {
+    return [AbiFunction.getSelector(AbiFunction.fromAbi(membershipAbi, name)), name] as const;
+  }),
 ) as ReadonlyMap<string, string>;
 
 type Token = { readonly holder: string; readonly wallet: string; readonly revoked: boolean };
@@ -41,8 +49,9 @@ function createFakeContract(others: Readonly<Record<number, Token>>) {
     if (method === "eth_blockNumber") return "0x1";
     const [{ data }] = params as readonly [{ readonly data: `0x${string}` }];
     const name = names.get(data.slice(0, 10)) ?? "";
-    // This comes once, before any search.
+    // These come once, before any search.
     if (name === "VERSION") return AbiParameters.encode([{ type: "uint256" }], [2n]);
+    if (name === "recoveries") return AbiParameters.encode([{ type: "uint256[]" }], [[]]);
     seen.calls += 1;
     seen.atOnce += 1;
     seen.atOnceMax = Math.max(seen.atOnceMax, seen.atOnce);
