@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, expect } from "vitest";
+import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { derivePublicKey } from "../../../node/src/services/hpke.ts";
 import { sealEnv } from "../../../node/src/services/sealedEnv.ts";
 import { get, post } from "../../../scripts/clusterAccess/request.ts";
@@ -113,6 +114,7 @@ export function useRotatedCluster(epochOption: "--root-epoch" | "--app-epoch"): 
         `RPC_URLS=${anvil.url}`,
         `PCCS_URL=${pccs.pccs}`,
         `BACKUP_RECIPIENTS=${await identityToRecipient(identity)}`,
+        `ROOT_PASSWORD=${await hashPassword("sesame")}`,
         "SNAPSHOT_EVERY=100",
         "CHAIN_POLL_MS=500",
       ],
@@ -173,7 +175,10 @@ async function findAccess(): Promise<readonly string[]> {
 }
 
 async function backUp(name: string): Promise<void> {
-  const result = await run("backup", join(folder, name), ...(await findAccess()));
+  const result = await tryCli(
+    ["backup", join(folder, name), "--user", "root", ...(await findAccess())],
+    { ETCDCTL_PASSWORD: "sesame" },
+  );
   expect(result.code, result.stderr).toBe(0);
 }
 
