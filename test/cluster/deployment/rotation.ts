@@ -196,7 +196,7 @@ export async function expectRecovery(): Promise<void> {
     ({ node }, at) => `--member=node${at + 4}=${node.wallet}`,
   );
   await deploy("--recover", ...toFile("after"), ...members);
-  await expectAtAll("/health", { reason: expect.stringContaining("recovery 1 waits") });
+  await expectAtAll("/health", { condition: "restoring" });
   const restored = await run("restore", ...toFile("after"), ...(await findAccess()));
   expect(restored.code, restored.stderr).toBe(0);
   await expectAtAll("/keeper/secrets/env", { secret, former: [] });
