@@ -16,7 +16,7 @@ import { recoverCluster, takeBackup } from "../support/recovery.ts";
 
 const cluster = useCluster({
   production: true,
-  nodeEnvironment: { CHECKPOINT_MS: "500", ANCHOR_EVERY_MS: "3600000" },
+  nodeEnvironment: { CHAIN_POLL_MS: "2000", CHECKPOINT_MS: "500", ANCHOR_EVERY_MS: "3600000" },
 });
 const newMembers = [3, 4, 5];
 const largeValue = btoa("v".repeat(50_000));
