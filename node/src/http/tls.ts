@@ -10,6 +10,7 @@ import type { Socket } from "node:net";
 import { createServer, type TLSSocket } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 import type { Count } from "../runtime/ports.ts";
+import { healthProtocol } from "./healthReports.ts";
 import type { Http2 } from "./protocols.ts";
 import { createTrustAnchors } from "./trustAnchors.ts";
 import { findTunnel, parseTunnelProtocol } from "./tunnelProtocol.ts";
@@ -47,6 +48,7 @@ export type HandshakeOptions = {
   /** Responds to a client that does not speak TLS, and ends the connection. */
   readonly refusePlain: (socket: Socket) => void;
   readonly onSecureConnection: (socket: TLSSocket) => void;
+  readonly reportHealth: (socket: TLSSocket) => void;
   readonly count: Count;
   readonly http2: Http2;
 };
@@ -88,6 +90,7 @@ export function serveTls(
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
     socket.getPeerX509Certificate();
+    if (socket.alpnProtocol === healthProtocol) return options.reportHealth(socket);
     options.onSecureConnection(socket);
     const protocol = findTunnel(socket)?.protocol ?? socket.alpnProtocol;
     if (protocol === "h2") options.http2.serveConnection(socket);
@@ -120,7 +123,9 @@ export function serveTls(
 function selectProtocol(offered: readonly string[]): string | undefined {
   const tunnel = offered.find((name) => parseTunnelProtocol(name) !== null);
   // Prefer HTTP/2. A client that supports both protocols may be a proxy, which needs HTTP/2 for gRPC.
-  return tunnel ?? ["h2", "http/1.1"].find((protocol) => offered.includes(protocol));
+  return (
+    tunnel ?? [healthProtocol, "h2", "http/1.1"].find((protocol) => offered.includes(protocol))
+  );
 }
 
 const handshakeFailure = ["http_connections_dropped_total", { reason: "handshake" }] as const;

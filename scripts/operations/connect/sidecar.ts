@@ -7,6 +7,7 @@
  *
  * Safety assumes: only the app's own programs can reach this loopback interface, and the options are measured.
  */
+import { randomInt } from "node:crypto";
 import type { Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
@@ -45,13 +46,16 @@ export type SidecarOptions = {
 const defaultTimes = {
   /** Pause between two attempts to sign in. Each takes a quote. */
   retryMs: 5_000,
-  /** Pause between two checks of the certificate. It is also checked before each connection. */
+  /** Pause between two checks of a certificate that was refused. It is also checked before each connection. */
   checkEveryMs: 5_000,
   /** A third of a certificate's lifetime. */
   renewAfterMs: 1_200_000,
   /** How long to wait for the other members once one knows the workload. They read the contract every minute. */
   agreementMs: 70_000,
 };
+
+/** An accepted certificate is checked only in one of this many rounds, because a check costs a member a TLS handshake. */
+const calmRounds = 6;
 
 /** @returns the workload's name, once the port is open */
 export async function connectAsWorkload(
@@ -155,9 +159,10 @@ export async function openSidecar(
 
   /** Logs why no member accepts the workload, and when one does again. */
   async function keepSignedIn(server: Server): Promise<void> {
-    for (;;) {
+    for (let round = randomInt(calmRounds); ; round += 1) {
       await pause(times.checkEveryMs, undefined, { ref: false });
       if (!server.listening) return;
+      if (lastProblem === null && !login.hasFailed() && round % calmRounds !== 0) continue;
       const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs);
       if (errors !== null) reportOnce(describeProblem(selectError(errors)));
       else if (lastProblem !== null) {
@@ -198,7 +203,9 @@ async function refreshAtAny(
   renewAfterMs: number,
 ): Promise<readonly unknown[] | null> {
   const errors: unknown[] = [];
-  for (const member of members) {
+  // Otherwise all sidecars would ask the same member.
+  const first = randomInt(members.length || 1);
+  for (const member of [...members.slice(first), ...members.slice(0, first)]) {
     try {
       await login.confirm(member);
       await login.renewIfOlder(member, renewAfterMs);

@@ -9,14 +9,13 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { HttpProtocol, Tunnel } from "../../../node/src/http/tunnelProtocol.ts";
 import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
-import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { host } from "../../clusterAccess/ports.ts";
-import { get, ResponseTimeoutError } from "../../clusterAccess/request.ts";
 import { PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
+import { createMemberHealth } from "./memberHealth.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
 import { createRenewal, type Renewal } from "./renewal.ts";
 import { createRotation } from "./rotation.ts";
@@ -81,7 +80,7 @@ export async function openTunnel(
   const unexpectedKeys = new Map<string, string>();
   const dial = createDialer((message) => health?.report(message));
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
-  const renewal = createRenewal();
+  const [renewal, memberHealth] = [createRenewal(), createMemberHealth()];
   const watchRecovery = createRecoveryWatch();
   let roundRobinIndex = 0;
   let verifying: Promise<void> | null = null;
@@ -118,9 +117,9 @@ export async function openTunnel(
   }
 
   async function checkMembers(): Promise<void> {
-    const clientIdentity = identity();
+    memberHealth.keepOnly(members);
     const checks = members.map(async (member) => {
-      const reason = await checkPinned(member, clientIdentity).catch((error: unknown) => {
+      const reason = await memberHealth.check(member, identity).catch((error: unknown) => {
         if (!(error instanceof PinMismatchError)) return describeError(error);
         // A verification in flight may have seen the old key.
         if (verifying === null && unexpectedKeys.get(member.endpoint) !== error.message) {
@@ -140,7 +139,7 @@ export async function openTunnel(
   async function keepChecking(everyMs: number): Promise<void> {
     for (;;) {
       await pause(everyMs, undefined, { ref: false });
-      if (!server.listening) return;
+      if (!server.listening) return memberHealth.keepOnly([]);
       await checkMembers();
       if (members.length > 0 && rotation.hasOutageBegun()) void reverify();
       if (verifying === null) void watchRecovery(untrusted, reverify);
@@ -168,6 +167,8 @@ export async function openTunnel(
         if (isTrusted(pin)) return socket;
         socket.destroy();
       } catch (error) {
+        // Its reports may go on although it accepts no new connections.
+        memberHealth.keepOnly(members.filter((member) => member.pin !== pin));
         // A different key means that the member has restarted. The other members serve while it is verified again.
         const reasons = [error, error instanceof Error ? error.cause : null];
         if (reasons.some((reason) => reason instanceof PinMismatchError)) void reverify();
@@ -228,25 +229,6 @@ function createForwarder(
     client.on("error", () => client.destroy());
     client.once("data", (firstBytes) => void forwardClient(client, firstBytes));
   });
-}
-
-/**
- * Checks a member's health over the same kind of connection that clients get.
- *
- * @returns why it is unhealthy; null if it is healthy
- * @throws PinMismatchError; Error if it cannot be reached
- */
-async function checkPinned(
-  { endpoint, pin }: Member,
-  clientIdentity: Identity | null,
-): Promise<string | null> {
-  const tls = { pin, secureContext: clientIdentity?.secureContext };
-  try {
-    return readHealth(await get(new URL("/health", endpoint), healthTimeoutMs, tls));
-  } catch (error) {
-    if (error instanceof ResponseTimeoutError) return error.message;
-    throw error;
-  }
 }
 
 /**

@@ -21,6 +21,8 @@ export type WorkloadLogin = {
    * @throws NotAllowedError; UnavailableError; Error if the member refuses the quote
    */
   confirm(member: Member, roles?: readonly string[]): Promise<void>;
+  /** Whether the last `confirm` that has ended was rejected. */
+  hasFailed(): boolean;
   /** Replaces the identity if it is older than this. The age does not depend on the system clock. @throws like `confirm` */
   renewIfOlder(member: Member, ageMs: number): Promise<void>;
 };
@@ -43,6 +45,7 @@ export function createWorkloadLogin(
 ): WorkloadLogin {
   let identity: Identity | null = null;
   let issuedMs = 0;
+  let hasFailed = false;
   let renewal: Promise<void> | null = null;
 
   /** Concurrent callers share one quote. */
@@ -83,7 +86,14 @@ export function createWorkloadLogin(
 
   return {
     identity: () => identity,
-    confirm,
+    async confirm(member, roles) {
+      await confirm(member, roles).catch((error: unknown) => {
+        hasFailed = true;
+        throw error;
+      });
+      hasFailed = false;
+    },
+    hasFailed: () => hasFailed,
     async renewIfOlder(member, ageMs) {
       if (performance.now() - issuedMs >= ageMs) await renew(member);
     },

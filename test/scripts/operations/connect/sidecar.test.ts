@@ -1,10 +1,14 @@
 /** `connect --attest` signs in at verified members only, and stays signed in. */
+
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { connectTls } from "../../../../scripts/clusterAccess/tls.ts";
 import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
 import {
   openSidecar,
@@ -154,4 +158,13 @@ test.each([
   ["--agent a.sock", "requires --own or --attest"],
 ])("connect %s is refused", (line, problem) => {
   expect(() => parseConnectOptions(line.split(" "))).toThrow(problem);
+});
+
+test("a member reports its health to a client that offers that protocol, until it stops", async () => {
+  const { member, server } = await startMember();
+  const protocol = ["dstack-cluster-health/1", "http/1.1"];
+  const socket = await connectTls(new URL(member.endpoint), { pin: member.pin, protocol });
+  await once(socket, "readable");
+  await server.close();
+  expect(await text(socket)).toMatch(/^(null\n)+$/);
 });

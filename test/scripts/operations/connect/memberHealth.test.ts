@@ -1,0 +1,65 @@
+import { createServer, type TLSSocket } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { createHealthReports } from "../../../../node/src/http/healthReports.ts";
+import type { Health } from "../../../../node/src/runtime/nodeApi.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { PinMismatchError } from "../../../../scripts/clusterAccess/tls.ts";
+import { createMemberHealth } from "../../../../scripts/operations/connect/memberHealth.ts";
+import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
+import { listenLocally } from "../../../support/servers.ts";
+
+async function startMember(serve: (socket: TLSSocket) => void) {
+  const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("127.0.0.1");
+  const key = privateKey.export({ type: "pkcs8", format: "pem" });
+  const sockets: TLSSocket[] = [];
+  const server = createServer(
+    { cert, key, ALPNProtocols: ["dstack-cluster-health/1"] },
+    (socket) => {
+      sockets.push(socket.on("error", () => undefined).resume());
+      serve(socket);
+    },
+  );
+  const endpoint = `https://127.0.0.1:${await listenLocally(server)}`;
+  const health = createMemberHealth();
+  onTestFinished(() => health.keepOnly([]));
+  const check = (pin = formatPin(tlsKey)) => health.check({ endpoint, pin }, () => null);
+  return { sockets, health, check };
+}
+
+test("one connection carries each change of a member's health", async () => {
+  let health: Health = { ok: true };
+  const { sockets, check } = await startMember(createHealthReports(() => health).serve);
+  expect(await check()).toBeNull();
+  health = { ok: false, condition: "noLeader", reason: "no leader" };
+  await expect.poll(() => check()).toBe("no leader");
+  health = { ok: false, condition: "daemon", reason: "a daemon fails", isReady: true };
+  await expect.poll(() => check()).toBeNull();
+  expect(sockets).toHaveLength(1);
+  await expect(check("sha256//of another start")).rejects.toThrow(PinMismatchError);
+});
+
+test("a connection that either side has closed is opened again", async () => {
+  const reports = createHealthReports(() => ({ ok: true }));
+  const { sockets, health, check } = await startMember(reports.serve);
+  await check();
+  reports.close();
+  await expect.poll(async () => [await check(), sockets.length]).toEqual([null, 2]);
+  health.keepOnly([]);
+  await expect.poll(() => sockets[1]?.destroyed).toBe(true);
+  expect([await check(), sockets.length]).toEqual([null, 3]);
+});
+
+test("a member whose reports stop is unhealthy", async () => {
+  const { check } = await startMember((socket) => socket.write("null\n"));
+  expect(await check()).toBeNull();
+  await expect.poll(() => check()).toContain("no response");
+});
+
+test.each([
+  ["the newest report of version 1", 'null\n"no leader"\n"unfini', "no leader"],
+  ["another value", "{}\n", "its report is invalid"],
+  ["an endless line", "x".repeat(10_000), "its report is too long"],
+])("%s makes the member unhealthy", async (_, text, reason) => {
+  const { check } = await startMember((socket) => socket.write(text));
+  expect(await check()).toBe(reason);
+});
