@@ -1,13 +1,13 @@
 /** `deploy --recover` on a host of your own and by hand: wrong files, copies of the folder, and changes of mind. */
 import { execFileSync } from "node:child_process";
-import { foundryProgram } from "../../../scripts/lib/foundry.ts";
-import { computeTimelockAddress } from "../../../scripts/contracts/governance.ts";
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test, vi } from "vitest";
+import { computeTimelockAddress } from "../../../scripts/contracts/governance.ts";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
+import { foundryProgram } from "../../../scripts/lib/foundry.ts";
 import {
   fileNames,
   readDeployment,
