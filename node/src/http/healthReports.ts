@@ -3,7 +3,7 @@
  * a second, instead of a TLS handshake and a request.
  *
  * The client selects this protocol in the handshake (ALPN), and sends nothing. Each report is a line of JSON: `null`, or why
- * clients should not use the member. These connections count as idle, so a full server closes them first.
+ * clients should not use the member. These connections count as idle, so a full server may close them.
  */
 import type { Socket } from "node:net";
 import { repeat } from "../lib/ticker.ts";
@@ -16,12 +16,13 @@ export const reasonLengthMax = 200;
 
 /** Each turn writes to one group of connections, so that thousands of them do not delay the clients' calls. */
 const groupCount = 10;
+const turnMs = reportEveryMs / groupCount;
 
 export type HealthReports = { serve(socket: Socket): void; close(): void };
 
 export function createHealthReports(readHealth: () => Health): HealthReports {
   const groups = Array.from({ length: groupCount }, () => new Set<Socket>());
-  let [acceptedCount, turn] = [0, 0];
+  let [acceptedCount, lastTurn, isClosed] = [0, 0, false];
   let lastReason: string | null = null;
   let stopTurns: (() => void) | null = null;
 
@@ -33,10 +34,13 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
   function report(): void {
     const reason = readReason();
     const hasChanged = (reason === null) !== (lastReason === null);
-    [lastReason, turn] = [reason, (turn + 1) % groupCount];
+    // A busy member misses turns, whose groups are due too.
+    const turn = Math.floor(performance.now() / turnMs);
+    const dueCount = hasChanged ? groupCount : Math.min(turn - lastTurn, groupCount);
+    [lastReason, lastTurn] = [reason, turn];
     const line = encodeReport(reason);
-    for (const group of hasChanged ? groups : groups.slice(turn, turn + 1)) {
-      for (const socket of group) {
+    for (let back = 0; back < dueCount; back += 1) {
+      for (const socket of groups[(turn - back) % groupCount] ?? []) {
         // The kernel's buffers are full, so this client has read nothing for a long time.
         if (socket.writableNeedDrain) socket.destroy();
         else socket.write(line);
@@ -46,6 +50,7 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
 
   return {
     serve(socket) {
+      if (isClosed) return void socket.destroy();
       acceptedCount += 1;
       const group = groups[acceptedCount % groupCount];
       group?.add(socket);
@@ -56,10 +61,11 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
         stopTurns?.();
         stopTurns = null;
       });
-      stopTurns ??= repeat(reportEveryMs / groupCount, report);
+      stopTurns ??= repeat(turnMs, report);
       socket.write(encodeReport(readReason()));
     },
     close() {
+      isClosed = true;
       for (const group of groups) for (const socket of group) socket.destroy();
     },
   };

@@ -18,12 +18,15 @@ export const repeatAlone: Repeat = (ms, run) => {
 /** Intervals are rounded to whole ticks, and the first call may come early. It does not keep the process alive. */
 export function createTicker(): Repeat {
   const tasks = new Set<{ readonly run: () => void; readonly ticks: number }>();
-  let count = 0;
+  let [count, lastTickMs] = [0, 0];
   let timer: NodeJS.Timeout | undefined;
 
+  /** A busy event loop skips ticks. They count all the same, or load would stretch every interval. */
   function tick(): void {
-    count += 1;
-    for (const { run, ticks } of tasks) if (count % ticks === 0) run();
+    const nowMs = performance.now();
+    const passed = Math.max(1, Math.round((nowMs - lastTickMs) / tickerMs));
+    [count, lastTickMs] = [count + passed, nowMs];
+    for (const { run, ticks } of tasks) if (count % ticks < passed) run();
   }
 
   return (ms, run) => {
@@ -32,7 +35,10 @@ export function createTicker(): Repeat {
       return () => clearInterval(own);
     }
     const task = { run, ticks: Math.round(ms / tickerMs) };
-    if (tasks.size === 0) timer = setInterval(tick, tickerMs).unref();
+    if (tasks.size === 0) {
+      lastTickMs = performance.now();
+      timer = setInterval(tick, tickerMs).unref();
+    }
     tasks.add(task);
     return () => {
       if (tasks.delete(task) && tasks.size === 0) clearInterval(timer);

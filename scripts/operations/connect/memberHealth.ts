@@ -31,6 +31,7 @@ export type MemberHealth = {
 type Reports = { readonly socket: TLSSocket; read(): Promise<string | null> };
 
 const silence = `no response in ${healthTimeoutMs} ms`;
+const closed = "it has closed the connection";
 const reportSchema = z.string().nullable();
 /** JSON needs up to six characters for one. */
 const lineLengthMax = 8 * reasonLengthMax;
@@ -43,8 +44,13 @@ export function createMemberHealth(): MemberHealth {
   return {
     async check(member, identity) {
       const open = known.get(member.pin);
-      const isUsable = open === "polled" || open?.socket.destroyed === false;
-      const reports = isUsable ? open : await subscribe(member);
+      if (open === "polled") return await poll(member, identity());
+      if (open?.socket.destroyed === false) {
+        const reason = await open.read();
+        // A gateway or a full server may close the connection of a healthy member.
+        if (reason !== closed) return reason;
+      }
+      const reports = await subscribe(member);
       known.set(member.pin, reports);
       return await (reports === "polled" ? poll(member, identity()) : reports.read());
     },
@@ -85,7 +91,7 @@ function followReports(socket: TLSSocket): Reports {
 
   socket.setEncoding("utf8").unref();
   socket.on("error", () => socket.destroy());
-  socket.once("close", () => end("it has closed the connection"));
+  socket.once("close", () => end(closed));
   socket.on("data", (text: string) => {
     const lines = (unfinished + text).split("\n");
     unfinished = lines.pop() ?? "";

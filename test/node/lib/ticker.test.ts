@@ -24,3 +24,17 @@ test("an interval that is shorter than a tick is kept", () => {
   stop();
   expect(run).toHaveBeenCalledTimes(5);
 });
+
+test("a busy event loop does not stretch an interval", () => {
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  const run = vi.fn();
+  const stop = createTicker()(20 * tickerMs, run);
+  for (let turn = 0; turn < 20; turn += 1) {
+    nowMs += 3 * tickerMs;
+    vi.advanceTimersToNextTimer();
+  }
+  stop();
+  clock.mockRestore();
+  expect(run).toHaveBeenCalledTimes(3);
+});

@@ -42,7 +42,7 @@ test("a connection that either side has closed is opened again", async () => {
   const reports = createHealthReports(() => ({ ok: true }));
   const { sockets, health, check } = await startMember(reports.serve);
   await check();
-  reports.close();
+  sockets[0]?.destroy();
   await expect.poll(async () => [await check(), sockets.length]).toEqual([null, 2]);
   health.keepOnly([]);
   await expect.poll(() => sockets[1]?.destroyed).toBe(true);
