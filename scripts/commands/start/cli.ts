@@ -1,9 +1,11 @@
 /** Defines and checks the options of `start`, with their defaults. */
+
 import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { basePortMax, nodeCountMax } from "../../clusterAccess/ports.ts";
 import { blockTime, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
+import { groupOptions } from "../../lib/optionGroups.ts";
 import type { ClusterSettings } from "../../local/plan.ts";
 
 export type StartOptions = ClusterSettings & {
@@ -100,5 +102,16 @@ export function command(): Command {
     new Option("--in-background").default(false).hideHelp(),
   ];
   for (const option of options) start.addOption(option);
-  return start;
+  return groupOptions(start, {
+    "Main options": ["--nodes", "--detach", "--fresh", "--data-dir", "--base-port"],
+    "The cluster's shape": [
+      "--production",
+      "--no-production",
+      "--tls",
+      "--no-tls",
+      "--block-time",
+      "--no-governance",
+    ],
+    Drills: ["--faults", "--recover", "--identity"],
+  });
 }
