@@ -90,7 +90,7 @@ export function createContractReader(
 ): ContractReader {
   const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
   const snapshots = createBlockCache<Snapshot>();
-  const readRecovery = createRecoveryReader(endpoint, contract);
+  const beginRecoveryRead = createRecoveryReader(endpoint, contract);
   let lastSnapshot: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
@@ -103,6 +103,7 @@ export function createContractReader(
   async function readSnapshot(header: Header): Promise<Snapshot> {
     const block = toBlock(header);
     const blockSelector = { blockHash: block.hash };
+    const readRecovery = beginRecoveryRead(block);
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
       callAt(clusterFunction, [], blockSelector).then((data) =>
         decodeOrThrow(() => decodeCluster(data)),
@@ -119,7 +120,7 @@ export function createContractReader(
       readWorkloads(createViewCalls(endpoint, workloadsContract), contract, blockSelector),
     ]);
     const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
-    const recovery = await readRecovery(state.view, block);
+    const recovery = await readRecovery(state.view);
     const results = [cluster, pending, anchor, owner, workloads, recovery];
     const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,

@@ -39,21 +39,32 @@ export async function readRecoveries(
 }
 
 /**
- * Returns a function that reads the newest recovery, and makes no call for a running cluster. Every recovery clears the
+ * Returns a function that begins to read the newest recovery at a block. The function that it returns ends the read, once the
+ * cluster is known. A running cluster needs no call: every recovery clears the
  * beginnings, so the first beginning identifies it. After a recovery, that beginning is shown as a cold start.
  */
 export function createRecoveryReader(endpoint: Endpoint, contract: string) {
   let known: { readonly genesis: string; readonly recovery: DeclaredRecovery | null } | null = null;
-  return async (
-    { mandate, coldMandate, beginnings: [genesis] }: ClusterFacts,
-    { hash: blockHash, timestampMs }: Block,
-  ): Promise<DeclaredRecovery | null> => {
-    if (mandate > 0 && coldMandate === 0) return null;
-    if (known !== null && known.genesis === genesis) return known.recovery;
-    const recovery = (await readRecoveries(endpoint, contract, { blockHash })).at(-1) ?? null;
-    const isFinal = recovery === null || timestampMs - recovery.timeMs >= finalAfterMs;
-    if (genesis !== undefined && isFinal) known = { genesis, recovery };
-    return recovery;
+  let isLikelyNeeded = true;
+  return ({ hash: blockHash, timestampMs }: Block) => {
+    const read = () => readRecoveries(endpoint, contract, { blockHash });
+    // It then shares the request of the block's other calls, and costs no round trip.
+    const early = isLikelyNeeded ? read() : null;
+    early?.catch(() => undefined);
+    return async ({
+      mandate,
+      coldMandate,
+      beginnings: [genesis],
+    }: ClusterFacts): Promise<DeclaredRecovery | null> => {
+      isLikelyNeeded = false;
+      if (mandate > 0 && coldMandate === 0) return null;
+      if (known !== null && known.genesis === genesis) return known.recovery;
+      const recovery = (await (early ?? read())).at(-1) ?? null;
+      const isFinal = recovery === null || timestampMs - recovery.timeMs >= finalAfterMs;
+      if (genesis !== undefined && isFinal) known = { genesis, recovery };
+      else isLikelyNeeded = true;
+      return recovery;
+    };
   };
 }
 
