@@ -6,7 +6,6 @@
  * clients should not use the member. These connections count as idle, so a full server may close them.
  */
 import type { Socket } from "node:net";
-import { repeat } from "../lib/ticker.ts";
 import type { Health } from "../runtime/nodeApi.ts";
 import { toReadiness } from "../runtime/report/readiness.ts";
 
@@ -24,7 +23,7 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
   const groups = Array.from({ length: groupCount }, () => new Set<Socket>());
   let [acceptedCount, lastTurn, isClosed] = [0, 0, false];
   let lastReason: string | null = null;
-  let stopTurns: (() => void) | null = null;
+  let timer: NodeJS.Timeout | undefined;
 
   function readReason(): string | null {
     const health = toReadiness(readHealth());
@@ -58,10 +57,10 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
       socket.once("close", () => {
         group?.delete(socket);
         if (groups.some(({ size }) => size > 0)) return;
-        stopTurns?.();
-        stopTurns = null;
+        clearInterval(timer);
+        timer = undefined;
       });
-      stopTurns ??= repeat(turnMs, report);
+      timer ??= setInterval(report, turnMs).unref();
       socket.write(encodeReport(readReason()));
     },
     close() {

@@ -1,5 +1,4 @@
 import type { ClusterChain } from "../chain/chain.ts";
-import { repeat } from "../lib/ticker.ts";
 import {
   checkEveryMs,
   createClockMonitor,
@@ -20,5 +19,6 @@ export function monitorClock(
     rpc: chain.call,
     log: log.child({ part: "clock" }),
   });
-  signal.addEventListener("abort", repeat(checkEveryMs, check), { once: true });
+  const timer = setInterval(check, checkEveryMs).unref();
+  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
 }

@@ -1,7 +1,6 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { hasStreams } from "../config/sharedPorts.ts";
 import type { MemberStreams } from "../framework/streams.ts";
-import { repeat } from "../lib/ticker.ts";
 import { reachableLeader } from "../runtime/calls/currentLeader.ts";
 import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
@@ -72,5 +71,6 @@ export function monitorEndpoints({ config, signal }: NodeContext, member: Member
     leader: () => reachableLeader(member.runner.replica())?.member ?? null,
     report: member.runner.input,
   });
-  signal.addEventListener("abort", repeat(probeEveryMs, probeRound), { once: true });
+  const timer = setInterval(probeRound, probeEveryMs).unref();
+  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
 }

@@ -8,10 +8,8 @@
  * This costs a few array operations per request. All connections are checked every `checkMs`, and after a certain
  * amount of response bytes.
  */
-
 import type { Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { repeat } from "../../lib/ticker.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { type LingerLimits, linger } from "./linger.ts";
 
@@ -104,7 +102,8 @@ export function watchConnections(
       else closeAtOnce();
     };
   });
-  server.once("close", repeat(limits.checkMs, check));
+  const timer = setInterval(check, limits.checkMs).unref();
+  server.once("close", () => clearInterval(timer));
 
   return {
     admit(response, socket) {
