@@ -40,7 +40,7 @@ export const claimSchema = headerSchema
       checkpoint: true,
     }),
     seal: sealSchema.optional(),
-    /** Of the frame in the request's body. Without it, only the signature is checked. */
+    /** Describes the frame in the request's body. Without it, only the signature is checked. */
     digest: z
       .string()
       .regex(/^[0-9a-f]{64}$/)
