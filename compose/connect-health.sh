@@ -1,5 +1,5 @@
 #!/bin/bash
-# The health check of the `connect` image: succeeds if a member that serves responds through the port of `connect`.
+# The health check of the `connect` image: succeeds if the port of `connect` leads to a member that serves.
 # It starts no further program and writes no file, so it is cheap, and works in a read-only container.
 set -e
 
@@ -14,6 +14,6 @@ for argument in "${arguments[@]}"; do
 done
 
 exec 3<>"/dev/tcp/127.0.0.1/$port"
-printf 'GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n' >&3
+printf 'GET /readyz?reported HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n' >&3
 read -r _ status _ <&3
 [[ $status == 200 ]]

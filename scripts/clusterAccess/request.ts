@@ -99,17 +99,17 @@ export function get(
  * Creates a `get` that sends one request at a time over one TLS connection. So all requests reach the same member, even
  * at an address that leads to any member. The time limit includes the wait for earlier requests.
  */
-export function createSingleConnectionGet(): (
-  url: URL,
-  timeoutMs: number,
-) => Promise<TextResponse> {
+export function createSingleConnection(): {
+  get(url: URL, timeoutMs: number): Promise<TextResponse>;
+  close(): void;
+} {
   const transport = createTransport({
     ...unpinned,
     keepAlive: true,
     idleMs: singleConnectionIdleMs,
   });
   let previous: Promise<unknown> = Promise.resolve();
-  return (url, timeoutMs) => {
+  function getInTurn(url: URL, timeoutMs: number): Promise<TextResponse> {
     const turn = previous;
     const response = sendAndRead(url, {}, timeoutMs, {
       async send(...args) {
@@ -120,7 +120,8 @@ export function createSingleConnectionGet(): (
     // The connection returns to the pool a moment after its response has ended.
     previous = response.catch(() => undefined).then(() => nextTurn());
     return response;
-  };
+  }
+  return { get: getInTurn, close: transport.close };
 }
 
 /** Like `get`, but sends a body as JSON. */

@@ -13,6 +13,14 @@ export class PinMismatchError extends Error {
   override readonly name = "PinMismatchError";
 }
 
+/** Whether this error or its cause is a `PinMismatchError`. */
+export function isPinMismatch(error: unknown): boolean {
+  return (
+    error instanceof PinMismatchError ||
+    (error instanceof Error && error.cause instanceof PinMismatchError)
+  );
+}
+
 export type TlsOptions = {
   /**
    * One of: `sha256//` and the hash of the node's public key, as `verify` prints it and curl accepts it; several

@@ -1,16 +1,23 @@
 /**
  * Reports this member's health to `connect`, which keeps one connection open for that. A sidecar then costs one small write
- * a second, instead of a TLS handshake and a request.
+ * every two seconds, instead of TLS handshakes and requests.
  *
- * The client selects this protocol in the handshake (ALPN), and sends nothing. Each report is a line of JSON: `null`, or why
- * clients should not use the member. These connections count as idle, so a full server may close them.
+ * The client selects this protocol in the handshake (ALPN). The member sends lines of JSON:
+ *
+ * - `null`, or why clients should not use the member. A change between the two is reported at once.
+ * - The number of these connections, before each report. Sidecars spread their work by it.
+ * - `{"caller": …}` as in `POST /admission`, for this connection's certificate, whenever the client has sent `?`.
+ *
+ * These connections count as idle, so a full server may close them.
  */
 import type { Socket } from "node:net";
+import { clientWork } from "../runtime/lib/clientWork.ts";
 import type { Health } from "../runtime/nodeApi.ts";
 import { toReadiness } from "../runtime/report/readiness.ts";
 
 export const healthProtocol = "dstack-cluster-health/1";
-export const reportEveryMs = 1_000;
+export const reportEveryMs = 2_000;
+export const callerQuestion = "?";
 export const reasonLengthMax = 200;
 
 /** Each turn writes to one group of connections, so that thousands of them do not delay the clients' calls. */
@@ -19,7 +26,10 @@ const turnMs = reportEveryMs / groupCount;
 
 export type HealthReports = { serve(socket: Socket): void; close(): void };
 
-export function createHealthReports(readHealth: () => Health): HealthReports {
+export function createHealthReports(
+  readHealth: () => Health,
+  findCaller: (socket: Socket) => Promise<object | null>,
+): HealthReports {
   const groups = Array.from({ length: groupCount }, () => new Set<Socket>());
   let [acceptedCount, lastTurn, isClosed] = [0, 0, false];
   let lastReason: string | null = null;
@@ -39,12 +49,20 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
     [lastReason, lastTurn] = [reason, turn];
     const line = encodeReport(reason);
     for (let back = 0; back < dueCount; back += 1) {
-      for (const socket of groups[(turn - back) % groupCount] ?? []) {
-        // The kernel's buffers are full, so this client has read nothing for a long time.
-        if (socket.writableNeedDrain) socket.destroy();
-        else socket.write(line);
-      }
+      for (const socket of groups[(turn - back) % groupCount] ?? []) send(socket, line);
     }
+  }
+
+  function encodeReport(reason: string | null): Buffer {
+    const connectionCount = groups.reduce((sum, { size }) => sum + size, 0);
+    return Buffer.from(`${connectionCount}\n${JSON.stringify(reason)}\n`);
+  }
+
+  async function answer(socket: Socket, question: Buffer): Promise<void> {
+    if (question.toString("latin1") !== callerQuestion) return void socket.destroy();
+    socket.pause();
+    const caller = await clientWork.runLater(() => findCaller(socket).catch(() => null));
+    send(socket.resume(), `${JSON.stringify({ caller })}\n`);
   }
 
   return {
@@ -53,7 +71,8 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
       acceptedCount += 1;
       const group = groups[acceptedCount % groupCount];
       group?.add(socket);
-      socket.on("error", () => socket.destroy()).on("data", () => socket.destroy());
+      socket.on("error", () => socket.destroy());
+      socket.setNoDelay().on("data", (bytes: Buffer) => void answer(socket, bytes));
       socket.once("close", () => {
         group?.delete(socket);
         if (groups.some(({ size }) => size > 0)) return;
@@ -70,6 +89,8 @@ export function createHealthReports(readHealth: () => Health): HealthReports {
   };
 }
 
-function encodeReport(reason: string | null): Buffer {
-  return Buffer.from(`${JSON.stringify(reason)}\n`);
+function send(socket: Socket, lines: Buffer | string): void {
+  // The kernel's buffers are full, so this client has read nothing for a long time.
+  if (socket.writableNeedDrain) socket.destroy();
+  else socket.write(lines);
 }

@@ -11,6 +11,7 @@ import { createServer, type TLSSocket } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 import type { Count } from "../runtime/ports.ts";
 import { healthProtocol } from "./healthReports.ts";
+import { createHandshakeQueue } from "./load/handshakeQueue.ts";
 import type { Http2 } from "./protocols.ts";
 import { createTrustAnchors } from "./trustAnchors.ts";
 import { findTunnel, parseTunnelProtocol } from "./tunnelProtocol.ts";
@@ -109,11 +110,12 @@ export function serveTls(
     tlsServer.emit("connection", socket);
   }
 
+  const queueHandshake = createHandshakeQueue(startHandshake);
   server.removeAllListeners("connection");
   server.on("connection", (socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
-    detectTls(socket, () => startHandshake(socket), options);
+    detectTls(socket, () => queueHandshake(socket), options);
   });
   return () => {
     for (const socket of sockets) socket.destroy();

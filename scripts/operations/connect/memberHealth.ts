@@ -1,17 +1,11 @@
 /** Checks the health of verified members, by the reports that they send on one open connection each (healthReports.ts). */
-import type { TLSSocket } from "node:tls";
-import { z } from "zod";
-import {
-  healthProtocol,
-  reasonLengthMax,
-  reportEveryMs,
-} from "../../../node/src/http/healthReports.ts";
-import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { healthProtocol } from "../../../node/src/http/healthReports.ts";
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get, ResponseTimeoutError } from "../../clusterAccess/request.ts";
-import { connectTls } from "../../clusterAccess/tls.ts";
-import { readJson } from "../../lib/readJson.ts";
+import { connectTls, PinMismatchError } from "../../clusterAccess/tls.ts";
+import { computeSpreadMs } from "./crowd.ts";
 import type { Identity } from "./identity.ts";
+import { type Caller, closed, followReports, type ReportStream, silence } from "./reportStream.ts";
 
 type Member = { readonly endpoint: string; readonly pin: string };
 
@@ -24,102 +18,133 @@ export type MemberHealth = {
    * @throws PinMismatchError; Error if it cannot be reached
    */
   check(member: Member, identity: () => Identity | null): Promise<string | null>;
+  /**
+   * Asks the member about a certificate. That needs a handshake only the first time.
+   *
+   * @returns null unless the member has accepted it in this way
+   * @throws like `check`
+   */
+  askCaller(member: Member, identity: Identity): Promise<Caller | null>;
+  /** How many sidecars the members have reported, including this one. */
+  crowdSize(): number;
   /** Closes the connections to all other members. Their next check needs a new handshake. */
   keepOnly(members: readonly Member[]): void;
 };
 
-type Reports = { readonly socket: TLSSocket; read(): Promise<string | null> };
-
-const silence = `no response in ${healthTimeoutMs} ms`;
-const closed = "it has closed the connection";
-const reportSchema = z.string().nullable();
-/** JSON needs up to six characters for one. */
-const lineLengthMax = 8 * reasonLengthMax;
-/** If this process was paused itself, the reports wait in its socket. */
-const waitMsMin = 250;
+type Subscription = {
+  reports?: ReportStream | "polled";
+  /** The certificate of that connection. */
+  identity?: Identity | undefined;
+  opening?: Promise<ReportStream | "polled"> | undefined;
+  /** Until that time, checks fail with this error, and open no connection. */
+  failure?: { readonly error: unknown; readonly untilMs: number } | undefined;
+};
 
 export function createMemberHealth(): MemberHealth {
-  /** By pin, which changes with each start of a member. */
-  const known = new Map<string, Reports | "polled">();
-  return {
-    async check(member, identity) {
-      const open = known.get(member.pin);
-      if (open === "polled") return await poll(member, identity());
-      if (open?.socket.destroyed === false) {
-        const reason = await open.read();
-        // A gateway or a full server may close the connection of a healthy member.
-        if (reason !== closed) return reason;
-      }
-      const reports = await subscribe(member);
-      known.set(member.pin, reports);
-      return await (reports === "polled" ? poll(member, identity()) : reports.read());
-    },
-    keepOnly(members) {
-      for (const [pin, reports] of known) {
-        if (members.some((member) => member.pin === pin)) continue;
-        known.delete(pin);
-        if (reports !== "polled") reports.socket.destroy();
-      }
-    },
-  };
-}
+  /** By endpoint and pin. The pin changes with each start of a member. */
+  const subscriptions = new Map<string, Subscription>();
+  /** By endpoint. A member that has just started knows only a part of the sidecars. */
+  const crowdSizes = new Map<string, number>();
+  const crowdSize = () => Math.max(1, ...crowdSizes.values());
+  let lastIdentity: Identity | undefined;
 
-async function subscribe({ endpoint, pin }: Member): Promise<Reports | "polled"> {
-  const signal = AbortSignal.timeout(healthTimeoutMs);
-  const protocol = [healthProtocol, "http/1.1"];
-  const socket = await connectTls(new URL(endpoint), { pin, protocol, signal }).catch(
-    (error: unknown) => {
-      throw signal.aborted ? new ResponseTimeoutError(silence) : error;
-    },
-  );
-  if (socket.alpnProtocol === healthProtocol) return followReports(socket);
-  socket.destroy();
-  return "polled";
-}
-
-function followReports(socket: TLSSocket): Reports {
-  let reason: string | null = silence;
-  let dueMs = performance.now();
-  let unfinished = "";
-  let wake = (): void => undefined;
-
-  function end(why: string): void {
-    reason = why;
-    socket.destroy();
-    wake();
+  function find(member: Member): Subscription {
+    const subscription = subscriptions.get(toKey(member)) ?? {};
+    subscriptions.set(toKey(member), subscription);
+    return subscription;
   }
 
-  socket.setEncoding("utf8").unref();
-  socket.on("error", () => socket.destroy());
-  socket.once("close", () => end(closed));
-  socket.on("data", (text: string) => {
-    const lines = (unfinished + text).split("\n");
-    unfinished = lines.pop() ?? "";
-    if (unfinished.length > lineLengthMax) return end("its report is too long");
-    const last = lines.at(-1);
-    if (last === undefined) return;
-    const report = readJson(last, reportSchema);
-    if (!report.ok) return end("its report is invalid");
-    reason = report.value && printable(report.value);
-    dueMs = performance.now() + reportEveryMs;
-    wake();
-  });
+  /** Concurrent callers share one handshake. */
+  function open(member: Member, subscription: Subscription): Promise<ReportStream | "polled"> {
+    subscription.opening ??= replaceConnection(member, subscription).finally(() => {
+      subscription.opening = undefined;
+    });
+    return subscription.opening;
+  }
+
+  async function replaceConnection(member: Member, subscription: Subscription) {
+    const identity = lastIdentity;
+    try {
+      const reports = await subscribe(member, identity, (size) =>
+        crowdSizes.set(member.endpoint, size),
+      );
+      close(subscription);
+      Object.assign(subscription, { reports, identity, failure: undefined });
+      if (subscriptions.get(toKey(member)) !== subscription) close(subscription);
+      return reports;
+    } catch (error) {
+      const isRestarted = error instanceof PinMismatchError;
+      // Two failed checks close the clients' connections, so one failure must not count twice.
+      const share = isRestarted || subscription.failure !== undefined ? Math.random() : 0;
+      const spreadMs = computeSpreadMs(isRestarted ? "routine" : "handshake", crowdSize());
+      subscription.failure = { error, untilMs: performance.now() + share * spreadMs };
+      throw error;
+    }
+  }
 
   return {
-    socket,
-    /** Waits for a report that is due, as long as a request for `/health` would. */
-    read() {
-      const lateMs = performance.now() - dueMs;
-      if (lateMs < 0) return Promise.resolve(reason);
-      return new Promise((resolve) => {
-        const timer = setTimeout(end, Math.max(waitMsMin, healthTimeoutMs - lateMs), silence);
-        wake = () => {
-          clearTimeout(timer);
-          resolve(reason);
-        };
-      });
+    crowdSize,
+    async check(member, identity) {
+      const subscription = find(member);
+      if (subscription.reports === "polled") return await poll(member, identity());
+      const reason = await findOpenStream(subscription)?.read();
+      // A gateway or a full server may close the connection of a healthy member.
+      if (reason !== undefined && reason !== closed) return reason;
+      const { failure } = subscription;
+      if (failure !== undefined && performance.now() < failure.untilMs) throw failure.error;
+      const reports = findOpenStream(subscription) ?? (await open(member, subscription));
+      return await (reports === "polled" ? poll(member, identity()) : reports.read());
+    },
+    async askCaller(member, identity) {
+      const subscription = find(member);
+      lastIdentity = identity;
+      if (subscription.reports === "polled") return null;
+      const findOwnStream = () =>
+        subscription.identity === identity ? findOpenStream(subscription) : undefined;
+      if (findOwnStream() === undefined) await open(member, subscription);
+      return (await findOwnStream()?.askCaller()) ?? null;
+    },
+    keepOnly(members) {
+      for (const [key, subscription] of subscriptions) {
+        if (members.some((member) => toKey(member) === key)) continue;
+        subscriptions.delete(key);
+        close(subscription);
+      }
+      const gone = [...crowdSizes.keys()].filter((url) =>
+        members.every(({ endpoint }) => endpoint !== url),
+      );
+      // The other sidecars are still there while no member is.
+      if (gone.length < crowdSizes.size) for (const url of gone) crowdSizes.delete(url);
     },
   };
+}
+
+function toKey({ endpoint, pin }: Member): string {
+  return `${endpoint} ${pin}`;
+}
+
+function findOpenStream({ reports }: Subscription): ReportStream | undefined {
+  return reports === "polled" || reports?.socket.destroyed ? undefined : reports;
+}
+
+function close(subscription: Subscription): void {
+  findOpenStream(subscription)?.socket.destroy();
+}
+
+async function subscribe(
+  { endpoint, pin }: Member,
+  identity: Identity | undefined,
+  onCrowdSize: (size: number) => void,
+): Promise<ReportStream | "polled"> {
+  const signal = AbortSignal.timeout(healthTimeoutMs);
+  const protocol = [healthProtocol, "http/1.1"];
+  const options = { pin, protocol, signal, secureContext: identity?.secureContext };
+  const socket = await connectTls(new URL(endpoint), options).catch((error: unknown) => {
+    throw signal.aborted ? new ResponseTimeoutError(silence) : error;
+  });
+  if (socket.alpnProtocol === healthProtocol) return followReports(socket, onCrowdSize);
+  socket.destroy();
+  return "polled";
 }
 
 async function poll({ endpoint, pin }: Member, identity: Identity | null): Promise<string | null> {

@@ -4,16 +4,17 @@
  */
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get } from "../../clusterAccess/request.ts";
+import { computeSpreadMs } from "./crowd.ts";
 
 /** @returns a function that checks these members, and calls `onRecovered` if one is healthy that was not at its last check */
-export function createRecoveryWatch() {
+export function createRecoveryWatch(crowdSize: () => number) {
   let healthy: readonly string[] = [];
-  let isChecking = false;
+  let nextCheckMs = 0;
   return async (endpoints: readonly string[], onRecovered: () => unknown): Promise<void> => {
-    if (isChecking) return;
-    isChecking = true;
+    if (performance.now() < nextCheckMs) return;
+    nextCheckMs = Number.POSITIVE_INFINITY;
     const checks = await Promise.all(endpoints.map(isHealthy));
-    isChecking = false;
+    nextCheckMs = performance.now() + Math.random() * computeSpreadMs("routine", crowdSize());
     const before = healthy;
     healthy = endpoints.filter((_, at) => checks[at]);
     if (healthy.some((endpoint) => !before.includes(endpoint))) onRecovered();

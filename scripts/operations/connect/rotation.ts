@@ -13,6 +13,8 @@ export type Checks = ReadonlyMap<string, string | null>;
 
 export type Rotation = {
   isExcluded(endpoint: string): boolean;
+  /** The number of members that passed the last round. */
+  countHealthy(): number;
   /** True for one round, once no member has been healthy for longer than an election takes. The roster may have ended. */
   hasOutageBegun(): boolean;
   /** @returns the members whose connections have to end */
@@ -27,10 +29,12 @@ export function createRotation(report: (message: string) => void): Rotation {
   /** For each excluded member, the number of consecutive rounds that it has failed. */
   const failures = new Map<string, number>();
   let unhealthyRounds = 0;
+  let healthyCount = 0;
 
   function update(checks: Checks): readonly string[] {
     const wasNoneHealthy = unhealthyRounds > 0;
-    unhealthyRounds = [...checks.values()].includes(null) ? 0 : unhealthyRounds + 1;
+    healthyCount = [...checks.values()].filter((reason) => reason === null).length;
+    unhealthyRounds = healthyCount > 0 ? 0 : unhealthyRounds + 1;
     if (unhealthyRounds > 0) {
       if (!wasNoneHealthy) report("No member is healthy. Connections go to any that accepts them.");
       for (const endpoint of failures.keys()) failures.set(endpoint, 0);
@@ -52,6 +56,7 @@ export function createRotation(report: (message: string) => void): Rotation {
 
   return {
     update,
+    countHealthy: () => healthyCount,
     isExcluded: (endpoint) => failures.has(endpoint),
     hasOutageBegun: () => unhealthyRounds === outageRounds,
   };

@@ -1,5 +1,5 @@
 /**
- * Lets connections that arrive together share one check of their member. Each check costs a TLS handshake, and after a
+ * Lets connections that arrive together share one check of their member. A check may cost a TLS handshake, and after a
  * revocation or a member's failure, all of an app's connections come back at once.
  */
 import type { Member } from "./tunnel.ts";

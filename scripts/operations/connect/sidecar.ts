@@ -10,17 +10,21 @@
 import { randomInt } from "node:crypto";
 import type { Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { ChainError } from "../../../node/src/chain/errors.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";
 import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
+import { isPinMismatch } from "../../clusterAccess/tls.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { VerifyOptions } from "../verify/options.ts";
+import { computeSpreadMs } from "./crowd.ts";
+import { createMemberHealth } from "./memberHealth.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
 import { shareChecks } from "./sharedChecks.ts";
 import { type Member, openTunnel } from "./tunnel.ts";
@@ -54,8 +58,9 @@ const defaultTimes = {
   agreementMs: 70_000,
 };
 
-/** An accepted certificate is checked only in one of this many rounds, because a check costs a member a TLS handshake. */
+/** An accepted certificate is checked only in one of this many rounds, because each check wakes a member. */
 const calmRounds = 6;
+const backOffMsMax = 120_000;
 
 /** @returns the workload's name, once the port is open */
 export async function connectAsWorkload(
@@ -90,6 +95,7 @@ export async function openSidecar(
 ): Promise<{ readonly server: Server; readonly user: string }> {
   const { port, agent, report, namespace: hasNamespace = false } = options;
   const times = { ...defaultTimes, ...options.times };
+  const memberHealth = createMemberHealth();
   let lastProblem: string | null = null;
 
   function reportOnce(problem: string): void {
@@ -99,12 +105,18 @@ export async function openSidecar(
 
   /** @returns what `attempt` returns, as soon as it succeeds */
   async function retry<Value>(attempt: () => Promise<Value>, describe: (error: unknown) => string) {
-    for (; ; await pause(times.retryMs)) {
+    for (const sinceMs = performance.now(); ; ) {
       try {
         return await attempt();
       } catch (error) {
         if (error instanceof UsageError) throw error;
         reportOnce(describe(error));
+        const spreadMs = chooseRetrySpreadMs(
+          error,
+          performance.now() - sinceMs,
+          memberHealth.crowdSize(),
+        );
+        await pause(times.retryMs + Math.random() * spreadMs);
       }
     }
   }
@@ -119,7 +131,12 @@ export async function openSidecar(
       `Waiting for dstack's socket, or the one that --agent names: ${describeError(error)}`,
   );
   const user = `${appId}/${composeHash}`;
-  const login = createWorkloadLogin(agent, cluster.contract, hasNamespace ? [privateRole] : []);
+  const login = createWorkloadLogin(
+    agent,
+    cluster.contract,
+    hasNamespace ? [privateRole] : [],
+    memberHealth.askCaller,
+  );
   let { trusted } = cluster;
   let verifiedMs = performance.now();
   let firstAcceptedMs: number | null = null;
@@ -135,13 +152,7 @@ export async function openSidecar(
     if (!(error instanceof NotAllowedError)) return `Waiting to sign in: ${describeError(error)}`;
     const isGranted = firstAcceptedMs !== null || options.roles !== undefined;
     if (isGranted && !isOpen) return "Waiting for the members to read the workload's roles.";
-    return [
-      `Waiting for the contract's owner to allow the workload ${user}:`,
-      `  dstack-cluster workload ${user} --role private${options.formatOwnerOptions(cluster.contract)}`,
-      hasNamespace
-        ? "With --namespace it needs the role `private`, which gives it keys that nobody else can read."
-        : "The role `private` gives it keys that nobody else can read. Any other role of the store lets it sign in too.",
-    ].join("\n");
+    return describeMissingGrant(user, options.formatOwnerOptions(cluster.contract), hasNamespace);
   }
 
   /** The leader checks each write against its own view of the contract, so one member's consent is not enough. */
@@ -152,20 +163,29 @@ export async function openSidecar(
     const isOverdue = performance.now() - (firstAcceptedMs ?? 0) > times.agreementMs;
     const isUnanimous = !errors.some((error) => error instanceof NotAllowedError);
     if (isAccepted && (isUnanimous || isOverdue)) return;
-    // A member that has restarted has another key.
-    if (errors.every((error) => error instanceof UnavailableError)) await reverify(trusted.members);
+    const isStale = performance.now() - verifiedMs > calmRounds * times.retryMs;
+    if (mayHaveOtherMembers(errors, isStale)) await reverify(trusted.members);
+    // The reports say how many other sidecars are waiting.
+    await Promise.allSettled(
+      trusted.members.slice(0, 2).map((member) => memberHealth.check(member, () => null)),
+    );
     throw selectError(errors);
   }
 
   /** Logs why no member accepts the workload, and when one does again. */
   async function keepSignedIn(server: Server): Promise<void> {
+    const place = Math.random();
     for (let round = randomInt(calmRounds); ; round += 1) {
       await pause(times.checkEveryMs, undefined, { ref: false });
       if (!server.listening) return;
       if (lastProblem === null && !login.hasFailed() && round % calmRounds !== 0) continue;
-      const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs);
-      if (errors !== null) reportOnce(describeProblem(selectError(errors)));
-      else if (lastProblem !== null) {
+      const earlyMs = place * computeSpreadMs("routine", memberHealth.crowdSize());
+      const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs - earlyMs);
+      if (errors !== null) {
+        reportOnce(describeProblem(selectError(errors)));
+        const spreadMs = computeSpreadMs("signIn", memberHealth.crowdSize());
+        await pause(Math.random() * spreadMs, undefined, { ref: false });
+      } else if (lastProblem !== null) {
         report("The workload is signed in again.");
         lastProblem = null;
       }
@@ -177,11 +197,45 @@ export async function openSidecar(
   const server = await openTunnel(port, trusted, reverify, login.identity, health, {
     prepare: shareChecks(login.confirm),
     hasNamespace,
+    memberHealth,
+    isSignedIn: () => !login.hasFailed(),
   });
   isOpen = true;
   lastProblem = null;
   void keepSignedIn(server);
   return { server, user };
+}
+
+function describeMissingGrant(user: string, ownerOptions: string, hasNamespace: boolean): string {
+  return [
+    `Waiting for the contract's owner to allow the workload ${user}:`,
+    `  dstack-cluster workload ${user} --role private${ownerOptions}`,
+    hasNamespace
+      ? "With --namespace it needs the role `private`, which gives it keys that nobody else can read."
+      : "The role `private` gives it keys that nobody else can read. Any other role of the store lets it sign in too.",
+  ].join("\n");
+}
+
+/** Sidecars that start together can exceed an RPC plan, and do not know of one another before they have read the chain. */
+function chooseRetrySpreadMs(error: unknown, waitedMs: number, crowdSize: number): number {
+  const isChainError = error instanceof Error && error.cause instanceof ChainError;
+  return isChainError ? Math.min(waitedMs, backOffMsMax) : computeSpreadMs("signIn", crowdSize);
+}
+
+/** A member that has restarted has another key. One that is merely busy is no reason for RPC calls. */
+function mayHaveOtherMembers(errors: readonly unknown[], isStale: boolean): boolean {
+  if (!errors.every((error) => error instanceof UnavailableError)) return false;
+  return (
+    errors.some(isPinMismatch) ||
+    errors.length === 0 ||
+    (isStale && errors.some(({ hasResponded }) => !hasResponded))
+  );
+}
+
+/** Otherwise all sidecars would ask the same member first. */
+function rotateRandomly(members: readonly Member[]): readonly Member[] {
+  const first = randomInt(members.length || 1);
+  return [...members.slice(first), ...members.slice(0, first)];
 }
 
 async function confirmAtAll(
@@ -190,7 +244,7 @@ async function confirmAtAll(
   roles: readonly string[] | undefined,
 ) {
   const errors: unknown[] = [];
-  for (const member of members) {
+  for (const member of rotateRandomly(members)) {
     await login.confirm(member, roles).catch((error: unknown) => errors.push(error));
   }
   return { isAccepted: errors.length < members.length, errors };
@@ -203,9 +257,7 @@ async function refreshAtAny(
   renewAfterMs: number,
 ): Promise<readonly unknown[] | null> {
   const errors: unknown[] = [];
-  // Otherwise all sidecars would ask the same member.
-  const first = randomInt(members.length || 1);
-  for (const member of [...members.slice(first), ...members.slice(0, first)]) {
+  for (const member of rotateRandomly(members)) {
     try {
       await login.confirm(member);
       await login.renewIfOlder(member, renewAfterMs);
@@ -219,6 +271,8 @@ async function refreshAtAny(
 
 /** A refusal says more than a member that is down. */
 function selectError(errors: readonly unknown[]): unknown {
-  const refusal = errors.find((error) => !(error instanceof UnavailableError));
-  return refusal ?? errors[0] ?? new Error("no member passes verification");
+  // The order is fixed, because a problem is logged again whenever its message changes.
+  const sorted = errors.toSorted((a, b) => describeError(a).localeCompare(describeError(b)));
+  const refusal = sorted.find((error) => !(error instanceof UnavailableError));
+  return refusal ?? sorted[0] ?? new Error("no member passes verification");
 }

@@ -23,6 +23,7 @@ import { findWarnings } from "../verify/audit/warnings.ts";
 import { simulatedAudit, toMeasured } from "../verify/auditCluster.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { Report } from "../verify/report.ts";
+import { createRepeatedViews } from "./repeatedViews.ts";
 import { chooseRpcQuorum } from "./rpcQuorum.ts";
 
 /** @throws ChainError only if it has never read the contract's facts */
@@ -35,8 +36,8 @@ type StrictVerdict = {
   readonly isCurrent: boolean;
 };
 
-/** How old the contract's facts may be. Both are a little shorter than the time between two verifications. */
-const factsMsMax = { strong: 240_000, weak: 25_000 };
+/** How old the contract's facts may be: while a failing member causes frequent verifications, and otherwise. */
+const factsMsMax = { retry: 240_000, regular: 25_000 };
 /** A slower read goes on in the background, because clients may be waiting for a restarted member. */
 const readWaitMs = 3_000;
 /** Each search for events repeats this many blocks, which an endpoint may have lacked, or the chain replaced. */
@@ -84,9 +85,10 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
     if (options.root === "dev")
       return { refusal: formatWeaknesses(simulatedAudit.warnings), isCurrent: true };
     const members = recallMembers(report);
+    const isRetry = !isWeak && report.verdict.members.some(({ passes }) => !passes);
     const [files, { facts, isCurrent }] = await Promise.all([
       recallFiles(members),
-      readFacts(report, members, isWeak ? factsMsMax.weak : factsMsMax.strong),
+      readFacts(report, members, isRetry ? factsMsMax.retry : factsMsMax.regular),
     ]);
     const contract = { ...(hasPassed ? withoutRotation(facts) : facts), hasAllComposeHashes: true };
     const warnings = findWarnings(
@@ -132,6 +134,7 @@ type Reading = {
 
 /** Reads the contract's facts when they are old, or a member runs something else. Only new blocks are searched again. */
 function createFactsReader(options: VerifyOptions, sources: AuditSources) {
+  const withRepeatedViews = createRepeatedViews();
   let last: Reading | null = null;
   let reading: Promise<Reading> | null = null;
 
@@ -143,7 +146,11 @@ function createFactsReader(options: VerifyOptions, sources: AuditSources) {
       last !== null && last.block > overlapBlocks ? last.block - overlapBlocks : 0n;
     const endpoints = target.endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
     const quorum = chooseRpcQuorum(options, endpoints.length);
-    const facts = await readContractFacts(endpoints, { ...query, oldestBlock }, quorum);
+    const facts = await readContractFacts(
+      withRepeatedViews(endpoints),
+      { ...query, oldestBlock },
+      quorum,
+    );
     if (!facts.hasAllComposeHashes && last?.facts.hasAllComposeHashes !== false) {
       printError(
         "warning: the RPC endpoints limit the search for events, so --strict may miss a compose hash that was allowed earlier; run `verify --strict` with an endpoint that returns all events",

@@ -10,15 +10,16 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { HttpProtocol, Tunnel } from "../../../node/src/http/tunnelProtocol.ts";
 import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
 import { host } from "../../clusterAccess/ports.ts";
-import { PinMismatchError } from "../../clusterAccess/tls.ts";
+import { isPinMismatch, PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
-import { createMemberHealth } from "./memberHealth.ts";
+import { createMemberHealth, type MemberHealth } from "./memberHealth.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
 import { createRenewal, type Renewal } from "./renewal.ts";
 import { createRotation } from "./rotation.ts";
+import { createSchedule } from "./schedule.ts";
 
 export type Member = {
   /** An https URL. */
@@ -49,6 +50,10 @@ export type Forwarding = {
   readonly prepare?: (member: Member) => Promise<unknown>;
   /** Whether the members make the clients' whole key space the app's private one. */
   readonly hasNamespace?: boolean;
+  /** For a caller that already has connections to the members. */
+  readonly memberHealth?: MemberHealth;
+  /** Whether the members accepted the identity when they were last asked. */
+  readonly isSignedIn?: () => boolean;
 };
 
 /** Pause between two checks for a renewed certificate. */
@@ -59,6 +64,11 @@ const outage = { afterMs: 60_000, pauseMsMax: 600_000 } as const;
 const keptBytesMax = 4 * 1_024 * 1_024;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
 const http2Preface = "PRI";
+/** The image's health check. While all is well it is not forwarded, because that would cost a member a handshake. */
+const probe = {
+  request: "GET /readyz?reported ",
+  response: "HTTP/1.1 200 OK\r\ncontent-length: 3\r\nconnection: close\r\n\r\nok\n",
+} as const;
 
 /**
  * @param identity called for each connection; null: no client certificate
@@ -72,7 +82,12 @@ export async function openTunnel(
   verify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>,
   identity: () => Identity | null = () => null,
   health: HealthChecks | null = null,
-  { prepare, hasNamespace = false }: Forwarding = {},
+  {
+    prepare,
+    hasNamespace = false,
+    memberHealth = createMemberHealth(),
+    isSignedIn,
+  }: Forwarding = {},
 ): Promise<Server> {
   const openConnections = new Map<Socket, Member>();
   const rotation = createRotation((message) => health?.report(message));
@@ -80,25 +95,15 @@ export async function openTunnel(
   const unexpectedKeys = new Map<string, string>();
   const dial = createDialer((message) => health?.report(message));
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
-  const [renewal, memberHealth] = [createRenewal(), createMemberHealth()];
-  const watchRecovery = createRecoveryWatch();
-  let roundRobinIndex = 0;
-  let verifying: Promise<void> | null = null;
-  let timer = setTimeout(reverify, reverifyAfterMs).unref();
-
-  /** Concurrent callers share one verification. */
-  function reverify(): Promise<void> {
-    verifying ??= verify(members)
-      .then(updateTrusted, (error: unknown) =>
-        printError(`could not re-verify the members: ${describeError(error)}`),
-      )
-      .finally(() => {
-        verifying = null;
-        clearTimeout(timer);
-        timer = setTimeout(reverify, reverifyAfterMs).unref();
-      });
-    return verifying;
-  }
+  const renewal = createRenewal();
+  const watchRecovery = createRecoveryWatch(memberHealth.crowdSize);
+  let roundRobinIndex: number | undefined;
+  const schedule = createSchedule({
+    verify: () => verify(members).then(updateTrusted, logVerificationFailure),
+    pauseMs: () => reverifyAfterMs,
+    crowdSize: memberHealth.crowdSize,
+    hasSpareMember: () => rotation.countHealthy() > 1,
+  });
 
   function updateTrusted(trusted: TrustedMembers): void {
     ({ members, untrusted = [], reverifyAfterMs } = trusted);
@@ -109,7 +114,7 @@ export async function openTunnel(
 
   function dropMembers(): void {
     updateTrusted({ members: [], reverifyAfterMs });
-    void reverify();
+    schedule.request();
   }
 
   function isTrusted(pin: string): boolean {
@@ -122,9 +127,9 @@ export async function openTunnel(
       const reason = await memberHealth.check(member, identity).catch((error: unknown) => {
         if (!(error instanceof PinMismatchError)) return describeError(error);
         // A verification in flight may have seen the old key.
-        if (verifying === null && unexpectedKeys.get(member.endpoint) !== error.message) {
+        if (!schedule.isVerifying() && unexpectedKeys.get(member.endpoint) !== error.message) {
           unexpectedKeys.set(member.endpoint, error.message);
-          void reverify();
+          schedule.request();
         }
         return "its TLS key has changed, and is not verified yet";
       });
@@ -141,8 +146,9 @@ export async function openTunnel(
       await pause(everyMs, undefined, { ref: false });
       if (!server.listening) return memberHealth.keepOnly([]);
       await checkMembers();
-      if (members.length > 0 && rotation.hasOutageBegun()) void reverify();
-      if (verifying === null) void watchRecovery(untrusted, reverify);
+      if (members.length > 0 && rotation.hasOutageBegun()) schedule.request();
+      if (!schedule.isVerifying()) void watchRecovery(untrusted, schedule.request);
+      schedule.verifyIfDue();
     }
   }
 
@@ -150,6 +156,8 @@ export async function openTunnel(
   function nextOrder(): readonly Member[] {
     const excluded = members.filter(({ endpoint }) => rotation.isExcluded(endpoint));
     const healthy = members.filter((member) => !excluded.includes(member));
+    // Most apps have one connection, and those of all sidecars must not go to the same member.
+    roundRobinIndex ??= Math.floor(Math.random() * memberHealth.crowdSize());
     roundRobinIndex = (roundRobinIndex + 1) % Math.max(1, healthy.length);
     return [...healthy.slice(roundRobinIndex), ...healthy.slice(0, roundRobinIndex), ...excluded];
   }
@@ -170,15 +178,16 @@ export async function openTunnel(
         // Its reports may go on although it accepts no new connections.
         memberHealth.keepOnly(members.filter((member) => member.pin !== pin));
         // A different key means that the member has restarted. The other members serve while it is verified again.
-        const reasons = [error, error instanceof Error ? error.cause : null];
-        if (reasons.some((reason) => reason instanceof PinMismatchError)) void reverify();
+        if (isPinMismatch(error)) schedule.request();
       }
     }
     return null;
   }
 
-  const connectOrVerify = createConnector(reverify);
-  const server = createForwarder(async (protocol, localPort) => {
+  const connectOrVerify = createConnector(schedule.verifyNow);
+  const isReady = () =>
+    members.length > 0 && rotation.countHealthy() > 0 && (isSignedIn?.() ?? true);
+  const server = createForwarder(isReady, async (protocol, localPort) => {
     const tunnel = { protocol, port: localPort, hasNamespace };
     return await connectOrVerify(() => connectToMember(tunnel));
   });
@@ -188,6 +197,10 @@ export async function openTunnel(
   if (health !== null) void keepChecking(health.everyMs);
   void keepRenewing(server, renewal, () => (openConnections.size === 0 ? null : identity()));
   return server;
+}
+
+function logVerificationFailure(error: unknown): void {
+  printError(`could not re-verify the members: ${describeError(error)}`);
 }
 
 async function keepRenewing(server: Server, renewal: Renewal, identity: () => Identity | null) {
@@ -201,9 +214,12 @@ async function keepRenewing(server: Server, renewal: Renewal, identity: () => Id
 
 /** @param connect resolves with null if no member can be reached, which closes the client's connection */
 function createForwarder(
+  isReady: () => boolean,
   connect: (protocol: HttpProtocol, localPort: number) => Promise<Socket | null>,
 ): Server {
   async function forwardClient(client: Socket, firstBytes: Buffer): Promise<void> {
+    const isProbe = firstBytes.toString("latin1", 0, probe.request.length) === probe.request;
+    if (isProbe && isReady()) return void client.end(probe.response);
     const isHttp2 = firstBytes.toString("latin1", 0, http2Preface.length) === http2Preface;
     // Only a socket that is being read notices that its client has given up. That client may have repeated its request
     // since, so the request must not reach a member late.

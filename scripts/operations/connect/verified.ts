@@ -14,12 +14,11 @@ import { createIdentityLoader } from "./identity.ts";
 import { lastViewMsMax } from "./lastView.ts";
 import type { ConnectOptions } from "./options.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
+import { regularEveryMs } from "./schedule.ts";
 import type { StrictCheck } from "./strict.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
-import { createVerifier } from "./verifier.ts";
+import { createVerifier, type Verifier } from "./verifier.ts";
 
-/** Time between two verifications. Members re-attest one another equally often. */
-const reverifyAfterMs = 300_000;
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
 export const retryMs = 30_000;
 /** Time between two verifications while a recovery waits for its members or its restore. */
@@ -66,9 +65,11 @@ export function verifyMembers(options: MemberVerifyOptions): Promise<VerifiedClu
  */
 export function createMemberVerifier(
   options: MemberVerifyOptions,
-  { needsPinnedContract = false }: { readonly needsPinnedContract?: boolean } = {},
+  {
+    needsPinnedContract = false,
+    verify = createVerifier(options),
+  }: { readonly needsPinnedContract?: boolean; readonly verify?: Verifier } = {},
 ): () => Promise<VerifiedCluster> {
-  const verify = createVerifier(options);
   const strictCheck = loadStrictCheck(options);
   return async () => {
     const first = await verify();
@@ -173,7 +174,7 @@ function withSlowerRetries(
     if (problem?.pauseMsMin !== pauseMsMin) problem = null;
     if (pauseMsMin !== retryMs && pauseMsMin !== recoveryRetryMs) return trusted;
     problem ??= { sinceMs: nowMs, pauseMsMin };
-    const pauseMs = chooseWaitPauseMs(nowMs - problem.sinceMs, pauseMsMin, reverifyAfterMs / 2);
+    const pauseMs = chooseWaitPauseMs(nowMs - problem.sinceMs, pauseMsMin, regularEveryMs / 2);
     // A timer may fire a little early.
     routineFromMs = nowMs + 0.99 * pauseMs;
     return { ...trusted, reverifyAfterMs: pauseMs };
@@ -210,7 +211,7 @@ export function createChangeLog(first: Report): (report: Report) => void {
 
 export function chooseReverifyAfterMs({ members, cluster }: Report["verdict"]): number {
   if (describeUnfinishedRecovery({ members, cluster }) !== null) return recoveryRetryMs;
-  return members.every(({ passes }) => passes) && !cluster.isLastView ? reverifyAfterMs : retryMs;
+  return members.every(({ passes }) => passes) && !cluster.isLastView ? regularEveryMs : retryMs;
 }
 
 function hasNewMember({ members }: Verdict, previousMembers: readonly Member[]): boolean {

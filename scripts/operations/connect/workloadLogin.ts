@@ -2,9 +2,11 @@
 import { z } from "zod";
 import { admit } from "../../clusterAccess/admit.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
-import { memberUrl, postPinned } from "../../clusterAccess/request.ts";
+import { memberUrl, postPinned, UnavailableError } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
 import { type Identity, parseIdentity } from "./identity.ts";
+import type { MemberHealth } from "./memberHealth.ts";
+import { callerSchema } from "./reportStream.ts";
 import type { Member } from "./tunnel.ts";
 
 /** A member knows no such user, or does not know all of its roles yet. */
@@ -30,9 +32,7 @@ export type WorkloadLogin = {
 const checkTimeoutMs = 3_000;
 const admissionTimeoutMs = 20_000;
 /** Members of earlier releases send no `caller`. Their certificates are renewed only by age. */
-const challengeSchema = z.object({
-  caller: z.object({ roles: z.array(z.string()).nullable() }).nullish(),
-});
+const challengeSchema = z.object({ caller: callerSchema.nullish() });
 
 /**
  * @param agent the guest agent's endpoint; undefined for dstack's default
@@ -41,7 +41,8 @@ const challengeSchema = z.object({
 export function createWorkloadLogin(
   agent: string | undefined,
   contract: string,
-  requiredRoles: readonly string[] = [],
+  requiredRoles: readonly string[],
+  askCaller: MemberHealth["askCaller"],
 ): WorkloadLogin {
   let identity: Identity | null = null;
   let issuedMs = 0;
@@ -64,6 +65,13 @@ export function createWorkloadLogin(
 
   async function fetchCaller({ endpoint, pin }: Member) {
     if (identity === null) return null;
+    const caller = await askCaller({ endpoint, pin }, identity).catch((cause: unknown) => {
+      throw new UnavailableError(`${endpoint}: ${describeError(cause)}`, {
+        cause,
+        hasResponded: false,
+      });
+    });
+    if (caller !== null) return caller;
     const { secureContext } = identity;
     const tls = { pin, secureContext, signal: AbortSignal.timeout(checkTimeoutMs) };
     return (await postPinned(memberUrl(endpoint, "/admission"), {}, tls, challengeSchema)).caller;

@@ -32,17 +32,20 @@ export async function checkBinding(
 
 async function checkBlock(
   { blockNumber, blockHash }: Evidence["proof"],
-  { head, blockAt, maxAgeMs }: AttestationPolicy,
+  { head, blockAt, maxAgeMs, isLean }: AttestationPolicy,
 ): Promise<readonly Finding[]> {
   if (head === null) return [skipped("freshness", "block", "the chain cannot be read")];
   const quotedBlockNumber = BigInt(blockNumber);
-  const block = await blockAt(quotedBlockNumber);
+  const block = await blockAt(quotedBlockNumber, blockHash);
   if (block?.hash !== blockHash) {
     const expected = `block ${blockNumber} ${block?.hash ?? "to be on the chain"}`;
     return [
       failed("freshness", "block", { expected, actual: `block ${blockNumber} ${blockHash}` }),
     ];
   }
+  // A proof is never older than its block.
+  if (isLean && head.timestampMs - block.timestampMs <= maxAgeMs)
+    return [ok("freshness", "block", `block ${blockNumber}`)];
   const ageMs = await ageByChain(quotedBlockNumber, head, blockAt);
   const actual = `block ${blockNumber}, ${ageMs === 0 ? "up to date" : `out of date for ${ageMs / 1_000} s`}`;
   if (ageMs <= maxAgeMs) return [ok("freshness", "block", actual)];

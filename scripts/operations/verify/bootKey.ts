@@ -33,13 +33,14 @@ export type BootKeyCheck = {
   readonly rosters: readonly MembersResponse[];
   /** The member's own commit index, where the search begins. */
   readonly lastIndex: number;
-  readonly node: LogClient;
+  /** null leaves out the search for a receipt, which reads much of the log, and never makes the check fail. */
+  readonly node: LogClient | null;
 };
 
 const name = "boot key";
 
 export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
-  const { member, quoted, cluster, rosters } = input;
+  const { member, quoted, cluster, rosters, node } = input;
   // Each responding member counts once, however many rows it returns. Rows of pending members have nothing to compare.
   const reportedRows = rosters.flatMap((rows) => {
     const row = rows.find(({ wallet, role }) => wallet === member.id && role !== "pending");
@@ -59,7 +60,7 @@ export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
     return failed("roster", name, { expected, actual: `${quoted}; ${agreement}` });
   }
   if (member.bootKey === quoted) return ok("roster", name, `the contract's; ${agreement}`);
-  const entry = await proveRejoin(input);
+  const entry = node === null ? "the log was not searched" : await proveRejoin(input, node);
   if (typeof entry === "string")
     return skipped("roster", name, `not proven: ${entry}; ${agreement}`);
   const { index, signers } = entry;
@@ -69,9 +70,9 @@ export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
 
 type RejoinProof = { readonly index: number; readonly signers: number };
 
-async function proveRejoin(input: BootKeyCheck): Promise<RejoinProof | string> {
-  const { member, quoted, cluster, node } = input;
-  const index = await findRejoinIndex(input);
+async function proveRejoin(input: BootKeyCheck, node: LogClient): Promise<RejoinProof | string> {
+  const { member, quoted, cluster } = input;
+  const index = await findRejoinIndex(input, node);
   if (typeof index === "string") return index;
   const receipt = await node.receipt(index);
   if (receipt.kind === "none") return receipt.reason;
@@ -91,8 +92,8 @@ const pageLength = 1_000;
 const pagesMax = 30;
 
 /** The log entries that the node returns are only a hint at the index. The proof is the receipt. */
-async function findRejoinIndex(input: BootKeyCheck): Promise<number | string> {
-  const { member, quoted, lastIndex, node } = input;
+async function findRejoinIndex(input: BootKeyCheck, node: LogClient): Promise<number | string> {
+  const { member, quoted, lastIndex } = input;
   let to = lastIndex;
   for (let page = 0; page < pagesMax && to > 0; page += 1) {
     const from = Math.max(1, to - pageLength + 1);

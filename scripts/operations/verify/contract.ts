@@ -43,8 +43,13 @@ export type Contract = {
   readonly endpoints: readonly string[];
   /** @throws ChainError if too few endpoints respond or agree, or it is another contract */
   readonly read: () => Promise<ClusterOnChain>;
-  /** The block of that number; null if there is none. @throws ChainError */
-  readonly blockAt: (number: bigint) => Promise<Block | null>;
+  /**
+   * The block of that number; null if there is none.
+   *
+   * @param expectedHash an earlier result with this hash is enough
+   * @throws ChainError
+   */
+  readonly blockAt: (number: bigint, expectedHash?: string) => Promise<Block | null>;
   readonly readAdmission: ReadAdmission;
 };
 
@@ -52,23 +57,39 @@ type EndpointResult =
   | { readonly kind: "cluster"; readonly cluster: Omit<ClusterOnChain, "contract">; text: string }
   | { readonly kind: "other"; readonly text: string };
 
-/**
- * @param quorum how many endpoints must agree
- * @param requireCurrent throws ChainError for an endpoint's state that must not count towards the quorum
- */
+/** These never change, because the contract is not upgradeable. */
+type ContractConstants = Pick<ClusterOnChain, "chainId" | "contractVersion" | "codeHash">;
+
+export type ReadOptions = {
+  /** Throws ChainError for an endpoint's state that must not count towards the quorum. */
+  readonly requireCurrent?: (state: ContractState) => void;
+  /** Returns them once a quorum has agreed on them. */
+  readonly recallConstants?: () => ContractConstants | undefined;
+  /** @see QuorumRead.turn */
+  readonly getTurn?: () => number | undefined;
+};
+
+/** @param quorum how many endpoints must agree */
 export function openContract(
   endpoints: readonly Endpoint[],
   address: string,
   quorum = endpoints.length,
-  requireCurrent?: (state: ContractState) => void,
+  { requireCurrent, recallConstants, getTurn }: ReadOptions = {},
 ): Contract {
   const contract = address.toLowerCase();
   const readers = new Map(
     endpoints.map((endpoint) => [endpoint, createContractReader(endpoint, contract, sha256Chain)]),
   );
   let newestNumber = 0n;
+  const readAdmission = createAdmissionReader({
+    endpoints,
+    quorum,
+    contract,
+    newestBlockNumber: () => newestNumber,
+  });
 
-  async function readFromEndpoint(endpoint: Endpoint): Promise<EndpointResult> {
+  /** @returns a text if it is not a membership contract */
+  async function readConstants(endpoint: Endpoint): Promise<ContractConstants | string> {
     const [id, code] = await Promise.all([
       endpoint
         .call("eth_chainId", [])
@@ -78,17 +99,20 @@ export function openContract(
         .then((response) => parseResult(hexText, response, "eth_getCode")),
     ]);
     const chainId = Number(id);
-    if (code === "0x")
-      return { kind: "other", text: `there is no code at that address on chain ${chainId}` };
+    if (code === "0x") return `there is no code at that address on chain ${chainId}`;
     const codeHash = `0x${bytesToHex(keccak_256(hexToBytes(code.slice(2))))}`;
     const identified = await identifyContract(endpoint, contract);
-    if ("problem" in identified) {
-      return { kind: "other", text: `on chain ${chainId}, ${identified.problem}` };
-    }
-    const { version: contractVersion } = identified;
+    if ("problem" in identified) return `on chain ${chainId}, ${identified.problem}`;
+    return { chainId, codeHash, contractVersion: identified.version };
+  }
+
+  async function readFromEndpoint(endpoint: Endpoint): Promise<EndpointResult> {
+    const constants = recallConstants?.() ?? (await readConstants(endpoint));
+    if (typeof constants === "string") return { kind: "other", text: constants };
+    const { chainId, codeHash, contractVersion } = constants;
     const snapshot = await getReader(endpoint).snapshot();
     requireCurrent?.(snapshot.state);
-    const text = `${chainId} ${codeHash} ${snapshot.text}`;
+    const text = `${chainId} ${codeHash} ${contractVersion} ${snapshot.text}`;
     return {
       kind: "cluster",
       cluster: { ...snapshot.state, chainId, contractVersion, codeHash },
@@ -109,6 +133,7 @@ export function openContract(
       const result = await readWithQuorum(endpoints, quorum, {
         query: readFromEndpoint,
         toKey: ({ text }) => text,
+        turn: getTurn?.(),
       });
       if (result.kind === "other") throw wrongContract(contract, result.text);
       newestNumber = result.cluster.block.number;
@@ -118,12 +143,8 @@ export function openContract(
       readWithQuorum(endpoints, quorum, {
         query: (endpoint) => readBlock(endpoint, number),
         toKey: (block) => block?.hash ?? "none",
+        turn: getTurn?.(),
       }),
-    readAdmission: createAdmissionReader({
-      endpoints,
-      quorum,
-      contract,
-      newestBlockNumber: () => newestNumber,
-    }),
+    readAdmission: (machine) => readAdmission(machine, getTurn?.()),
   };
 }

@@ -11,7 +11,9 @@ export type AttestationPolicy = {
   readonly cluster: { readonly chainId: number; readonly contract: string };
   /** The newest block, as the verifier's endpoints show it; null if they cannot be reached. */
   readonly head: Block | null;
-  readonly blockAt: (number: bigint) => Promise<Block | null>;
+  readonly blockAt: (number: bigint, expectedHash?: string) => Promise<Block | null>;
+  /** Leaves out the requests whose results cannot change a verdict. */
+  readonly isLean?: boolean;
   readonly readAdmission: ReadAdmission;
   readonly root: Certificate;
   readonly policy: Policy;

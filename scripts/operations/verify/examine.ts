@@ -220,14 +220,15 @@ async function examineBootKey(
   { member, client, status }: MemberResponses,
   { listedMembers, examination }: Pick<ExaminationContext, "listedMembers" | "examination">,
 ): Promise<Finding> {
-  const { cluster } = examination;
+  const { cluster, attestationPolicy } = examination;
   const reported = listedMembers.flatMap(({ members }) =>
     members.kind === "answer" ? [members.value] : [],
   );
-  const node: LogClient = {
+  const logClient: LogClient = {
     log: (from, limit) => client.fetchJson(logPageSchema, `/log?from=${from}&limit=${limit}`),
     receipt: (index) => client.fetchJson(z.unknown(), `/receipts/${index}`),
   };
+  const node = attestationPolicy.isLean ? null : logClient;
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
   return await checkBootKey({ member, quoted, cluster, rosters: reported, lastIndex, node });
 }

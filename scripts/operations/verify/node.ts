@@ -1,6 +1,7 @@
 /** Reads a node's responses, with limits on their size and time. None of them is trusted. */
 import { z } from "zod";
 import { unrecordedMax } from "../../../node/src/consensus/state/elections.ts";
+import { sharedNoncesMax } from "../../../node/src/lib/sharedNonce.ts";
 import { collateralSchema } from "../../../node/src/tee/collateral/collateral.ts";
 import { get, type TextResponse, type TlsPeer } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -8,7 +9,7 @@ import { describeError } from "../../lib/failure.ts";
 /** A response of the expected shape, or why there is none. */
 export type Fetched<Value> =
   | { readonly kind: "answer"; readonly value: Value }
-  | { readonly kind: "none"; readonly reason: string };
+  | { readonly kind: "none"; readonly reason: string; readonly status?: number };
 
 const hexPattern = (bytes: number, prefix = "") => new RegExp(`^${prefix}[0-9a-f]{${bytes * 2}}$`);
 const address = z.string().regex(hexPattern(20, "0x"), "expected an address in lower case");
@@ -27,6 +28,8 @@ export const attestationSchema = z.looseObject({
   wallet: address,
   /** null if the node has no collateral, because it has never had to verify a quote. */
   collateral: collateralSchema.nullish(),
+  /** The nonces of all requests that share this quote. */
+  nonces: z.array(z.string()).max(sharedNoncesMax).optional(),
   /** The latest few checkpoints that the member signed itself. */
   checkpoints: z
     .array(z.object({ checkpoint, signature: z.string() }))
@@ -126,7 +129,8 @@ function parseResponse<Schema extends z.ZodType>(
   { pathname }: URL,
   { status, text }: TextResponse,
 ): Fetched<z.infer<Schema>> {
-  if (status !== 200) return none(`${pathname}: status ${status}${parseProblemDetail(text)}`);
+  if (status !== 200)
+    return { ...none(`${pathname}: status ${status}${parseProblemDetail(text)}`), status };
   const parsed = schema.safeParse(JSON.parse(text));
   if (parsed.success) return { kind: "answer", value: parsed.data };
   const [issue] = parsed.error.issues;

@@ -2,8 +2,9 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { combineNonces } from "../../../node/src/lib/sharedNonce.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
-import { createSingleConnectionGet } from "../../clusterAccess/request.ts";
+import { createSingleConnection } from "../../clusterAccess/request.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import {
   type AttestationResponse,
@@ -21,7 +22,7 @@ export type MemberResponses = {
   readonly member: MemberRecord;
   /** The URL at which it was asked. */
   readonly endpoint: string;
-  /** Random, and used only for this request: 32 bytes, hex. */
+  /** What the quote must contain, which nobody could know before this request: 32 bytes, hex. */
   readonly nonce: string;
   /** The client that sends requests to this member. */
   readonly client: NodeClient;
@@ -50,16 +51,19 @@ type QueryOptions = {
   readonly timeoutMs: number;
   /** Once a quorum has sent its quotes, a member that has sent no response at all gets only this much longer. */
   readonly silenceMsMax?: number | undefined;
+  /** Uses one connection to each member, and accepts a quote that is shared with other verifiers. */
+  readonly isLean?: boolean | undefined;
 };
 
 export async function queryMembers(
   cluster: ClusterOnChain,
-  { nodeUrl, timeoutMs, silenceMsMax }: QueryOptions,
+  options: QueryOptions,
 ): Promise<ClusterResponses> {
   const { members } = cluster;
+  const { nodeUrl, timeoutMs } = options;
   const isListed = members.some(({ endpoint }) => parseOrigin(endpoint) === parseOrigin(nodeUrl));
   const [listedMembers, unlistedNode] = await Promise.all([
-    queryListedMembers(members, timeoutMs, silenceMsMax),
+    queryListedMembers(members, options),
     nodeUrl === null || isListed ? null : queryUnlistedNode(cluster, nodeUrl, timeoutMs),
   ]);
   return { listedMembers, unlistedNode };
@@ -67,15 +71,15 @@ export async function queryMembers(
 
 function queryListedMembers(
   members: readonly MemberRecord[],
-  timeoutMs: number,
-  silenceMsMax: number | undefined,
+  { timeoutMs, silenceMsMax, isLean }: QueryOptions,
 ): Promise<readonly MemberResponses[]> {
   const overdue = Promise.withResolvers<void>();
   let quoteCount = 0;
   const queries = members.map(async (member) => {
     const { endpoint } = member;
-    const client = createNodeClient(endpoint, timeoutMs);
-    const querying = queryNode(client);
+    const connection = isLean ? createSingleConnection() : undefined;
+    const client = createNodeClient(endpoint, timeoutMs, connection?.get);
+    const querying = queryNode(client, isLean).finally(connection?.close);
     const responses = await Promise.race([
       querying,
       overdue.promise.then(() => (client.peers().length > 0 ? querying : describeSilence(client))),
@@ -100,7 +104,7 @@ async function queryUnlistedNode(
   timeoutMs: number,
 ): Promise<UnlistedNode> {
   // The URL may be the cluster's one address, where each connection can reach another member.
-  const client = createNodeClient(endpoint, timeoutMs, createSingleConnectionGet());
+  const client = createNodeClient(endpoint, timeoutMs, createSingleConnection().get);
   const responses = await queryNode(client);
   const { attestation } = responses;
   if (attestation.kind === "none") return { kind: "nobody", reason: attestation.reason };
@@ -115,14 +119,32 @@ async function queryUnlistedNode(
 
 async function queryNode(
   client: NodeClient,
+  mayShareQuote = false,
 ): Promise<Omit<MemberResponses, "member" | "endpoint">> {
-  const nonce = randomBytes(32).toString("hex");
-  const [attestation, status, listed] = await Promise.all([
-    client.fetchJson(attestationSchema, `/attestation?nonce=${nonce}`),
+  // On a single connection, a slow quote must not hold up the other responses.
+  const [status, members, quote] = await Promise.all([
     client.fetchJson(statusSchema, "/status"),
     client.fetchJson(membersSchema, "/members"),
+    fetchQuote(client, mayShareQuote),
   ]);
-  return { nonce, client, attestation, status, members: listed };
+  return { ...quote, client, status, members };
+}
+
+async function fetchQuote(
+  client: NodeClient,
+  mayShare: boolean,
+): Promise<Pick<MemberResponses, "nonce" | "attestation">> {
+  const nonce = randomBytes(32).toString("hex");
+  const path = `/attestation?${mayShare ? "sharedNonce" : "nonce"}=${nonce}`;
+  const attestation = await client.fetchJson(attestationSchema, path);
+  if (attestation.kind === "none") {
+    // Members of 0.4.0 and earlier refuse the parameter.
+    return mayShare && attestation.status === 400
+      ? fetchQuote(client, false)
+      : { nonce, attestation };
+  }
+  const { nonces = [] } = attestation.value;
+  return { nonce: nonces.includes(nonce) ? combineNonces(nonces) : nonce, attestation };
 }
 
 function parseOrigin(url: string | null): string | null {

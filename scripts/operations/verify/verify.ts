@@ -22,6 +22,8 @@ export type VerifyMethod = {
   readonly isSufficient?: (verdict: Verdict) => boolean;
   /** How long to wait for a silent member once a quorum has responded. By default, it gets the whole timeout. */
   readonly silenceMsMax?: number;
+  /** Reaches the same verdict at a lower cost for the members and the RPC endpoints. The findings have less detail. */
+  readonly isLean?: boolean;
 };
 
 /**
@@ -78,14 +80,14 @@ async function verifyOnce(
   sources: Sources,
   nodeUrl: string | null,
   signedCheckpoints: MemberCheckpoint[],
-  { silenceMsMax }: VerifyMethod,
+  { silenceMsMax, isLean = false }: VerifyMethod,
 ): Promise<Verdict> {
   const { timeoutMs } = sources.options;
   const cluster = await sources.contract.read();
-  const responses = await queryMembers(cluster, { nodeUrl, timeoutMs, silenceMsMax });
+  const responses = await queryMembers(cluster, { nodeUrl, timeoutMs, silenceMsMax, isLean });
   const attestationPolicy = buildAttestationPolicy(sources, cluster, responses);
   return examine(responses, {
-    attestationPolicy,
+    attestationPolicy: { ...attestationPolicy, isLean },
     cluster,
     nodeUrl,
     signedCheckpoints,

@@ -50,14 +50,6 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       "linearizable",
       (_store, _revisions, lookup) => readRoles(lookup, user) !== null,
     );
-  async function findCaller(socket: unknown): Promise<Caller | null> {
-    const user = await findCertificateUser(service, socket);
-    if (user === null) return null;
-    return service.store.read("local", (_store, _revisions, lookup) => ({
-      user,
-      roles: readRoles(lookup, user),
-    }));
-  }
   return {
     async createChallenge(socket) {
       service.requireOpen?.();
@@ -65,7 +57,9 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       if (id === null || contract === null)
         throw loginRefused("the node does not know its cluster yet");
       const challenge = { nonce: nonces.issue(), chainId: id, contract };
-      return isAnonymous(socket) ? challenge : { ...challenge, caller: await findCaller(socket) };
+      return isAnonymous(socket)
+        ? challenge
+        : { ...challenge, caller: await findCaller(service, socket) };
     },
     async moveConnections(socket, ids) {
       const user = await findCertificateUser(service, socket);
@@ -98,6 +92,17 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       };
     },
   };
+}
+
+/** @returns null unless this node accepts the connection's certificate */
+export async function findCaller(service: NodeApi, socket: unknown): Promise<Caller | null> {
+  service.requireOpen?.();
+  const user = await findCertificateUser(service, socket);
+  if (user === null) return null;
+  return service.store.read("local", (_store, _revisions, lookup) => ({
+    user,
+    roles: readRoles(lookup, user),
+  }));
 }
 
 /** Marks the refusal of a workload that is not a user, because a sidecar waits until it is one. */

@@ -10,6 +10,7 @@
 import type { X509Certificate } from "node:crypto";
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
 import {
   isEnabled,
@@ -87,20 +88,40 @@ function verifyWorkload(peer: WorkloadIdentity, secret: Bytes | null): string | 
   return peer.cachedVerification.user;
 }
 
-/** Checks a new connection's certificate until it closes, because a watch or a waiting lock sends no further calls. */
-export function watchCertificate(service: NodeApi, socket: TLSSocket, everyMs: number): void {
-  if (isAnonymous(socket) || socket.destroyed) return;
-  // A node that cannot read its store yet leaves the connection open.
-  const check = () =>
-    void findCertificateUser(service, socket, "local", { mayAskLeader: false }).catch(() => null);
-  const timer = setInterval(check, everyMs).unref();
-  const id = computeConnectionId(socket);
-  watchedConnections.set(id, socket);
-  socket.once("close", () => {
-    clearInterval(timer);
-    watchedConnections.delete(id);
-  });
-  check();
+/**
+ * @returns a function that checks a new connection's certificate until it closes, because a watch or a waiting lock sends
+ * no further calls. All connections share one timer, since waking up costs more than a check.
+ */
+export function createCertificateWatch(
+  service: NodeApi,
+  everyMs: number,
+): (socket: TLSSocket) => void {
+  const sockets = new Set<TLSSocket>();
+  let timer: NodeJS.Timeout | undefined;
+
+  function check(socket: TLSSocket): void {
+    if (socket.destroyed) return;
+    // A node that cannot read its store yet leaves the connection open.
+    findCertificateUser(service, socket, "local", { mayAskLeader: false }).catch(() => null);
+  }
+
+  function checkAll(): void {
+    for (const socket of sockets) void clientWork.run(() => check(socket));
+  }
+
+  return (socket) => {
+    if (isAnonymous(socket) || socket.destroyed) return;
+    if (sockets.size === 0) timer = setInterval(checkAll, everyMs).unref();
+    const id = computeConnectionId(socket);
+    sockets.add(socket);
+    watchedConnections.set(id, socket);
+    socket.once("close", () => {
+      sockets.delete(socket);
+      watchedConnections.delete(id);
+      if (sockets.size === 0) clearInterval(timer);
+    });
+    check(socket);
+  };
 }
 
 /** The open connections that have a certificate, by their ids. */

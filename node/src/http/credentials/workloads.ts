@@ -24,10 +24,15 @@ const keyBytes = 32;
 const pkcs8Prefix = Buffer.from("302e020100300506032b657004220420", "hex");
 const purpose = "dstack-cluster/workloads/v1";
 
+/** Each new connection needs the key, and importing it takes longer than checking a signature. */
+let lastDerived: { readonly secret: Bytes; readonly key: KeyObject } | null = null;
+
 export function deriveAuthorityKey(secret: Bytes): KeyObject {
+  if (lastDerived?.secret === secret) return lastDerived.key;
   const seed = hkdfSync("sha256", Buffer.from(secret, "latin1"), "", purpose, keyBytes);
   const key = Buffer.concat([pkcs8Prefix, Buffer.from(seed)]);
-  return createPrivateKey({ key, format: "der", type: "pkcs8" });
+  lastDerived = { secret, key: createPrivateKey({ key, format: "der", type: "pkcs8" }) };
+  return lastDerived.key;
 }
 
 /** @param user `appId/composeHash`, or `members/app` */

@@ -139,7 +139,11 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/attestation",
     about: "this node's quote, and all that is needed to verify it; ?nonce=hex",
-    query: { nonce: "up to 32 bytes of hex, to be included in the quote" },
+    query: {
+      nonce: "up to 32 bytes of hex, to be included in the quote",
+      sharedNonce:
+        "in place of `nonce`, lets concurrent requests share a quote: the response lists all their `nonces`, and the quote has the SHA-256 of the text `dstack-cluster/nonces/v1,NONCE,NONCE,…`",
+    },
     handle: attestation,
   },
   {
@@ -406,9 +410,16 @@ const isActive = ({ calls, daemons, timers, effects }: AnyService): boolean =>
 /** Report data has 64 bytes, and this boot's statement takes 32 of them. */
 const nonceBytesMax = 32;
 
-async function attestation({ service }: AppOptions, context: Context): Promise<HttpResponse> {
-  const query = readQuery(getQueryString(context), ["nonce"]);
-  return jsonResponse(await service.attestation(readHex(query, "nonce", nonceBytesMax)));
+async function attestation(
+  { service, shareQuote }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
+  const query = readQuery(getQueryString(context), ["nonce", "sharedNonce"]);
+  const nonce = readHex(query, "nonce", nonceBytesMax);
+  const sharedNonce = readHex(query, "sharedNonce", nonceBytesMax);
+  if (sharedNonce === null) return jsonResponse(await service.attestation(nonce));
+  if (nonce !== null) throw invalid("sharedNonce", "expected nonce or sharedNonce, but not both");
+  return jsonResponse(await shareQuote(sharedNonce));
 }
 
 async function login(

@@ -1,5 +1,5 @@
-import { createServer, type TLSSocket } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { createSecureContext, createServer, type TLSSocket } from "node:tls";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createHealthReports } from "../../../../node/src/http/healthReports.ts";
 import type { Health } from "../../../../node/src/runtime/nodeApi.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
@@ -23,12 +23,17 @@ async function startMember(serve: (socket: TLSSocket) => void) {
   const health = createMemberHealth();
   onTestFinished(() => health.keepOnly([]));
   const check = (pin = formatPin(tlsKey)) => health.check({ endpoint, pin }, () => null);
-  return { sockets, health, check };
+  return { sockets, health, check, member: { endpoint, pin: formatPin(tlsKey) } };
 }
 
 test("one connection carries each change of a member's health", async () => {
   let health: Health = { ok: true };
-  const { sockets, check } = await startMember(createHealthReports(() => health).serve);
+  const { sockets, check } = await startMember(
+    createHealthReports(
+      () => health,
+      async () => null,
+    ).serve,
+  );
   expect(await check()).toBeNull();
   health = { ok: false, condition: "noLeader", reason: "no leader" };
   await expect.poll(() => check()).toBe("no leader");
@@ -39,7 +44,10 @@ test("one connection carries each change of a member's health", async () => {
 });
 
 test("a connection that either side has closed is opened again", async () => {
-  const reports = createHealthReports(() => ({ ok: true }));
+  const reports = createHealthReports(
+    () => ({ ok: true }),
+    async () => null,
+  );
   const { sockets, health, check } = await startMember(reports.serve);
   await check();
   sockets[0]?.destroy();
@@ -53,6 +61,32 @@ test("a member whose reports stop is unhealthy", async () => {
   const { check } = await startMember((socket) => socket.write("null\n"));
   expect(await check()).toBeNull();
   await expect.poll(() => check()).toContain("no response");
+});
+
+test("questions about one certificate share the connection of the reports", async () => {
+  const roles = ["private"];
+  const reports = createHealthReports(
+    () => ({ ok: true }),
+    async () => ({ roles }),
+  );
+  const { sockets, health, check, member } = await startMember(reports.serve);
+  const identity = { secureContext: createSecureContext(), expiresAtMs: 0 };
+  expect(await health.askCaller(member, identity)).toEqual({ roles: ["private"] });
+  roles.pop();
+  expect(await health.askCaller(member, identity)).toEqual({ roles: [] });
+  expect([await check(), sockets.length]).toEqual([null, 1]);
+  await health.askCaller(member, { ...identity });
+  await expect.poll(() => sockets.map(({ destroyed }) => destroyed)).toEqual([true, false]);
+});
+
+test("one of many sidecars does not repeat its handshake with a member that has another key", async () => {
+  const { health, check } = await startMember((socket) => socket.write("1000\nnull\n"));
+  const random = vi.spyOn(Math, "random").mockReturnValue(0.9);
+  onTestFinished(() => random.mockRestore());
+  await check();
+  expect(health.crowdSize()).toBe(1_000);
+  const error = await check("sha256//of another start").catch((thrown: unknown) => thrown);
+  await expect(check("sha256//of another start")).rejects.toBe(error);
 });
 
 test.each([

@@ -79,7 +79,7 @@ function startSidecar(
     const request = { method: "POST", body: '{"key": "YQ=="}', headers: { connection: "close" } };
     return ((await (await fetch(url, request)).json()) as { error?: string }).error ?? "stored";
   }
-  return { put, reports, log: () => reports.join("\n") };
+  return { opened, put, reports, log: () => reports.join("\n") };
 }
 
 test("the sidecar waits for the cluster and for its role, and prints the owner's command once", async () => {
@@ -152,6 +152,17 @@ test("a sidecar with a namespace serves only while the app has the role private"
   await expect(put()).rejects.toThrow("fetch failed");
 });
 
+test("the sidecar answers the image's health check itself, but only while it is signed in", async () => {
+  const roles = ["root"];
+  const { opened } = startSidecar([(await startMember(roles)).member], { checkEveryMs: 10 });
+  const url = `http://${host}:${portOf((await opened).server)}/readyz?reported`;
+  const { status, headers } = await fetch(url);
+  // A member's response has a date.
+  expect([status, headers.has("date")]).toEqual([200, false]);
+  roles.pop();
+  await expect.poll(() => fetch(url).catch(() => "closed"), patience).toBe("closed");
+});
+
 test.each([
   ["--attest --own 8080", "cannot be used with --attest"],
   ["--attest --cert a.pem --key b.pem", "expected no --cert"],
@@ -166,5 +177,5 @@ test("a member reports its health to a client that offers that protocol, until i
   const socket = await connectTls(new URL(member.endpoint), { pin: member.pin, protocol });
   await once(socket, "readable");
   await server.close();
-  expect(await text(socket)).toMatch(/^(null\n)+$/);
+  expect(await text(socket)).toMatch(/^(1\nnull\n)+$/);
 });

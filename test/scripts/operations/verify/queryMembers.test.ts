@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { createServer } from "node:https";
 import { expect, test } from "vitest";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
@@ -51,6 +52,29 @@ test("a member that responds with a protocol upgrade does not block the verifier
   );
   const reason = "/attestation: the request ended without an HTTP response";
   expect(subjects.map(({ attestation }) => attestation)).toEqual([{ kind: "none", reason }]);
+});
+
+test("a shared quote counts only if it lists the verifier's nonce, and an old member makes its own", async () => {
+  const sent: Record<string, string | null> = {};
+  const serve = (name: string, listNonces: ((own: string) => string[]) | null) =>
+    serveHttp(({ url = "" }, response) => {
+      const query = new URLSearchParams(url.split("?")[1]);
+      const nonce = query.get(listNonces === null ? "nonce" : "sharedNonce");
+      if (nonce === null) return void response.writeHead(400).end();
+      sent[name] = nonce;
+      response.end(JSON.stringify({ wallet: records[0]?.id, nonces: listNonces?.(nonce) }));
+    });
+  const urls = [
+    await serve("sharing", (own) => ["01", own]),
+    await serve("replaying", () => ["01"]),
+    await serve("old", null),
+  ];
+  const members = records.map((one, at) => ({ ...one, endpoint: urls[at] ?? "" }));
+  const options = { nodeUrl: null, timeoutMs: patienceMs, isLean: true };
+  const { listedMembers } = await queryMembers({ ...onChain, members }, options);
+  const { sharing, replaying, old } = sent;
+  const combined = hash("sha256", `dstack-cluster/nonces/v1,01,${sharing}`);
+  expect(listedMembers.map(({ nonce }) => nonce)).toEqual([combined, replaying, old]);
 });
 
 test("a silent member gets only silenceMsMax once a quorum has responded", async () => {

@@ -1,0 +1,45 @@
+/**
+ * Answers all requests that wait for a quote with the same one. A host makes only a few quotes a second, one at a time,
+ * and each sidecar needs one from each member.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { combineNonces, sharedNoncesMax } from "../../lib/sharedNonce.ts";
+import { overloaded } from "../../runtime/calls/calls.ts";
+import type { Attestation, NodeApi } from "../../runtime/nodeApi.ts";
+
+type SharedAttestation = Attestation & { readonly nonces: readonly string[] };
+type Batch = { readonly nonces: string[]; readonly result: Promise<SharedAttestation> };
+
+/** Rejects with CallError overloaded, or like `NodeApi.attestation`. */
+export type ShareQuote = (nonce: string) => Promise<SharedAttestation>;
+
+const batchesMax = 4;
+/** After a quote, the host gets as much time for others, such as this node's own proof, up to this limit. */
+const restMsMax = 1_000;
+
+export function createSharedQuotes(service: Pick<NodeApi, "attestation">): ShareQuote {
+  const waiting: Batch[] = [];
+  let turn = Promise.resolve();
+
+  function addBatch(): Batch {
+    if (waiting.length === batchesMax)
+      throw overloaded(`${batchesMax * sharedNoncesMax} requests already wait for a quote`);
+    const nonces: string[] = [];
+    let startedMs = 0;
+    const result = turn.then(async () => {
+      waiting.shift();
+      startedMs = performance.now();
+      return { ...(await service.attestation(combineNonces(nonces))), nonces };
+    });
+    const rest = () => pause(Math.min(performance.now() - startedMs, restMsMax));
+    turn = result.then(rest, rest);
+    waiting.push({ nonces, result });
+    return { nonces, result };
+  }
+
+  return async (nonce) => {
+    const batch = waiting.find(({ nonces }) => nonces.length < sharedNoncesMax) ?? addBatch();
+    batch.nonces.push(nonce);
+    return await batch.result;
+  };
+}

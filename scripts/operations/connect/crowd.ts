@@ -1,0 +1,27 @@
+/**
+ * All sidecars of a cluster notice the same event at the same moment. Members report how many there are, and each sidecar
+ * delays its reaction by a random part of a time that grows with that number. So all of them together cause work at a
+ * fixed rate, and a few sidecars hardly wait.
+ */
+
+/** The time that each further sidecar adds. */
+const spacingsMs = {
+  /** A handshake with a member that has failed. */
+  handshake: 30,
+  /** A workload's quote, which a member has to verify. */
+  signIn: 40,
+  /** A verification while at most one verified member is healthy. */
+  urgentVerification: 30,
+  /** It takes two or three calls at each RPC endpoint, and small plans allow 20 a second. */
+  verification: 150,
+  /** A check that may be repeated for ever. */
+  routine: 300,
+} as const;
+
+/** Anybody can open connections to a member, so a larger number must not prolong the delays. */
+const crowdSizeMax = 1_000;
+
+/** @returns the time over which that many sidecars spread this kind of work */
+export function computeSpreadMs(work: keyof typeof spacingsMs, crowdSize: number): number {
+  return spacingsMs[work] * (Math.min(crowdSize, crowdSizeMax) - 1);
+}

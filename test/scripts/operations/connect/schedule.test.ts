@@ -1,0 +1,43 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { createSchedule, regularEveryMs } from "../../../../scripts/operations/connect/schedule.ts";
+
+afterEach(() => void vi.useRealTimers().restoreAllMocks());
+
+/** A sidecar in the middle of the crowd. */
+function start({ crowdSize = 1_000, pauseMs = regularEveryMs, hasSpareMember = true }) {
+  vi.useFakeTimers();
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  const seconds: number[] = [];
+  const schedule = createSchedule({
+    verify: async () => void seconds.push(performance.now() / 1_000),
+    pauseMs: () => pauseMs,
+    crowdSize: () => crowdSize,
+    hasSpareMember: () => hasSpareMember,
+  });
+  setInterval(schedule.verifyIfDue, 1_000);
+  return { schedule, seconds };
+}
+
+test.each([
+  [{ crowdSize: 3 }, 0],
+  [{ crowdSize: 1_000 }, 74],
+  [{ crowdSize: 1_000_000 }, 74],
+  [{ hasSpareMember: false }, 14],
+])("with %o, a requested verification runs after %i s", async (options, second) => {
+  const { schedule, seconds } = start(options);
+  schedule.request();
+  await vi.advanceTimersByTimeAsync(100_000);
+  expect(seconds).toEqual([second]);
+});
+
+test("in a crowd, the first regular verification is early, and none is late", async () => {
+  const { seconds } = start({});
+  await vi.advanceTimersByTimeAsync(800_000);
+  expect(seconds).toEqual([150, 450, 750]);
+});
+
+test("a crowd verifies a failing member less often", async () => {
+  const { seconds } = start({ pauseMs: 30_000 });
+  await vi.advanceTimersByTimeAsync(250_000);
+  expect(seconds).toEqual([104, 208]);
+});
