@@ -1,0 +1,26 @@
+/** A verifier for many sidecars in one process. Each call queries the members, but all share the verdict on the same keys. */
+import { createVerifier, type Verifier } from "../../../operations/connect/verifier.ts";
+import { formatPin } from "../../../operations/verify/channel.ts";
+import type { VerifyOptions } from "../../../operations/verify/options.ts";
+import { queryMembers } from "../../../operations/verify/queryMembers.ts";
+
+export async function createSharedVerifier(options: VerifyOptions): Promise<Verifier> {
+  const verify = createVerifier(options);
+  let report = await verify();
+  let verifying: ReturnType<Verifier> | null = null;
+  return async (method) => {
+    const query = { ...method, nodeUrl: null, timeoutMs: options.timeoutMs, isLean: true };
+    const { listedMembers } = await queryMembers(report.verdict.cluster, query);
+    const pins = listedMembers.map(({ attestation, client }) =>
+      attestation.kind === "answer" ? formatPin(client.peers()[0]?.key ?? "") : null,
+    );
+    if (pins.filter((pin) => pin !== null).length < report.verdict.quorum)
+      throw new Error("too few members have sent a quote");
+    if (report.verdict.members.every(({ pin }, position) => pin === pins[position])) return report;
+    verifying ??= verify(method).finally(() => {
+      verifying = null;
+    });
+    report = await verifying;
+    return report;
+  };
+}
