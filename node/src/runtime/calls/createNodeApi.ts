@@ -431,6 +431,9 @@ function requireLeader(member: Member): Boot {
   const replica = member.runner.replica();
   const leader = reachableLeader(replica);
   if (leader !== null) return leader;
+  // No leader will come, so the call must not wait for one.
+  if (member.isAbandoned())
+    throw unavailableError("a recovery has ended this membership: use one of the new members");
   const isKnown = servingLeaderId(replica) !== null;
   throw noLeaderError(isKnown ? "the leader cannot be reached" : "no active leader is known");
 }

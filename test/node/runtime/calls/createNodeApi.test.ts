@@ -81,6 +81,7 @@ function createApi(
     peers: () => ({ request }) as Peers,
     stepDown,
     unrecordedSinceMs: () => 0,
+    isAbandoned: () => false,
     isCaughtUp: () => replica.status === "normal",
     stateAge: trackStateAge({ replica: () => replica, nowMs, catchUp: () => expect.unreachable() }),
     ...overrides,
@@ -124,6 +125,16 @@ test("a follower sends one read-index request for all linearizable reads of an e
   expect(requests).toEqual([`read-index of ${a.member}`]);
   await service.query("linearizable", count);
   expect(requests).toHaveLength(2);
+});
+
+test("a member that a recovery has replaced refuses a call without waiting for a leader", async () => {
+  const replica = { ...followerOfA(), following: null };
+  const api = createApi(() => expect.unreachable(), undefined, replica, undefined, {
+    isAbandoned: () => true,
+  });
+  await expect(api.query("linearizable", count)).rejects.toMatchObject({
+    fault: { code: "node.unavailable" },
+  });
 });
 
 test("a follower's request for a read index names the term that it has promised", async () => {
