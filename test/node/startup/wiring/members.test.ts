@@ -88,7 +88,10 @@ test("SUSPECT_AFTER_MS, CHAIN_WAIT_MS: a silent leader is voted out, and with `f
 
 test("REMOVE_AFTER_MS: the others vote to remove a member that is unreachable for that long", async () => {
   const { chain, serveAll, setClockSpeed } = createTestBed(simulator, 3);
-  const [, , gone] = (await serveAll({ ...impatient, REMOVE_AFTER_MS: "10000" })) as Three;
+  // A consent expires after 15 heartbeats, and must last until the leader's next tick. However fast the clock runs, a tick
+  // counts as a quarter of SUSPECT_AFTER_MS at most.
+  const variables = { ...impatient, REMOVE_AFTER_MS: "10000", HEARTBEAT_MS: "200" };
+  const [, , gone] = (await serveAll(variables)) as Three;
   await gone.stop();
   setClockSpeed(30);
   await until(() => expect(chain.sent).toContain("submitRemoval"));
