@@ -7,10 +7,12 @@
  * thread is back or `repeatMsMax` has passed. A leader that hangs forever has to be replaced, and so does a leader that
  * stalls too often (repeatBudget.ts).
  *
+ * The main thread notes each of its turns in shared memory, which does not wake the second thread.
+ *
  * Safety assumes that a message may be duplicated and delayed (the fault model in protocol.md).
  */
 import { Worker } from "node:worker_threads";
-import type { Message } from "../consensus/message.ts";
+import type { Append, Message } from "../consensus/message.ts";
 import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import type { Count, Log } from "../runtime/ports.ts";
 import { encodeFrame } from "./codec.ts";
@@ -31,11 +33,11 @@ export type Repeater = {
 };
 
 type Heartbeat = { readonly key: BootKey; readonly target: Target; readonly frame: Uint8Array };
-/** The message that the main thread sends to the repeater thread on each turn. */
-type Turn = { readonly heartbeats: readonly Heartbeat[]; readonly allowedMs: number };
+/** The main thread's last turn, and the time until which heartbeats may be repeated, as values of `process.hrtime`. */
+type SharedTimes = { readonly turnNs: BigInt64Array; readonly allowedUntilNs: BigInt64Array };
 type LastAppend = {
   readonly peerEndpoint: string;
-  readonly message: Extract<Message, { readonly kind: "append" }>;
+  readonly message: Append;
   readonly atMs: number;
 };
 
@@ -52,6 +54,12 @@ export function createRepeater({
 }): Repeater {
   const lastAppends = new Map<BootKey, LastAppend>();
   let thread: Worker | null = null;
+  const times: SharedTimes = {
+    turnNs: new BigInt64Array(new SharedArrayBuffer(8)),
+    allowedUntilNs: new BigInt64Array(new SharedArrayBuffer(8)),
+  };
+  /** Whether the second thread's heartbeats differ from `lastAppends`. */
+  let isOutdated = false;
   const budget = createRepeatBudget(limits);
   /** When the main thread last had a turn; null if it did not lead then. */
   let lastLeaderTurnMs: number | null = null;
@@ -60,7 +68,7 @@ export function createRepeater({
   function start(): Worker {
     const { lateMs, repeatMs } = limits;
     const options = { ...tlsOptions(identity), ALPNProtocols: [heartbeatProtocol] };
-    const workerData = { options, lateMs, repeatMs };
+    const workerData = { options, lateMs, repeatMs, times };
     // The code is passed as text. To load it from a file, the thread would need another 12 MB for the TypeScript
     // loader.
     const worker = new Worker(`(${repeat})()`, { eval: true, workerData });
@@ -70,6 +78,7 @@ export function createRepeater({
     });
     worker.on("error", (error) => {
       thread = null;
+      isOutdated = true;
       log.warn({ error: String(error) }, "heartbeats are not repeated for now");
     });
     worker.unref();
@@ -77,9 +86,6 @@ export function createRepeater({
   }
 
   function heartbeats(): readonly Heartbeat[] {
-    // Forget boots that were sent nothing for longer than `repeatMsMax`.
-    const sinceMs = performance.now() - limits.repeatMsMax;
-    for (const [key, { atMs }] of lastAppends) if (atMs < sinceMs) lastAppends.delete(key);
     return [...lastAppends].flatMap(([key, { peerEndpoint, message }]) => {
       const target = parseTarget(peerEndpoint);
       const heartbeat = { ...message, entries: [] };
@@ -92,6 +98,8 @@ export function createRepeater({
   return {
     record(to, peerEndpoint, message) {
       if (message.kind !== "append") return;
+      const last = lastAppends.get(to.bootKey);
+      isOutdated ||= last?.peerEndpoint !== peerEndpoint || !isSameHeartbeat(last.message, message);
       lastAppends.set(to.bootKey, { peerEndpoint, message, atMs: performance.now() });
     },
     markAlive(leads) {
@@ -99,16 +107,38 @@ export function createRepeater({
       const nowMs = performance.now();
       const allowedMs = budget.onTurn(nowMs, nowMs - (lastLeaderTurnMs ?? nowMs));
       lastLeaderTurnMs = leads ? nowMs : null;
-      if (!leads) lastAppends.clear();
+      const nowNs = process.hrtime.bigint();
+      Atomics.store(times.turnNs, 0, nowNs);
+      Atomics.store(times.allowedUntilNs, 0, nowNs + BigInt(Math.round(allowedMs * 1e6)));
+      for (const [key, { atMs }] of lastAppends) {
+        if (leads && nowMs - atMs <= limits.repeatMsMax) continue;
+        lastAppends.delete(key);
+        isOutdated = true;
+      }
+      if (!isOutdated) return;
+      isOutdated = false;
       const next = heartbeats();
       if (next.length > 0) thread ??= start();
-      thread?.postMessage({ heartbeats: next, allowedMs } satisfies Turn);
+      thread?.postMessage(next);
     },
     async close() {
       await thread?.terminate();
       thread = null;
     },
   };
+}
+
+/** A follower's ack of an earlier `round` confirms no new read, which a busy leader could not serve anyway. */
+function isSameHeartbeat(a: Append, b: Append): boolean {
+  return (
+    a.term === b.term &&
+    a.mandate === b.mandate &&
+    a.rosterHash === b.rosterHash &&
+    a.beginning === b.beginning &&
+    a.previous.hash === b.previous.hash &&
+    a.commitIndex === b.commitIndex &&
+    a.active === b.active
+  );
 }
 
 type Repeated = { readonly ms: number; readonly heartbeats: number };
@@ -122,13 +152,14 @@ function repeat(): void {
   const { connect } = process.getBuiltinModule("node:tls");
   const { parentPort, workerData } = process.getBuiltinModule("node:worker_threads");
   const { options, lateMs, repeatMs } = workerData;
+  const times: SharedTimes = workerData.times;
   const redialMs = 5_000;
   const unsentBytesMax = 65_536;
   const links = new Map<string, Link>();
   const notBeforeMs = new Map<string, number>();
   let heartbeats: readonly Heartbeat[] = [];
-  let lastTurnMs = 0;
-  let allowedMs = 0;
+  let lastTurnNs = 0n;
+  let timer: NodeJS.Timeout | undefined;
   let sentCount = 0;
 
   function open({ key, target }: Heartbeat): void {
@@ -150,33 +181,37 @@ function repeat(): void {
     socket.resume();
   }
 
-  const lateTimer = setTimeout(resendHeartbeats, lateMs);
   function resendHeartbeats(): void {
-    if (heartbeats.length === 0 || performance.now() - lastTurnMs > allowedMs) return;
     for (const { key, frame } of heartbeats) {
       const link = links.get(key);
       if (link?.isOpen !== true || link.socket.writableLength > unsentBytesMax) continue;
       link.socket.write(frame);
       sentCount += 1;
     }
-    repeatTimer = setTimeout(resendHeartbeats, repeatMs);
   }
-  let repeatTimer: NodeJS.Timeout | undefined;
 
-  parentPort?.on("message", (turn: Turn) => {
-    clearTimeout(repeatTimer);
-    if (sentCount > 0) {
-      parentPort.postMessage({
-        ms: Math.round(performance.now() - lastTurnMs),
-        heartbeats: sentCount,
-      });
+  /** Runs when the main thread would be late, unless it has had another turn. */
+  function check(): void {
+    const turnNs = Atomics.load(times.turnNs, 0);
+    if (turnNs !== lastTurnNs && sentCount > 0) {
+      const ms = Math.round(Number(turnNs - lastTurnNs) / 1e6);
+      parentPort?.postMessage({ ms, heartbeats: sentCount } satisfies Repeated);
+      sentCount = 0;
     }
-    sentCount = 0;
-    lastTurnMs = performance.now();
-    ({ heartbeats, allowedMs } = turn);
+    lastTurnNs = turnNs;
+    if (heartbeats.length === 0) return;
+    const nowNs = process.hrtime.bigint();
+    const lateInMs = Math.ceil(lateMs - Number(nowNs - turnNs) / 1e6);
+    for (const heartbeat of heartbeats) open(heartbeat);
+    if (lateInMs <= 0 && nowNs <= Atomics.load(times.allowedUntilNs, 0)) resendHeartbeats();
+    timer = setTimeout(check, lateInMs > 0 ? lateInMs : repeatMs);
+  }
+
+  parentPort?.on("message", (next: readonly Heartbeat[]) => {
+    heartbeats = next;
     const keys = new Set(heartbeats.map(({ key }) => String(key)));
     for (const [key, { socket }] of links) if (!keys.has(key)) socket.destroy();
-    for (const heartbeat of heartbeats) open(heartbeat);
-    lateTimer.refresh();
+    clearTimeout(timer);
+    check();
   });
 }

@@ -89,6 +89,21 @@ test("heartbeats are repeated only until the time budget per minute is used up",
   );
 });
 
+test("the repeated heartbeat follows the leader's newest append", async () => {
+  const [leader, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
+  await connectPeers(leader, follower);
+  for (const active of [true, false]) {
+    const heartbeat = { ...makeAppend(0), active };
+    leader.peers.send(follower.boot, heartbeat);
+    leader.peers.markAlive(true);
+    const listCopies = () =>
+      follower.messages.filter(
+        ({ message }) => message.kind === "append" && message.active === active,
+      );
+    await expect.poll(() => listCopies().length).toBeGreaterThan(1);
+  }
+});
+
 test("a former leader repeats no heartbeats", async () => {
   const [former, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await connectPeers(former, follower);
