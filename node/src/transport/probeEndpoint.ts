@@ -2,6 +2,7 @@
 
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
+import { createSecureContext } from "node:tls";
 import type { ProbeEndpoint } from "../runtime/endpointMonitor.ts";
 import { isLoopbackHost } from "../runtime/network/addresses.ts";
 import type { MemberRecord } from "../runtime/ports.ts";
@@ -11,11 +12,15 @@ const requestId = "endpoint-probe";
 
 /** @param ownPort the port on which this node listens for clients */
 export function createEndpointProbe(ownPort: number): ProbeEndpoint {
+  // The probe carries no secret, so it needs neither authorities nor a post-quantum key exchange. Every TLS 1.3
+  // server has P-256.
+  const tls = { secureContext: createSecureContext({ ca: [], ecdhCurve: "X25519:P-256" }) };
   return (member, timeoutMs) => {
     const url = findProbeUrl(member, ownPort);
     if (url === null) return Promise.resolve(false);
     return new Promise((resolve) => {
       const request = (url.protocol === "https:" ? requestHttps : requestHttp)(url, {
+        ...tls,
         agent: false,
         headers: { "x-request-id": requestId },
         // Most members use self-signed certificates. The probe carries no secret, and affects only how this member

@@ -50,6 +50,8 @@ function nextRemoval(
   view: ContractView,
   responsiveMembers: ReadonlySet<MemberId>,
 ): Effect | null {
+  // Return early: each tick calls this, and there is hardly ever a member to remove.
+  if (view.revoked.length + view.departing.length + leadership.consents.length === 0) return null;
   const { self } = replica.setup;
   const live = caughtUpMembers(replica, leadership, responsiveMembers);
   const removable = view.roster.members.filter(

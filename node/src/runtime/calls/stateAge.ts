@@ -8,6 +8,7 @@
  * member performs such a read itself when no client does.
  */
 
+import { termToConfirm } from "../../consensus/replication/reads.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import type { Member, StateAge } from "../memberTypes.ts";
 import type { ReadIndex } from "./calls.ts";
@@ -71,7 +72,9 @@ async function fetchReadIndex(
 ): Promise<ReadIndex> {
   if (leads(runner.replica())) return calls.read(runner.read);
   const leader = reachableLeader(runner.replica());
-  const response = leader && (await peers()?.request(leader, { kind: "read-index" }, msMax));
+  if (leader === null) throw new Error("no leader can be reached");
+  const confirmedTerm = termToConfirm(runner.replica(), leader);
+  const response = await peers()?.request(leader, { kind: "read-index", confirmedTerm }, msMax);
   if (response?.kind !== "read-index") throw new Error("no leader has confirmed the read");
   return response;
 }
