@@ -32,6 +32,19 @@ import { createSuspicionTimeout } from "./state/suspicionTimeout.ts";
 
 const now = () => performance.now();
 
+const idleSweepsEvery = 5;
+
+/** For work that follows a change of the state or of the members, and has no deadline of its own. */
+export function sweepRarelyWhileIdle(isIdle: () => boolean, sweepers: readonly Sweeper[]): Sweeper {
+  let count = 0;
+  return {
+    sweep(serving) {
+      count = isIdle() ? (count + 1) % idleSweepsEvery : 0;
+      if (count === 0) for (const sweeper of sweepers) sweeper.sweep(serving);
+    },
+  };
+}
+
 /** Applies protocol settings from the replicated state, and tells the replica what a cold start depends on. */
 export function createInputSweepers(
   { setup, chain, services }: MemberOptions,

@@ -2,6 +2,7 @@ import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import type { Setup } from "../consensus/state/replica.ts";
 import type { Alias } from "../framework/alias.ts";
 import type { AnyService } from "../framework/service.ts";
+import type { Repeat } from "../lib/ticker.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { LastSigned, LastSignedFile } from "./backup/lastSigned.ts";
@@ -83,6 +84,8 @@ export type MemberOptions = {
   readonly elections: ElectionLog;
   readonly explainRecordingDelay: UnrecordedLogOptions["explainRecordingDelay"];
   readonly count: Count;
+  /** By default the member has timers of its own. */
+  readonly repeat?: Repeat;
   /** Called when this process must end, with the exit code and the reason. */
   readonly onHalt: (exitCode: number, why: string) => void;
 };

@@ -1,4 +1,5 @@
 import type { ClusterChain } from "../chain/chain.ts";
+import { repeat } from "../lib/ticker.ts";
 import {
   checkEveryMs,
   createClockMonitor,
@@ -19,6 +20,5 @@ export function monitorClock(
     rpc: chain.call,
     log: log.child({ part: "clock" }),
   });
-  const timer = setInterval(check, checkEveryMs).unref();
-  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+  signal.addEventListener("abort", repeat(checkEveryMs, check), { once: true });
 }

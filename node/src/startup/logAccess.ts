@@ -1,9 +1,11 @@
 /** Gives root access to the log: the node's proof of its TLS key, and the hash that root's password must match. */
+
 import { findForbiddenHostVariables } from "../config/hostVariables.ts";
 import { findUnmeasuredVariables } from "../config/measuredVariables.ts";
 import type { Environment } from "../config/values.ts";
 import { bootKey } from "../consensus/state/ids.ts";
 import { getErrorMessage } from "../errors.ts";
+import { repeat } from "../lib/ticker.ts";
 import type { BootProof } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import type { Consistency, NodeApi } from "../runtime/nodeApi.ts";
@@ -47,8 +49,7 @@ export function createMemberLog(context: NodeContext, { store }: NodeApi): Membe
     return rootHash;
   }
 
-  const poll = setInterval(refreshRootHash, rootHashPollMs).unref();
-  signal.addEventListener("abort", () => clearInterval(poll));
+  signal.addEventListener("abort", repeat(rootHashPollMs, refreshRootHash));
   return {
     read: recentLog.read,
     prove: createLogProver({ ...context, dstackEndpoint: config.dstackEndpoint }),

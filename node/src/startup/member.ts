@@ -11,6 +11,7 @@ import { protocolSettings } from "../config/protocol.ts";
 import type { Setup } from "../consensus/state/replica.ts";
 import { describeFormats } from "../framework/formats.ts";
 import type { MemberStreams } from "../framework/streams.ts";
+import { repeat } from "../lib/ticker.ts";
 import { createMemberServices } from "../runtime/hosting/atMember.ts";
 import type { MemberServices } from "../runtime/hosting/memberServices.ts";
 import { startMember } from "../runtime/member.ts";
@@ -79,6 +80,7 @@ export async function createMember(
     elections: context.elections,
     explainRecordingDelay: () => explainRecordingDelay(context.nodeState),
     count: metrics.count,
+    repeat,
     onHalt,
     onRestoring: (fraction) =>
       onWaiting(`its snapshot, of which ${Math.floor(fraction * 100)} % is read`),

@@ -1,6 +1,7 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { hasStreams } from "../config/sharedPorts.ts";
 import type { MemberStreams } from "../framework/streams.ts";
+import { repeat } from "../lib/ticker.ts";
 import { reachableLeader } from "../runtime/calls/currentLeader.ts";
 import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
@@ -51,6 +52,7 @@ export async function connectToPeers(
     log: quietWhileStopping(log.child({ part: "peers" }), context),
     count: metrics.count,
     observe: metrics.observe,
+    repeat,
   });
   return { peers, streams: streams?.startStreams(context, member, peers.forStreams) ?? null };
 }
@@ -71,6 +73,5 @@ export function monitorEndpoints({ config, signal }: NodeContext, member: Member
     leader: () => reachableLeader(member.runner.replica())?.member ?? null,
     report: member.runner.input,
   });
-  const timer = setInterval(probeRound, probeEveryMs).unref();
-  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+  signal.addEventListener("abort", repeat(probeEveryMs, probeRound), { once: true });
 }

@@ -1,6 +1,8 @@
 /** Connects the keyring to the guest agent, the disk, the contract and the other members. */
+
 import type { ClusterChain } from "../chain/chain.ts";
 import type { Boot } from "../consensus/state/ids.ts";
+import { repeat } from "../lib/ticker.ts";
 import type { Admission, Machine, ReadAdmission } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import { secretPath } from "../runtime/hosting/serviceSecrets.ts";
@@ -83,8 +85,7 @@ export async function openSecrets(
     },
     nowMs: () => performance.now(),
   });
-  const timer = setInterval(exchange.sweep, sweepMs).unref();
-  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+  signal.addEventListener("abort", repeat(sweepMs, exchange.sweep), { once: true });
   if (context.config.walletSecret !== undefined) {
     // Users may have sealed variables to these keys, or funded these wallets, before this release saved any secrets.
     const paths = context.services.flatMap(({ name }) =>

@@ -1,5 +1,7 @@
 /** Feeds the node's report of its timings and of its disk's space. */
+
 import { isResigning } from "../consensus/leadership/resignation.ts";
+import { repeat } from "../lib/ticker.ts";
 import { findServingLeader, isRecorded } from "../runtime/calls/currentLeader.ts";
 import type { MemberParts, NodeState } from "../runtime/nodeState.ts";
 import type { Observe } from "../runtime/ports.ts";
@@ -22,8 +24,7 @@ export function withTimings({ timings }: NodeState, observe: Observe): Observe {
 export function monitorTimings({ nodeState, signal }: NodeContext): void {
   const isHealthy = () => getHealth(nodeState, performance.now()).ok;
   const tick = () => nodeState.timings.tick({ isHealthy, leader: findLeader(nodeState) });
-  const timer = setInterval(tick, tickMs).unref();
-  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+  signal.addEventListener("abort", repeat(tickMs, tick), { once: true });
 }
 
 /** Runs until the node stops. @returns a function that gives the latest result */

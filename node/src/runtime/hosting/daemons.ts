@@ -5,6 +5,7 @@
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { concealForLog } from "../../framework/privateTables.ts";
+import { repeat } from "../../lib/ticker.ts";
 import { CallError } from "../calls/calls.ts";
 import { retry } from "../lib/retry.ts";
 import type { Count, Log } from "../ports.ts";
@@ -83,8 +84,7 @@ function createGate({ isClosed, signal }: DaemonsOptions) {
     }
   }
 
-  const timer = setInterval(update, closedPollMs).unref();
-  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+  signal.addEventListener("abort", repeat(closedPollMs, update), { once: true });
   return {
     signal: () => AbortSignal.any([signal, closed.signal]),
     async waitUntilOpen(): Promise<void> {
