@@ -3,7 +3,14 @@
  * these writes become the log entry.
  */
 import type { Term } from "../consensus/state/ids.ts";
-import { type Bytes, type Interval, intersect, isWithin, noBytes } from "../store/bytes.ts";
+import {
+  type Bytes,
+  enclose,
+  type Interval,
+  intersect,
+  isWithin,
+  noBytes,
+} from "../store/bytes.ts";
 import { versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
 import { isPrivateKey, privateStateKey } from "../store/privateKeys.ts";
 import { countWithin } from "../store/sortedRuns.ts";
@@ -285,8 +292,7 @@ export function beginTransaction(
 }
 
 function isGuarded(store: Store, guardedIntervals: readonly Interval[], written: Write): boolean {
-  if (written.kind === "put")
-    return guardedIntervals.some((guardedInterval) => isWithin(written.key, guardedInterval));
+  if (written.kind === "put") return isWithinAny(written.key, guardedIntervals);
   if (written.kind !== "delete") return false;
   let hasGuardedKey = false;
   for (const guardedInterval of guardedIntervals) {
@@ -298,6 +304,19 @@ function isGuarded(store: Store, guardedIntervals: readonly Interval[], written:
     });
   }
   return hasGuardedKey;
+}
+
+/** The smallest interval around each list of guarded intervals. Services share a prefix, so most keys lie outside it. */
+const hulls = new WeakMap<readonly Interval[], Interval>();
+
+function isWithinAny(key: Bytes, intervals: readonly Interval[]): boolean {
+  if (intervals.length === 0) return false;
+  let hull = hulls.get(intervals);
+  if (hull === undefined) {
+    hull = intervals.reduce(enclose);
+    hulls.set(intervals, hull);
+  }
+  return isWithin(key, hull) && intervals.some((interval) => isWithin(key, interval));
 }
 
 function requireStorable(lookup: Lookup, { space, key }: PutWrite): void {

@@ -34,3 +34,10 @@ export function intersect(a: Interval, b: Interval): Interval | null {
   const to = first === null || second === null || first < second ? first : second;
   return to === null || from < to ? { from, to } : null;
 }
+
+/** The smallest interval that contains both. */
+export function enclose(a: Interval, b: Interval): Interval {
+  const { from } = a.from < b.from ? a : b;
+  const { to } = a.to === null || (b.to !== null && b.to < a.to) ? a : b;
+  return { from, to };
+}

@@ -1,7 +1,11 @@
 /** Roles that the membership contract gives to users of the store, as this node reads it. */
+
 import { type Lookup, privateRole, rootRole } from "../../stateMachine/etcd/rights.ts";
 import { isGrantHonoured } from "../../stateMachine/private/grants.ts";
+import type { ChainView } from "../ports.ts";
 import type { ContractStatus } from "./contractStatus.ts";
+
+type Workloads = ChainView["workloads"];
 
 /**
  * Roles expire when the view of the contract is older than this, as with attestation. Otherwise a host could hide
@@ -18,13 +22,18 @@ export function createContractRoleLookup(
   chainView: ContractStatus["chainView"],
   nowMs: () => number,
 ): (name: string, stored: Lookup) => readonly string[] {
+  /** Every call needs its user's roles, and the contract may list a thousand apps. */
+  let indexed:
+    | { readonly workloads: Workloads; readonly byUser: ReadonlyMap<string, Workloads> }
+    | undefined;
   return (name, stored) => {
     const latest = chainView();
     if (latest === null || nowMs() - latest.readAtMs > viewMsMax) return [];
     const { owner, workloads } = latest.view;
     if (name === owner) return [rootRole];
-    return workloads
-      .filter(({ user }) => user === name)
+    if (indexed?.workloads !== workloads)
+      indexed = { workloads, byUser: Map.groupBy(workloads, ({ user }) => user) };
+    return (indexed.byUser.get(name) ?? [])
       .map(({ role }) => role)
       .filter((role) => role !== privateRole || isGrantHonoured(stored, contract, name));
   };

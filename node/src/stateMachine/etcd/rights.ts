@@ -105,10 +105,7 @@ export function withExternalAuth(
   return (key) => {
     if (key === awaitedRecoveryKey) return encodeAwaitedRecovery(recovery?.() ?? null, lookup);
     if (key.startsWith(contractRolesPrefix)) {
-      const roles = contractRoles(
-        parseJson(key.slice(contractRolesPrefix.length)) as string,
-        lookup,
-      );
+      const roles = contractRoles(parseContractRolesKey(key), lookup);
       return roles.length === 0 ? null : toBytes(asciiJson(roles));
     }
     const stored = lookup(key);
@@ -124,15 +121,15 @@ export function createLookup({ system }: Store, revision: number): Lookup {
 }
 
 export function readUser(lookup: Lookup, name: string): User | null {
-  return readRecord<User>(lookup, userPrefix, name);
+  return readRecord<User>(lookup, toUserKey(name));
 }
 
 export function readRole(lookup: Lookup, name: string): Role | null {
-  return readRecord<Role>(lookup, rolePrefix, name);
+  return readRecord<Role>(lookup, toRoleKey(name));
 }
 
-function readRecord<Record>(lookup: Lookup, prefix: Bytes, name: string): Record | null {
-  const stored = lookup(authRecordKey(prefix, name));
+function readRecord<Record>(lookup: Lookup, key: Bytes): Record | null {
+  const stored = lookup(key);
   return stored === null ? null : (parseJson(stored) as Record);
 }
 
@@ -146,7 +143,7 @@ function memoize<Result>(compute: (text: string) => Result): (text: string) => R
     const cached = results.get(text);
     if (cached !== undefined) return cached;
     const result = compute(text);
-    if (results.size >= 1_000) results.clear();
+    if (results.size >= 2_000) results.clear();
     if (text.length <= 2_048) results.set(text, result);
     return result;
   };
@@ -154,24 +151,30 @@ function memoize<Result>(compute: (text: string) => Result): (text: string) => R
 
 /** Callers share the results, and must not change them. */
 const parseJson = memoize((text): unknown => JSON.parse(text));
-const encodedName = memoize((name) => asciiJson(normalizeName(name)));
+const toUserKey = memoize((name) => authRecordKey(userPrefix, name));
+const toRoleKey = memoize((name) => authRecordKey(rolePrefix, name));
+const toContractRolesKey = memoize((name) => authRecordKey(contractRolesPrefix, name));
+const parseContractRolesKey = memoize((key): string =>
+  JSON.parse(key.slice(contractRolesPrefix.length)),
+);
+const parseRoleIntervals = memoize((role) => toIntervals((JSON.parse(role) as Role).permissions));
 
 /** All roles of a user, from the store and the contract; null if there is no such user. */
 export function readRoles(lookup: Lookup, name: string): readonly string[] | null {
   const user = readUser(lookup, name);
   const granted = parseJson(readContractRoles(lookup, name)) as readonly string[];
-  const exists = user !== null || granted.length > 0 || name === ownApp;
-  return exists ? [...(user?.roles ?? []), ...granted] : null;
+  if (user === null) return granted.length > 0 || name === ownApp ? granted : null;
+  return granted.length === 0 ? user.roles : [...user.roles, ...granted];
 }
 
 /** The roles that the contract grants, as text that can be compared to detect changes. */
 export function readContractRoles(lookup: Lookup, name: string): string {
-  return lookup(authRecordKey(contractRolesPrefix, name)) ?? "[]";
+  return lookup(toContractRolesKey(name)) ?? "[]";
 }
 
 /** Names may contain any text. As ASCII JSON they can be used in keys. */
 export function authRecordKey(prefix: Bytes, name: string): Bytes {
-  return toBytes(prefix + encodedName(name));
+  return toBytes(prefix + asciiJson(normalizeName(name)));
 }
 
 /** Normalises a name. Wallet addresses are case-insensitive. */
@@ -246,7 +249,7 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
     const isOwn =
       ownPrefix !== null &&
       interval.from.startsWith(ownPrefix) &&
-      covers([prefixInterval(ownPrefix)], interval);
+      covers(toPrefixIntervals(ownPrefix), interval);
     if (!isOwn) throw new EtcdError("permissionDenied");
   };
   return {
@@ -259,8 +262,11 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
   };
 }
 
+const toPrefixIntervals = memoize((prefix) => [prefixInterval(toBytes(prefix))]);
+const findCallerPrefix = memoize(findAppPrefix);
+
 function findPrivatePrefix(lookup: Lookup, caller: string): Bytes | null {
-  const prefix = findAppPrefix(caller);
+  const prefix = findCallerPrefix(caller);
   if (prefix === null) return null;
   const roles = parseJson(readContractRoles(lookup, caller)) as readonly string[];
   return roles.includes(privateRole) ? prefix : null;
@@ -294,17 +300,20 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
     };
   }
   if (roles.includes(rootRole)) return allRights;
-  const permissions = roles.flatMap((role) => readRole(lookup, role)?.permissions ?? []);
-  if (caller === ownApp) permissions.push(ownAppPermission);
-  const require = (required: Exclude<PermissionType, "READWRITE">) => (interval: Interval) => {
-    const granted = permissions.filter(({ type }) => type === required || type === "READWRITE");
-    if (!covers(granted.map(permissionRange), interval)) throw new EtcdError("permissionDenied");
+  const parts = caller === ownApp ? [toIntervals([ownAppPermission])] : [];
+  for (const role of roles) {
+    const stored = lookup(toRoleKey(role));
+    if (stored !== null) parts.push(parseRoleIntervals(stored));
+  }
+  const granted = joinIntervals(parts);
+  const require = (intervals: readonly Interval[]) => (interval: Interval) => {
+    if (!covers(intervals, interval)) throw new EtcdError("permissionDenied");
   };
   return {
     isUnrestricted: false,
     privatePrefix: null,
-    requireRead: require("READ"),
-    requireWrite: require("WRITE"),
+    requireRead: require(granted.readable),
+    requireWrite: require(granted.writable),
     requireUser: allow,
     requireRoot() {
       throw new EtcdError("permissionDenied");
@@ -312,17 +321,46 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   };
 }
 
+/** Each list is sorted by where its intervals begin. */
+type GrantedIntervals = {
+  readonly readable: readonly Interval[];
+  readonly writable: readonly Interval[];
+};
+
+const noIntervals: GrantedIntervals = { readable: [], writable: [] };
+
+function toIntervals(permissions: readonly Permission[]): GrantedIntervals {
+  const select = (required: PermissionType) =>
+    permissions
+      .filter(({ type }) => type === required || type === "READWRITE")
+      .map(permissionRange)
+      .sort(compareStarts);
+  return { readable: select("READ"), writable: select("WRITE") };
+}
+
+function joinIntervals(parts: readonly GrantedIntervals[]): GrantedIntervals {
+  if (parts.length <= 1) return parts[0] ?? noIntervals;
+  return {
+    readable: parts.flatMap(({ readable }) => readable).sort(compareStarts),
+    writable: parts.flatMap(({ writable }) => writable).sort(compareStarts),
+  };
+}
+
+function compareStarts(a: Interval, b: Interval): number {
+  return a.from < b.from ? -1 : 1;
+}
+
 export function permissionRange({ key, range_end }: Omit<Permission, "type">): Interval {
   if (range_end === "") return { from: key, to: toBytes(`${key}\0`) };
   return { from: key, to: range_end === "\0" ? null : range_end };
 }
 
-/** Whether the intervals together cover the whole requested interval. */
+/** Whether the sorted intervals together cover the whole requested interval. */
 function covers(intervals: readonly Interval[], { from, to }: Interval): boolean {
   // The requested interval is empty.
   if (to !== null && to <= from) return intervals.some((interval) => from >= interval.from);
   let coveredUpTo = from;
-  for (const interval of intervals.toSorted((a, b) => (a.from < b.from ? -1 : 1))) {
+  for (const interval of intervals) {
     if (interval.from > coveredUpTo) return false;
     if (interval.to === null) return true;
     if (interval.to > coveredUpTo) coveredUpTo = interval.to;
