@@ -94,7 +94,7 @@ export async function openDiskMember(
 
 export function encodePut(key: string, value: string): Uint8Array {
   const put = create(putRequest, { key: toBytes(key), value: toBytes(value) });
-  const command = wrapPut(Buffer.from(encode(putRequest, put)).toString("latin1"));
+  const command = wrapPut(encode(putRequest, put));
   return encodeRequest({ caller: null, idempotencyKey: null, service: "etcd/txn", command });
 }
 

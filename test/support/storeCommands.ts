@@ -52,7 +52,7 @@ export function largePuts(count: number): readonly ReturnType<ProposeIncrement>[
       key: toBytes(`${position}`),
       value: toBytes("v".repeat(1e6)),
     });
-    const command = wrapPut(Buffer.from(encode(putRequest, put)).toString("latin1"));
+    const command = wrapPut(encode(putRequest, put));
     const request = { caller: null, idempotencyKey: null, service: "etcd/txn", command };
     const entryPosition = { index: position + 1, term: term(1), timeMs: 1_000 };
     return {

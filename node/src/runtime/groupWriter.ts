@@ -8,8 +8,10 @@
  * group is bounded: a snapshot replaces entries that the replica itself has dropped, and the oldest messages are
  * discarded.
  */
+
 import type { Persist, Send, Write } from "../consensus/effect.ts";
 import type { Persisted } from "../consensus/input.ts";
+import type { Entry } from "../consensus/state/entry.ts";
 import { term } from "../consensus/state/ids.ts";
 import { sliceEntries } from "../consensus/state/log.ts";
 import type { Replica } from "../consensus/state/replica.ts";
@@ -29,6 +31,8 @@ export type GroupWriter = {
   send(effect: Send): void;
   /** Starts the collected group, unless one is in progress. */
   flush(): void;
+  /** The entries that wait to be written, or to be sent after a write. */
+  listEntries(): readonly Entry[];
   idle(): Promise<void>;
 };
 
@@ -107,10 +111,17 @@ export function createGroupWriter(
       group.sends.push(effect);
     },
     flush,
+    listEntries: () => [inFlight, nextGroup].flatMap(listEntries),
     async idle() {
       await write;
     },
   };
+}
+
+function listEntries(group: Group | null): Entry[] {
+  if (group === null) return [];
+  const holders = [...group.writes, ...group.sends.map(({ message }) => message)];
+  return holders.flatMap((holder) => ("entries" in holder ? holder.entries : []));
 }
 
 /**

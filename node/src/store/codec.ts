@@ -40,8 +40,8 @@ export function reusedWriter(): () => Writer {
   };
 }
 
-/** A writer that grew beyond this size is replaced, so that one large value does not hold the memory forever. */
-const reusedBytesMax = 1_048_576;
+/** A writer that grew beyond this size is replaced, so that it does not hold the memory forever. A client's largest value fits. */
+const reusedBytesMax = 3_145_728;
 
 /** A globally shared writer, for bytes that are hashed immediately. */
 export const scratchWriter = reusedWriter();

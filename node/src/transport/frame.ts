@@ -8,6 +8,7 @@
  *
  * Integers are big-endian. Headers are small and typed; attachments carry whatever may be large.
  */
+import { markFreeable } from "../consensus/state/freeable.ts";
 import {
   type CompactHeader,
   compactHeaderBytes,
@@ -101,7 +102,7 @@ export function createFrameReader(
           position += length;
           continue;
         }
-        partial = Buffer.allocUnsafeSlow(length);
+        partial = markFreeable(Buffer.allocUnsafeSlow(length));
         partialFilled = 0;
       }
       const copiedBytes = Math.min(partial.length - partialFilled, chunk.length - position);

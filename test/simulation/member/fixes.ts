@@ -1,4 +1,4 @@
-/** Faults that releases have had, as edits that bring them back. The simulation must find each of them. */
+/** Faults that releases have had or could have, as edits that bring them about. The simulation must find each of them. */
 import type { Edit } from "../rules/rule.ts";
 import { guardsHold, nothingLeaks, ownersAreApart, threeGuesses } from "./tenants/invariants.ts";
 
@@ -14,6 +14,17 @@ export type Fix = {
 };
 
 export const fixes: readonly Fix[] = [
+  {
+    name: "a frame is not freed while the log has one of its entries",
+    protects: "nothing throws",
+    edits: [
+      {
+        file: "runtime/freeDroppedEntries.ts",
+        find: "if (!inUse.has(bytes.buffer)) free(bytes);",
+        replace: "free(bytes);",
+      },
+    ],
+  },
   {
     name: "a long read checks before each page that its revision is kept",
     protects: "a read gets etcd's response",

@@ -1,3 +1,5 @@
+import { markFreeable } from "./freeable.ts";
+
 const unsharedBytesMax = 1_024 * 1_024;
 
 /**
@@ -15,7 +17,7 @@ export function allocate(bytes: number): Uint8Array {
 
 const blockBytes = 65_536;
 /** A larger piece would leave too much of a block unused. */
-const pieceBytesMax = blockBytes / 8;
+export const pieceBytesMax = 8_192;
 
 /**
  * Returns zeroed memory for many small objects, taken from shared blocks: a separate allocation takes 0.5 µs, and a
@@ -26,7 +28,7 @@ export function createBlockAllocator(): (bytes: number) => Uint8Array {
   let block = new Uint8Array(blockBytes);
   let usedBytes = 0;
   return (bytes) => {
-    if (bytes > pieceBytesMax) return allocate(bytes);
+    if (bytes > pieceBytesMax) return markFreeable(new Uint8Array(bytes));
     if (usedBytes + bytes > blockBytes) {
       block = new Uint8Array(blockBytes);
       usedBytes = 0;

@@ -3,9 +3,8 @@
  * both, and only completes the header.
  */
 import { type PutRequest, putRequest, putResponse } from "../../stateMachine/etcd/schema.ts";
-import { unwrapPutResponse, wrapPut } from "../../stateMachine/etcd/singlePut.ts";
-import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
-import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
+import { unwrapPut, unwrapPutResponse, wrapPut } from "../../stateMachine/etcd/singlePut.ts";
+import { decode, decodeText, encodeView } from "../../stateMachine/etcd/wire.ts";
 import type { Call } from "./context.ts";
 import type { Method } from "./method.ts";
 import { sendTransaction, withMemberHeader } from "./relay.ts";
@@ -21,13 +20,13 @@ export const put: Method = {
 
 /** @param request an encoded `PutRequest`, as a view that is valid until this returns */
 export function relayPut(call: Call, request: Uint8Array): Promise<Uint8Array> {
-  const encoded = decodeLatin1(request, 0, request.length);
-  return sendTransaction(call, wrapPut(encoded)).then(
+  const command = wrapPut(request);
+  return sendTransaction(call, command).then(
     ({ result }) => withMemberHeader(call, unwrapPutResponse(result)),
     (error: unknown) => {
       // If the leader cannot decode a request, its error lacks etcd's status code. Decoding the request here throws the
       // error with the right code.
-      decode(putRequest, encodeLatin1(encoded));
+      decodeText(putRequest, unwrapPut(command) ?? "");
       throw error;
     },
   );

@@ -1,5 +1,6 @@
 /** A gRPC call with one message each way. Most calls are of this kind, so each needs only one object. */
 
+import { preventFreeing } from "../../consensus/state/freeable.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { decode, encodeSteps } from "../../stateMachine/etcd/wire.ts";
@@ -190,8 +191,8 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
 /** A response that is not encoded yet. */
 type LongResponse = { readonly response: unknown };
 
-/** Longer messages are decoded later, so they are copied: a view is only valid during the call. */
-const viewBytesMax = 16_384;
+/** Longer messages may be decoded in a later turn. */
+const decodedAtOnceBytesMax = 16_384;
 
 async function run(
   method: Method,
@@ -199,11 +200,13 @@ async function run(
   message: Uint8Array,
 ): Promise<Uint8Array | LongResponse> {
   const { request, response } = method;
-  const bytes = message.length > viewBytesMax ? message.slice() : message;
   const parsed =
-    bytes === message ? decode(request, bytes) : clientWork.run(() => decode(request, bytes));
+    message.length <= decodedAtOnceBytesMax
+      ? decode(request, message)
+      : clientWork.run(() => decode(request, message));
+  if (parsed instanceof Promise) preventFreeing(message);
   const decoded = parsed instanceof Promise ? await parsed : parsed;
-  const relayed = method.relayDecoded?.(call, decoded, bytes) ?? null;
+  const relayed = method.relayDecoded?.(call, decoded, message) ?? null;
   if (relayed !== null) return await relayed;
   const result = await method.run(call, decoded);
   if (method.isLong?.(result) === true) return { response: result };

@@ -1,6 +1,7 @@
 /** The log as clients see it. */
 
 import type { Entry } from "../../consensus/state/entry.ts";
+import { preventFreeing } from "../../consensus/state/freeable.ts";
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { counterKey } from "../../stateMachine/legacyCounter.ts";
@@ -23,6 +24,7 @@ export function readLogPage(
   for (let index = Math.max(from, firstIndex); index <= commitIndex; index += 1) {
     const entry = entryAt(log, index);
     if (entry === undefined || entries.length >= limit) break;
+    preventFreeing(entry.bytes);
     entries.push(entry);
   }
   return { entries: toLogRecords(entries, mayRead), firstIndex, lastIndex: commitIndex };

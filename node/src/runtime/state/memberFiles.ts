@@ -1,6 +1,8 @@
 /** Connects a member to the store's files on its own disk, and to the store's files on the other members. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import type { FilesFetched } from "../../consensus/input.ts";
+import { preventFreeing } from "../../consensus/state/freeable.ts";
 import { type Boot, isPlaceholder } from "../../consensus/state/ids.ts";
 import { sliceEntries } from "../../consensus/state/log.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
@@ -80,12 +82,12 @@ const pollMs = 20;
 async function readOwnState(replica: () => Replica, replicated: Replicated): Promise<OwnState> {
   while (replicated.appliedIndex() < replica().log.before.index) await pause(pollMs);
   const { log } = replica();
+  const entries = sliceEntries(log, log.before.index, log.last.index);
+  for (const { bytes } of entries) preventFreeing(bytes);
   return {
     data: replicated.read((store) => store.data),
     listCommands: () =>
-      sliceEntries(log, log.before.index, log.last.index).flatMap(({ body }) =>
-        body.kind === "command" ? [body.payload] : [],
-      ),
+      entries.flatMap(({ body }) => (body.kind === "command" ? [body.payload] : [])),
   };
 }
 

@@ -5,16 +5,23 @@
  * old and new releases can run side by side. In protobuf, a nested message is simply its bytes after a tag and a
  * length. So the put can be wrapped and unwrapped without decoding it.
  */
+
 import { type Bytes, toBytes } from "../../store/bytes.ts";
+import { decodeLatin1, scratchWriter, writeBytes, writeCharacters } from "../../store/codec.ts";
 
 /** `TxnRequest.success`, `RequestOp.request_put`, `TxnResponse.responses` and `ResponseOp.response_put`. */
 const tags = { success: "\x12", requestPut: "\x12", responses: "\x1a", responsePut: "\x12" };
 /** `TxnResponse.succeeded`, which is true when the transaction has no compares. */
 const succeeded = "\x10\x01";
 
-/** @param put an encoded `PutRequest` */
-export function wrapPut(put: string): Bytes {
-  return toBytes(encodeField(tags.success, encodeField(tags.requestPut, put)));
+/** @param put an encoded `PutRequest`, which must not lie in the scratch writer */
+export function wrapPut(put: Uint8Array): Bytes {
+  // Joined as bytes, because V8 would copy joined strings into a further string.
+  const output = scratchWriter();
+  const putHead = tags.requestPut + encodeVarint(put.length);
+  writeCharacters(output, tags.success + encodeVarint(putHead.length + put.length) + putHead);
+  writeBytes(output, put);
+  return toBytes(decodeLatin1(output.bytes, 0, output.length));
 }
 
 /** @returns null when the transaction has more than one put, or another operation */

@@ -1,7 +1,7 @@
 /** The part of etcd's API that changes the store. The leader executes each call as one transaction. */
 
 import { type Bytes, singleKey } from "../../store/bytes.ts";
-import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
+import { decodeLatin1 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
@@ -56,7 +56,7 @@ import {
   readsPreviousValue,
   txn,
 } from "./txn.ts";
-import { decode, encodeSteps, encodeText } from "./wire.ts";
+import { decodeText, encodeSteps, encodeText } from "./wire.ts";
 
 /** In seconds, as in etcd: a shorter lease could expire during a leader election. */
 const ttlMin = 2;
@@ -70,7 +70,7 @@ const handleTxn = longHandler(txnRequest, txnResponse, (transaction, request) =>
 export const storeHandlers = {
   "etcd/txn"(transaction, command, stage) {
     const encoded = unwrapPut(command);
-    const put = encoded === null ? null : decode(putRequest, encodeLatin1(encoded));
+    const put = encoded === null ? null : decodeText(putRequest, encoded);
     if (put === null || readsPreviousValue(put) || checksLeasedKeys(transaction, put)) {
       return handleTxn(transaction, command, stage);
     }
@@ -180,7 +180,7 @@ export function handler<Request, Response extends WithHeader>(
   run: (transaction: Transaction, request: Request) => Partial<Response>,
 ): Handler {
   return (transaction, command) => {
-    const result = run(transaction, decode(request, encodeLatin1(command)));
+    const result = run(transaction, decodeText(request, command));
     return applied(encodeText(response, withHeader(transaction, response, result)));
   };
 }
@@ -193,7 +193,7 @@ function longHandler<Request, Response extends WithHeader>(
 ): Handler {
   return function* (transaction, command) {
     let isLong = false;
-    const steps = run(transaction, decode(request, encodeLatin1(command)));
+    const steps = run(transaction, decodeText(request, command));
     let next = steps.next();
     for (; next.done !== true; next = steps.next()) {
       isLong = true;

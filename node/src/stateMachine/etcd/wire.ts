@@ -6,6 +6,7 @@
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import {
   decodeLatin1,
+  encodeLatin1,
   reserve,
   reusedWriter,
   type Writer,
@@ -33,9 +34,12 @@ const wireTypes = { varint: 0, fixed64: 1, delimited: 2, fixed32: 5 } as const;
 
 const reuseWriter = reusedWriter();
 
-/** @returns a view, valid until the next message is encoded */
-export function encodeView<Value>(schema: Message<Value>, value: Value): Uint8Array {
-  const output = reuseWriter();
+/** @returns a view, valid until the next message is encoded with the same writer */
+export function encodeView<Value>(
+  schema: Message<Value>,
+  value: Value,
+  output = reuseWriter(),
+): Uint8Array {
   writeMessage(output, schema, value);
   return writtenSoFar(output);
 }
@@ -217,11 +221,33 @@ function writeBits(output: Writer, value: bigint): void {
 
 /** Skips unknown fields. @throws MalformedError; EtcdError tooManyOps */
 export function decode<Value>(schema: Message<Value>, bytes: Uint8Array): Value {
-  return readMessage({ bytes, offset: 0, end: bytes.length, depth: 0 }, schema) as Value;
+  return readMessage(
+    { bytes, text: null, offset: 0, end: bytes.length, depth: 0 },
+    schema,
+  ) as Value;
+}
+
+/** Like `decode`, for text with one character per byte. A field that is nearly the whole of a long text shares its memory. */
+export function decodeText<Value>(schema: Message<Value>, text: string): Value {
+  const bytes = encodeLatin1(text);
+  return readMessage({ bytes, text, offset: 0, end: bytes.length, depth: 0 }, schema) as Value;
+}
+
+/** A slice keeps its whole string in memory, so it is used only where that wastes little. */
+const slicedBytesMin = 8_192;
+const slicedShareMin = 0.98;
+
+function readCharacters({ bytes, text, offset, end }: Span): string {
+  const length = end - offset;
+  const isSliced =
+    text !== null && length >= slicedBytesMin && length >= slicedShareMin * text.length;
+  return isSliced ? text.slice(offset, end) : decodeLatin1(bytes, offset, end);
 }
 
 type Span = {
   readonly bytes: Uint8Array;
+  /** The same bytes as text, if the caller has it. */
+  readonly text: string | null;
   offset: number;
   readonly end: number;
   readonly depth: number;
@@ -275,8 +301,7 @@ function readField(input: Span, field: Field, wireType: number): unknown {
     return readMessage(inner, type());
   }
   if (kind === "bytes" || kind === "string") {
-    const { bytes, offset, end } = readSpan(input);
-    const characters = decodeLatin1(bytes, offset, end);
+    const characters = readCharacters(readSpan(input));
     if (kind === "bytes") return toBytes(characters);
     const text = fromUtf8(characters);
     if (text === null) throw new MalformedError(`field ${number} is not valid UTF-8`);
@@ -307,7 +332,13 @@ function readSpan(input: Span): Span {
   if (input.offset + length > input.end) throw new MalformedError("a field ends after its message");
   const offset = input.offset;
   input.offset += length;
-  return { bytes: input.bytes, offset, end: input.offset, depth: input.depth + 1 };
+  return {
+    bytes: input.bytes,
+    text: input.text,
+    offset,
+    end: input.offset,
+    depth: input.depth + 1,
+  };
 }
 
 /** Numbers beyond 2^53 are rounded. */

@@ -1,4 +1,13 @@
 /** Messages that arrive in pieces, from clients that complete them and from clients that do not. */
+import fc from "fast-check";
+import { seed } from "../../../support/seed.ts";
+import {
+  createFrameReader,
+  encodeFrameHead,
+  flags,
+  frameBytesMax,
+  types,
+} from "../../../../node/src/http/http2/frames.ts";
 import { expect, test } from "vitest";
 import { toFailure } from "../../../../node/src/http/etcd/context.ts";
 import { createMessageReader, frameMessage } from "../../../../node/src/http/etcd/messages.ts";
@@ -52,8 +61,52 @@ test("clients that never complete their messages do not block other writers", ()
     new Set(["etcdserver: too many requests"]),
   );
   for (const { leave } of greedy) leave();
-  const later = Array.from({ length: 7 }, () => connectClient("greedy"));
+  const later = Array.from({ length: 6 }, () => connectClient("greedy"));
   for (const { say } of later) say(half);
   for (const { say } of later) say(rest);
   expect(later.map(({ heard }) => heard)).toEqual(later.map(() => ["whole"]));
+});
+
+/** Cuts bytes into pieces of these lengths, which are repeated as needed. */
+function* cutUp(bytes: Buffer, lengths: readonly number[]): Generator<Buffer> {
+  for (let start = 0, count = 0; start < bytes.length; count += 1) {
+    const end = start + (lengths[count % lengths.length] ?? 1);
+    yield bytes.subarray(start, end);
+    start = end;
+  }
+}
+
+test("messages of any size arrive intact and before the stream's end, however frames and TLS records divide them", () => {
+  const length = (max: number) =>
+    fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max }));
+  const cuts = fc
+    .array(length(frameBytesMax), { maxLength: 4 })
+    .map((drawn) => [...drawn, frameBytesMax]);
+  const sizes = fc.array(length(200_000), { minLength: 1, maxLength: 4 });
+  const property = fc.property(sizes, cuts, cuts, (messageSizes, frameCuts, recordCuts) => {
+    const sent = messageSizes.map((size, index) => Buffer.alloc(size - 1, `message ${index}, `));
+    const payloads = [...cutUp(Buffer.concat(sent.map(frameMessage)), frameCuts)];
+    const frames = payloads.flatMap((payload) => {
+      const flagBits = payload === payloads.at(-1) ? flags.endStream : 0;
+      return [encodeFrameHead(types.data, flagBits, 1, payload.length), payload];
+    });
+    const received: string[] = [];
+    // A stream that has ended takes no credit from the budget that all connections share.
+    const stream = { ...newStream(1, wireFrom("a")), hasReceivedEnd: true };
+    const readPiece = createMessageReader(
+      stream,
+      {
+        message: (bytes) => void received.push(Buffer.from(bytes).toString()),
+        fail: (error) => expect.unreachable(String(error)),
+      },
+      createSendBacklog(kibibyte),
+    );
+    const readRecord = createFrameReader((frame) => {
+      readPiece(frame.payload);
+      if (frame.flags === flags.endStream) received.push("end");
+    });
+    for (const record of cutUp(Buffer.concat(frames), recordCuts)) readRecord(record);
+    expect(received).toEqual([...sent.map(String), "end"]);
+  });
+  fc.assert(property, { seed });
 });

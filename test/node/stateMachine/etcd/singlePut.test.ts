@@ -40,7 +40,7 @@ test.each(lengths)(
     const request = create(putRequest, { key, value: toBytes("\xff".repeat(length)) });
     const put = encodeText(putRequest, request);
     const transaction = transactionWith({ request_put: request });
-    expect(wrapPut(put)).toBe(transaction);
+    expect(wrapPut(Buffer.from(put, "latin1"))).toBe(transaction);
     expect(unwrapPut(transaction)).toBe(put);
 
     const own = create(header, { revision: 300 + length });

@@ -2,6 +2,7 @@
  * The channels between members, with the real frames. Like TCP, a channel keeps the order and loses nothing until it
  * ends. While it is cut, its frames wait, and after three seconds of silence it ends.
  */
+import { markFreeable } from "../../../../node/src/consensus/state/freeable.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { PeerEvents, Peers } from "../../../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
@@ -70,7 +71,7 @@ export function createNetwork(latencyMs: number): Network {
   function transmit(channel: Channel, pipe: Pipe, frame: Frame): null {
     if (!channels.has(channel)) return null;
     // The copy leaves out the length, and no longer depends on the sender's buffers.
-    const body = Buffer.from(encodeFrame(frame, newestRevision).subarray(4));
+    const body = markFreeable(new Uint8Array(encodeFrame(frame, newestRevision).subarray(4)));
     const arrive = () => receive(channel, body);
     if (pipe.held.length > 0 || isCut(channel.from, channel.there.to)) pipe.held.push(arrive);
     else deliver(pipe, arrive);

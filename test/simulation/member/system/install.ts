@@ -26,6 +26,9 @@ export const wasteBytesMin = 2_048;
 
 /** Smaller portions of long work, by file and constant. With them a hundred keys take as many steps as 30,000. */
 const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  "consensus/state/allocate.ts": { pieceBytesMax: 128 },
+  "consensus/state/freeable.ts": { freeableBytesMin: 128 },
+  "storage/segments.ts": { largeFrameBytes: 512, countedFrameBytesMin: 128 },
   "store/keyspace.ts": { keysAtOnce: 3, changesInGroup: 4 },
   "store/sortedRuns.ts": { itemsMax: 8 },
   "store/keyCount.ts": { keysAtOnce: 8 },
