@@ -1,10 +1,13 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
+
+import { type WatchResponse, watchResponse } from "../../stateMachine/etcd/schema.ts";
 import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
 import { countQueuedBytes, listen, pause, reset, resume, type Stream } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Failure, toFailure } from "./context.ts";
+import { encodeWatchResponse } from "./encodeWatchResponse.ts";
 import {
   countReceived,
   type LongMessage,
@@ -51,7 +54,7 @@ export function openStreamingCall(
   }
 
   function send(response: unknown): boolean {
-    const isFlushed = sendMessage(channel, encodeView(streaming.response, response));
+    const isFlushed = sendMessage(channel, encodeResponse(streaming, response));
     // A client that does not read its responses may send no more requests: the responses would pile up without limit.
     if (!isFlushed) pause(stream);
     return isFlushed;
@@ -107,4 +110,9 @@ export function openStreamingCall(
   }
 
   return { signal, start, fail };
+}
+
+function encodeResponse({ response: schema }: StreamingMethod, response: unknown): Uint8Array {
+  if (schema === watchResponse) return encodeWatchResponse(response as WatchResponse);
+  return encodeView(schema, response);
 }
