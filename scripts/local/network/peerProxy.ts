@@ -81,8 +81,8 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
     const connection = { a: from, b: to, sockets: [socket, upstream] };
     connections.add(connection);
     upstream.on("close", () => connections.delete(connection));
-    pipe(socket, upstream, link(from, to));
-    pipe(upstream, socket, link(to, from));
+    pipe(socket, upstream, link(from, to), freeChunk);
+    pipe(upstream, socket, link(to, from), freeChunk);
   }
 
   const ports = await Promise.all(servers.map((server) => listen(server, host)));
@@ -106,6 +106,14 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
       await Promise.all(servers.map(closeServer));
     },
   };
+}
+
+/**
+ * Each read of a socket has its own memory. V8 starts a full garbage collection for every 64 MiB of it that is not
+ * freed, which would take a third of the proxy's time under large writes.
+ */
+function freeChunk({ buffer, length }: Buffer): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
 }
 
 export async function listen(server: Server, host: string, port = 0): Promise<number> {

@@ -16,7 +16,13 @@ const bufferBytes = 256 * 1024;
 /** Bounds the memory that one direction of a connection takes, however long the delay is. */
 const inTransitBytesMax = 64 * 1024 * 1024;
 
-export function pipe(from: Duplex, to: Duplex, link: Link): void {
+/** @param onWritten gets each chunk once `to` has written it */
+export function pipe(
+  from: Duplex,
+  to: Duplex,
+  link: Link,
+  onWritten?: (chunk: Buffer) => void,
+): void {
   const queue: QueuedItem[] = [];
   let waitingBytes = 0;
   let [dueMs, linkFreeAtMs] = [0, 0];
@@ -25,7 +31,8 @@ export function pipe(from: Duplex, to: Duplex, link: Link): void {
   function enqueue(chunk: ChunkOrClose): void {
     dueMs = Math.max(dueMs, arrivalMs(typeof chunk === "string" ? 0 : chunk.length));
     queue.push({ chunk, dueMs });
-    deliverDueChunks();
+    // A timer is for an earlier chunk, which this one cannot overtake.
+    if (timer === null) deliverDueChunks();
   }
 
   function arrivalMs(bytes: number): number {
@@ -58,7 +65,7 @@ export function pipe(from: Duplex, to: Duplex, link: Link): void {
     else {
       waitingBytes -= chunk.length;
       link.notifyDelivery(chunk.length);
-      if (!to.destroyed) to.write(chunk);
+      if (!to.destroyed) to.write(chunk, (error) => error ?? onWritten?.(chunk));
       applyBackpressure();
     }
   }

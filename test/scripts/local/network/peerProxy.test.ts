@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -187,4 +188,18 @@ test("a lost chunk is delayed by retransmission timeouts that double", () => {
   expect(stallMs(0.1, draws(0.05, 0.5))).toBe(200);
   expect(stallMs(0.1, draws(0.05, 0.05, 0.5))).toBe(600);
   expect(stallMs(1, () => 0)).toBe(200 + 400 + 800 + 1_600 + 3_200);
+});
+
+test("the proxy frees no bytes that a slow receiver has yet to get", async () => {
+  const { dialler, listener } = await (await startFixture()).dial();
+  await expect.poll(listener, patience).toBeDefined();
+  const socket = listener()?.socket;
+  socket?.on("data", () => {
+    socket.pause();
+    setTimeout(() => socket.resume(), 1);
+  });
+  const text = randomBytes(4_000_000).toString("hex");
+  dialler.socket.end(text);
+  await expect.poll(() => listener()?.ended(), patience).toBe(true);
+  expect(listener()?.received() === text).toBe(true);
 });
