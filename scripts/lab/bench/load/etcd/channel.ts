@@ -2,13 +2,13 @@
  * A gRPC connection for requests and responses of any size: one call at a time, always of the same method. Unlike
  * `connection.ts` it follows HTTP/2's flow control, and reads why a call failed.
  */
-import { connect } from "node:net";
 import {
   decodeHeaders,
   findHeader,
   type Header,
   newTable,
 } from "../../../../../node/src/http/http2/hpack.ts";
+import { openSocket } from "./connection.ts";
 import {
   createFrameReader,
   encodePreface,
@@ -16,7 +16,7 @@ import {
   endsStream,
   type Frame,
   flags,
-  frame,
+  frameHeader,
   initialWindow,
   prefixBytes,
   replyTo,
@@ -29,6 +29,8 @@ import {
 export type Channel = {
   /** @returns the response's message. @throws CallError */
   call(message: Uint8Array): Promise<Buffer>;
+  /** Like `call`, but takes the result of `withPrefix`, and does not copy it. */
+  callPrefixed(body: Buffer): Promise<Buffer>;
   isOpen(): boolean;
   close(): void;
 };
@@ -64,7 +66,7 @@ const windowUpdateBytes = 65_536;
 export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Channel {
   const requestHeaders = encodeRequestHeaders(url, path);
   const headerTable = newTable();
-  const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
+  const socket = openSocket(url);
   const windows = { connection: initialWindow, stream: initialWindow };
   let currentCall: Call | null = null;
   let stream = -1;
@@ -77,7 +79,8 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
       const length = Math.min(call.unsent.length, window, frameBytesMax);
       if (length <= 0) return;
       const flagBits = length === call.unsent.length ? flags.endStream : 0;
-      socket.write(frame(types.data, flagBits, stream, call.unsent.subarray(0, length)));
+      socket.write(frameHeader(types.data, flagBits, stream, length));
+      socket.write(call.unsent.subarray(0, length));
       call.unsent = call.unsent.subarray(length);
       call.granted -= length;
       windows.connection -= length;
@@ -108,8 +111,10 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
   const readFrames = createFrameReader(onFrame);
   socket.write(encodePreface());
   socket.on("data", (bytes: Buffer) => {
+    socket.cork();
     readFrames(bytes);
     if (currentCall !== null) send(currentCall);
+    socket.uncork();
     if (receivedBytes < windowUpdateBytes) return;
     socket.write(windowUpdate(receivedBytes));
     receivedBytes = 0;
@@ -124,20 +129,23 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
     currentCall?.result.reject(new CallError(statuses.unavailable, closeReason)),
   );
 
+  function callPrefixed(body: Buffer): Promise<Buffer> {
+    if (socket.destroyed) return Promise.reject(new CallError(statuses.unavailable, closeReason));
+    const result = Promise.withResolvers<Buffer>();
+    currentCall = { result, received: [], headers: [], unsent: body, granted: 0 };
+    stream += 2;
+    const headers = Buffer.from(stream === 1 ? requestHeaders.first : requestHeaders.later);
+    headers.writeUInt32BE(stream, 5);
+    socket.cork();
+    socket.write(headers);
+    send(currentCall);
+    socket.uncork();
+    return result.promise;
+  }
+
   return {
-    call(message) {
-      if (socket.destroyed) return Promise.reject(new CallError(statuses.unavailable, closeReason));
-      const result = Promise.withResolvers<Buffer>();
-      currentCall = { result, received: [], headers: [], unsent: withPrefix(message), granted: 0 };
-      stream += 2;
-      const headers = Buffer.from(stream === 1 ? requestHeaders.first : requestHeaders.later);
-      headers.writeUInt32BE(stream, 5);
-      socket.cork();
-      socket.write(headers);
-      send(currentCall);
-      socket.uncork();
-      return result.promise;
-    },
+    call: (message) => callPrefixed(withPrefix(message)),
+    callPrefixed,
     isOpen: () => !socket.destroyed,
     close: () => socket.destroy(),
   };

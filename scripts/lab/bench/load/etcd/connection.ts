@@ -1,5 +1,5 @@
-/** A gRPC connection that carries one call at a time, always of the same method. */
-import { connect } from "node:net";
+/** A gRPC connection for small calls of one method. It does not report which call a response belongs to. */
+import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import {
   createFrameReader,
@@ -16,6 +16,7 @@ import {
 export type GrpcConnection = {
   /** Starts a call. @param body made by `unaryBody` or `streamBody` */
   call(body: Buffer): void;
+  isOpen(): boolean;
   close(): void;
 };
 
@@ -31,24 +32,22 @@ export const streamBody = (message: Uint8Array): Buffer => encodeBody(message, {
 /** @param path the method's path, such as "/etcdserverpb.KV/Put" */
 export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvents): GrpcConnection {
   const requestHeaders = encodeRequestHeaders(url, path);
-  const address = { host: url.hostname, port: Number(url.port), noDelay: true };
-  // Certificates are not checked, because they do not affect how fast the server responds.
-  const socket =
-    url.protocol === "https:"
-      ? connectTls({ ...address, rejectUnauthorized: false, ALPNProtocols: ["h2"] })
-      : connect(address);
+  const socket = openSocket(url);
   const readMessages = createMessageReader(onMessage);
   let stream = -1;
   socket.write(encodePreface());
-  socket.on(
-    "data",
-    createFrameReader((frame) => {
-      const reply = replyTo(frame);
-      if (reply !== null) socket.write(reply);
-      if (isData(frame)) readMessages(frame.payload);
-      if (endsStream(frame)) onEnd();
-    }),
-  );
+  const readFrames = createFrameReader((frame) => {
+    const reply = replyTo(frame);
+    if (reply !== null) socket.write(reply);
+    if (isData(frame)) readMessages(frame.payload);
+    if (endsStream(frame)) onEnd();
+  });
+  socket.on("data", (bytes: Buffer) => {
+    // As in gRPC's own clients, the acknowledgements and calls that follow from one read share a write.
+    socket.cork();
+    readFrames(bytes);
+    socket.uncork();
+  });
   // A "close" event follows every error.
   socket.on("error", () => undefined);
   socket.on("close", onEnd);
@@ -59,6 +58,17 @@ export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvent
         encodeRequest(stream, stream === 1 ? requestHeaders.first : requestHeaders.later, body),
       );
     },
+    isOpen: () => !socket.destroyed,
     close: () => socket.destroy(),
   };
+}
+
+/** Certificates are not checked, because they do not affect how fast the server responds. */
+export function openSocket(url: URL): Socket {
+  const address = { host: url.hostname, port: Number(url.port) };
+  const socket =
+    url.protocol === "https:"
+      ? connectTls({ ...address, rejectUnauthorized: false, ALPNProtocols: ["h2"] })
+      : connect(address);
+  return socket.setNoDelay();
 }

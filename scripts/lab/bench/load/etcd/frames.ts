@@ -29,12 +29,20 @@ export type Frame = {
 };
 
 export function frame(type: number, flagBits: number, stream: number, payload: Uint8Array): Buffer {
-  const bytes = Buffer.alloc(frameHeaderBytes + payload.length);
-  bytes.writeUIntBE(payload.length, 0, 3);
+  return Buffer.concat([frameHeader(type, flagBits, stream, payload.length), payload]);
+}
+
+export function frameHeader(
+  type: number,
+  flagBits: number,
+  stream: number,
+  length: number,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(frameHeaderBytes);
+  bytes.writeUIntBE(length, 0, 3);
   bytes[3] = type;
   bytes[4] = flagBits;
   bytes.writeUInt32BE(stream, 5);
-  bytes.set(payload, frameHeaderBytes);
   return bytes;
 }
 
