@@ -2,9 +2,13 @@
  * Generates the tables of the pages on performance and gas. The figures come from the `bench` reports in
  * docs/benchmarks, and from the gas that the contracts' tests measured.
  */
+import { existsSync } from "node:fs";
 import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
 import { type OutageFigures, tabulateOutages } from "../lab/bench/outages/report.ts";
 import { outages } from "../lab/bench/outages/schedule.ts";
+import { listWarnings, tabulateComparison } from "../lab/bench/production/report.ts";
+import { rowNames } from "../lab/bench/production/rows.ts";
+import type { Comparison } from "../lab/bench/production/run.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
 import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
 import { type Pages, readText } from "./manual/files.ts";
@@ -44,6 +48,9 @@ type ScaleRow = {
 export function generatePerformancePages(): Pages {
   return new Map([
     fillPage("docs/performance.md", {
+      production: existsSync(new URL("../../docs/benchmarks/production.json", import.meta.url))
+        ? productionSection(readReport<{ production: Comparison }>("production").production)
+        : "This release has not been measured yet.",
       calls: callsTable(),
       ratios: ratiosTable(),
       "round-trips": roundTripsTable(),
@@ -58,9 +65,29 @@ export function generatePerformancePages(): Pages {
   ]);
 }
 
-function fillPage(path: string, tables: Readonly<Record<string, Table>>): [string, string] {
-  const sections = Object.entries(tables).map(([name, table]) => [name, formatTable(table)]);
+function fillPage(
+  path: string,
+  contents: Readonly<Record<string, Table | string>>,
+): [string, string] {
+  const sections = Object.entries(contents).map(([name, content]) => [
+    name,
+    typeof content === "string" ? content : formatTable(content),
+  ]);
   return [path, fillSections(readText(path), Object.fromEntries(sections))];
+}
+
+/** The table, and the warnings of its run. @throws Error unless that run measured every row */
+export function productionSection(comparison: Comparison): string {
+  const { idle, loads, sidecars } = comparison;
+  const measured = [idle && "idle", sidecars && "sidecars", ...loads.map(({ row }) => row)];
+  const missing = rowNames.filter((row) => !measured.includes(row));
+  if (missing.length > 0) {
+    throw new Error(
+      `production.json lacks the rows ${missing.join(", ")}. Use the report of a whole run.`,
+    );
+  }
+  const warnings = listWarnings(comparison).map((warning) => `The run warned of ${warning}.`);
+  return [formatTable(tabulateComparison(comparison)), ...warnings].join("\n\n");
 }
 
 function callsTable(): Table {

@@ -1,6 +1,7 @@
 /** The options of `bench`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Workload, workloads } from "../../lab/bench/load/etcd/workloads.ts";
+import { type RowName, rowNames } from "../../lab/bench/production/rows.ts";
 import type { ChainCondition } from "../../lab/bench/recovery/chain.ts";
 import { type Part, parts } from "../../lab/bench/scale/plan.ts";
 import { blockTime, listOf } from "../../lib/arguments.ts";
@@ -22,6 +23,12 @@ export type BenchOptions = {
   /** The cluster of `start --production`, with the loads behind sidecars that make their keys private. */
   readonly production: boolean;
   readonly vsEtcd: boolean;
+  /** The rows that `production` with `vsEtcd` measures. */
+  readonly rows: readonly RowName[];
+  /** How often each system is measured in each of those rows. */
+  readonly rounds: number;
+  /** The number of sidecars in the row `sidecars`. */
+  readonly sidecars: number;
   /** If set, only the overload test runs, at this multiple of the cluster's capacity. */
   readonly overload: number | null;
   /** If set, only the recovery test runs, with this many leader failures of each kind. */
@@ -43,6 +50,7 @@ export type BenchOptions = {
 const defaultConnections = [1, 16, 64, 256];
 /** Half of the election timeout of both systems. */
 const roundTripMsMax = 500;
+const comparisonDefaults = { seconds: 2, warmUp: 60 };
 const defaultOutageSizes = [3, 5];
 const defaultChains: readonly ChainCondition[] = [0.2, 2, 12, "stopped"];
 
@@ -63,19 +71,45 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
       "--outages none applies only to --recovery; add --recovery, or leave --outages out",
     );
   }
-  if (options.production && options.vsEtcd) {
+  const isGiven = (name: keyof BenchOptions) => parsed.getOptionValueSource(name) === "cli";
+  if (options.production && options.vsEtcd) return completeComparison(options, isGiven);
+  const misplaced = (["rows", "rounds", "sidecars"] as const).find(isGiven);
+  if (misplaced !== undefined) {
     throw new UsageError(
-      "--production cannot be compared with etcd, which would run without sidecars, TLS and permissions; " +
-        "leave --vs-etcd out, or compare direct calls with --tls --token --vs-etcd",
+      `--${misplaced} applies only to --production --vs-etcd; give both, or leave --${misplaced} out`,
     );
   }
   if (options.recovery === null) return options;
   return { ...options, outages: options.outages ?? defaultOutageSizes };
 }
 
+/** Checks the options of `--production --vs-etcd`, and fills in its defaults. @throws UsageError */
+function completeComparison(
+  options: BenchOptions,
+  isGiven: (name: keyof BenchOptions) => boolean,
+): BenchOptions {
+  const misplaced = (["loads", "connections"] as const).find(isGiven);
+  if (misplaced !== undefined) {
+    throw new UsageError(
+      `--${misplaced} does not apply to --production --vs-etcd, whose loads are fixed; select them with --rows`,
+    );
+  }
+  if (isGiven("sidecars") && !options.rows.includes("sidecars")) {
+    throw new UsageError(
+      "--sidecars applies only to the row `sidecars`; add that to --rows, or leave --sidecars out",
+    );
+  }
+  return {
+    ...options,
+    seconds: isGiven("seconds") ? options.seconds : comparisonDefaults.seconds,
+    warmUp: isGiven("warmUp") ? options.warmUp : comparisonDefaults.warmUp,
+  };
+}
+
 const optionGroups: OptionGroups = {
   Loads: ["--seconds", "--warm-up", "--loads", "--connections", "--failovers"],
   Clusters: ["--vs-etcd", "--production", "--tls", "--token"],
+  "With --production --vs-etcd": ["--rows", "--rounds", "--sidecars"],
   "Tests that run alone": [
     "--recovery",
     "--chains",
@@ -94,6 +128,7 @@ export function command(): Command {
     description:
       "Benchmarks a local three-node cluster through etcd's API: requests, watches, leases and failover.",
     examples: [
+      ["bench --production --vs-etcd", "compares with etcd, with TLS and logins in both"],
       ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
       ["bench --production", "measures private keys behind sidecars, over attested TLS"],
       [
@@ -183,12 +218,31 @@ export function command(): Command {
       )
       .default(defaultChains, defaultChains.join(",")),
     outagesOption(),
+    ...comparisonOptions(),
   ];
   for (const option of options) bench.addOption(option);
   return groupOptions(bench, optionGroups);
 }
 
 const parseChains = listOf(parseChainCondition);
+
+function comparisonOptions(): readonly Option[] {
+  const { seconds, warmUp } = comparisonDefaults;
+  return [
+    new Option("--rows <list>", `which rows to measure: ${rowNames.join(", ")}`)
+      .argParser(listOf(parseRow))
+      .default(rowNames, "all"),
+    new Option(
+      "--rounds <count>",
+      `how often the systems take turns in each row; here --seconds is ${seconds}, and --warm-up is a limit of ${warmUp} for each row`,
+    )
+      .argParser((text) => wholeNumber(text, 1, 100))
+      .default(5),
+    new Option("--sidecars <count>", "how many sidecars the row `sidecars` runs")
+      .argParser((text) => wholeNumber(text, 1, 5_000))
+      .default(1_000),
+  ];
+}
 
 function outagesOption(): Option {
   const parseSizes = listOf((each) => wholeNumber(each, 3, 9));
@@ -271,6 +325,12 @@ function parseChainCondition(text: string): ChainCondition {
   throw new InvalidArgumentError(
     "Expected a list such as 0.2,12,stopped, or the single word none.",
   );
+}
+
+function parseRow(name: string): RowName {
+  const row = rowNames.find((each) => each === name);
+  if (row !== undefined) return row;
+  throw new InvalidArgumentError(`Expected one or more of ${rowNames.join(", ")}.`);
 }
 
 function parsePart(name: string): Part {

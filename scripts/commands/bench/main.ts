@@ -22,6 +22,8 @@ import { formatOutages } from "../../lab/bench/outages/report.ts";
 import { runOutages } from "../../lab/bench/outages/run.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
+import { formatComparison } from "../../lab/bench/production/report.ts";
+import { compareProduction } from "../../lab/bench/production/run.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
 import {
   measureChainRecoveries,
@@ -45,10 +47,12 @@ import {
 } from "../../lab/bench/throughput.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
+import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
 import { type Failovers, type Figures, formatReport, type MemberUsage } from "./report.ts";
 
 const outputDir = resolve(".bench");
+const logDir = join(outputDir, `logs-${process.pid}`);
 /** How long to wait after the start before a member counts as idle. */
 const settleMs = 5_000;
 const idleMs = 5_000;
@@ -71,6 +75,8 @@ export async function main(args: readonly string[]): Promise<Result> {
     if (etcd !== null) printError(describeEtcdVersion(etcd.version));
     const setup = { options, etcd, dataDir };
     // These modes start many clusters, and stop each one themselves.
+    if (options.production && program !== null)
+      return await runComparison(setup, program, interrupted);
     if (options.scale !== null) return await runScaleTests(setup, options.scale, interrupted);
     if (options.roundTrip !== null)
       return await runRoundTrips(setup, options.roundTrip, interrupted);
@@ -231,6 +237,26 @@ async function measureLeaderFailures(
   return { times, measured, chains };
 }
 
+async function runComparison(
+  setup: BenchSetup,
+  etcd: string,
+  signal: AbortSignal,
+): Promise<Result> {
+  const { options, dataDir } = setup;
+  const figures = await compareProduction({
+    ...options,
+    etcd,
+    dataDir,
+    logDir,
+    verifyOptions: localVerifyOptions(),
+    signal,
+  });
+  const result = saveResults({ production: figures }, setup, formatComparison(figures));
+  if (figures.failures.length === 0) return result;
+  const error = `these rows failed: ${figures.failures.map(({ row }) => row).join(", ")}`;
+  return { ...result, exitCode: exitCodes.failure, document: { ...result.document, error } };
+}
+
 async function runRoundTrips(
   setup: BenchSetup,
   roundTripsMs: readonly number[],
@@ -272,7 +298,7 @@ async function runScaleTests(
     warmUp,
     etcd: etcd?.program ?? null,
     dataDir,
-    logDir: join(outputDir, `logs-${process.pid}`),
+    logDir,
     signal,
   });
   const result = saveResults({ scale: figures }, setup, formatScale(figures));

@@ -18,7 +18,7 @@ import { printError } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { createBlockControls } from "../../local/chain/blocks.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
-import type { AdaptNode } from "../../local/context.ts";
+import type { AdaptNode, ClusterOptions } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
 import { generatedPasswordEnvironment, startProductionApp } from "../productionApp.ts";
 import { createClientRequests } from "./gateway.ts";
@@ -42,6 +42,9 @@ export type DstackClusterOptions = {
   readonly tls: boolean;
   /** Starts the cluster of `start --production`, with sidecars that make the keys private. It implies `tls`. */
   readonly production?: boolean;
+  /** false leaves out the sidecars of the production shape. */
+  readonly withSidecars?: boolean;
+  readonly onProviderCall?: ClusterOptions["onProviderCall"];
   /** Changes how each node is started. */
   readonly adaptNode?: AdaptNode;
   /** Receives progress messages while the cluster starts and while a member is added. */
@@ -54,10 +57,12 @@ export async function startDstackCluster(
     withProxy,
     tls,
     production = false,
+    withSidecars = production,
+    onProviderCall,
     adaptNode = (_, command) => command,
     report = printError,
   }: DstackClusterOptions,
-): Promise<GrowableBenchSystem> {
+): Promise<GrowableBenchSystem & { readonly cluster: Cluster }> {
   const basePort = await findBasePort(nodeCount);
   const network = withProxy ? await openNetwork(dataDir, basePort) : null;
   const options = {
@@ -68,13 +73,14 @@ export async function startDstackCluster(
     production,
     nodeEnvironment: { ...nodeEnvironment, ...(production && generatedPasswordEnvironment) },
     report,
+    ...(onProviderCall && { onProviderCall }),
     adaptNode: network === null ? adaptNode : withProxyEndpoints(network, adaptNode),
   };
   const cluster = await startCluster(options).catch(async (error: unknown) => {
     await network?.close();
     throw error;
   });
-  const sidecars = production ? await startSidecars(cluster, report) : [];
+  const sidecars = withSidecars ? await startSidecars(cluster, report) : [];
   const members = [...cluster.nodes];
   const urls = members.map(({ url }) => url);
   async function addMember(): Promise<void> {
@@ -88,6 +94,7 @@ export async function startDstackCluster(
   };
   return {
     name: "dstack-cluster",
+    cluster,
     members,
     sidecars,
     addMember,

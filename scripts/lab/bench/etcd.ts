@@ -65,6 +65,8 @@ export type EtcdOptions = {
   /** Puts a proxy between the members. */
   readonly withProxy: boolean;
   readonly tls?: boolean;
+  /** The members connect to each other over TLS, with the certificates that `flags` name. */
+  readonly peerTls?: boolean;
   /** Three by default. */
   readonly memberCount?: number;
   /** Extra command-line flags for each member, without their leading dashes. */
@@ -74,7 +76,7 @@ export type EtcdOptions = {
 export async function startEtcd(
   program: string,
   dataDir: string,
-  { withProxy, tls = false, memberCount = 3, flags = {} }: EtcdOptions,
+  { withProxy, tls = false, peerTls = false, memberCount = 3, flags = {} }: EtcdOptions,
 ): Promise<GrowableBenchSystem> {
   const positions = Array.from({ length: memberCount }, (_, position) => position);
   const names = positions.map(memberName);
@@ -86,8 +88,9 @@ export async function startEtcd(
   const listensAt = (position: number) => basePort + peerPortOffset + position;
   const { processes } = supervisor;
   const network = withProxy ? await openPeerNetwork({ names, listensAt, processes }) : null;
+  const toPeerUrl = (port: number) => `${peerTls ? "https" : "http"}://${host}:${port}`;
   const getPeerUrl = (position: number) =>
-    `http://${host}:${network?.ports[position] ?? listensAt(position)}`;
+    toPeerUrl(network?.ports[position] ?? listensAt(position));
   const getClientUrl = (position: number) =>
     `${tls ? "https" : "http"}://${host}:${basePort + position}`;
   const peerUrls = positions.map(getPeerUrl);
@@ -96,7 +99,7 @@ export async function startEtcd(
     etcdService({
       program,
       dataDir,
-      basePort,
+      peerListenUrl: toPeerUrl(listensAt(position)),
       position,
       isFounder: position < memberCount,
       client: getClientUrl(position),
@@ -200,7 +203,7 @@ function createProcessControls({ supervisor, services, urls, network }: EtcdProc
 function etcdService(member: {
   readonly program: string;
   readonly dataDir: string;
-  readonly basePort: number;
+  readonly peerListenUrl: string;
   readonly position: number;
   readonly isFounder: boolean;
   /** This member's URL for clients. */
@@ -209,14 +212,14 @@ function etcdService(member: {
   readonly peerUrls: readonly string[];
   readonly flags: Readonly<Record<string, string>>;
 }): Service {
-  const { program, dataDir, basePort, position, client, peerUrls, flags } = member;
+  const { program, dataDir, position, client, peerUrls, flags } = member;
   const name = memberName(position);
   const options = {
     name,
     "data-dir": join(dataDir, name),
     "listen-client-urls": client,
     "advertise-client-urls": client,
-    "listen-peer-urls": `http://${host}:${basePort + peerPortOffset + position}`,
+    "listen-peer-urls": member.peerListenUrl,
     "initial-advertise-peer-urls": peerUrls[position],
     "initial-cluster": peerUrls.map((url, index) => `${memberName(index)}=${url}`).join(","),
     "initial-cluster-state": member.isFounder ? "new" : "existing",
@@ -246,6 +249,7 @@ function isServing(url: string): Promise<boolean> {
 async function findLeader(urls: readonly string[]): Promise<number> {
   const statuses = await Promise.all(urls.map(fetchStatus));
   const leader = statuses.find((status) => status !== null)?.leader;
+  if (leader === undefined) return -1;
   return statuses.findIndex((status) => status?.header.member_id === leader);
 }
 

@@ -116,12 +116,6 @@ test("--production runs every load through sidecars, and names its shape", async
   }
 }, 300_000);
 
-test("--production refuses a comparison with etcd, which has another shape", async () => {
-  const { code, output } = await bench("--production", "--vs-etcd");
-  expect(output).toContain("--production cannot be compared with etcd");
-  expect(code).toBe(2);
-});
-
 test.each([
   ["--production", "--recovery"],
   ["--production", "--round-trip", "20"],

@@ -74,11 +74,11 @@ export async function withClusters(
  * Prints only the messages about a process that exited, which are the only ones that name a log file. Start-up progress
  * would bury the results.
  */
-function reportExits(line: string): void {
+export function reportExits(line: string): void {
   if (line.includes(".log")) printError(line);
 }
 
-async function copyLogs(dataDir: string, logDir: string): Promise<void> {
+export async function copyLogs(dataDir: string, logDir: string): Promise<void> {
   await makeFolder(logDir);
   for (const file of globSync(["ours/logs/*.log", "etcd/*.log"], { cwd: dataDir })) {
     copyFileSync(join(dataDir, file), join(logDir, basename(file)));
