@@ -261,6 +261,19 @@ test("connect --strict serves only while the cluster has no weakness, and an out
   await send("removeComposeHash", foreignHash);
   await expect.poll(countTrusted, patience).toBe(3);
 
+  // A repeated verification and its audit each read the contract's views in one call.
+  const methods: string[] = [];
+  providers[2]?.tamper((call, forward) => {
+    methods.push(call.method);
+    return forward();
+  });
+  async function countViewCalls(): Promise<number> {
+    methods.length = 0;
+    await countTrusted();
+    return methods.filter((method) => method === "eth_call").length;
+  }
+  await expect.poll(countViewCalls, patience).toBe(2);
+
   await verify.machines.kill("node3");
   await expect.poll(countTrusted, patience).toBe(2);
   providers[1]?.tamper(hang);

@@ -96,6 +96,7 @@ export async function openSidecar(
   const { port, agent, report, namespace: hasNamespace = false } = options;
   const times = { ...defaultTimes, ...options.times };
   const memberHealth = createMemberHealth();
+  const signInSpreadMs = () => computeSpreadMs("signIn", memberHealth.crowdSize());
   let lastProblem: string | null = null;
 
   function reportOnce(problem: string): void {
@@ -104,18 +105,18 @@ export async function openSidecar(
   }
 
   /** @returns what `attempt` returns, as soon as it succeeds */
-  async function retry<Value>(attempt: () => Promise<Value>, describe: (error: unknown) => string) {
+  async function retry<Value>(
+    attempt: () => Promise<Value>,
+    describe: (error: unknown) => string,
+    chooseSpreadMs: typeof chooseBackOffMs = signInSpreadMs,
+  ) {
     for (const sinceMs = performance.now(); ; ) {
       try {
         return await attempt();
       } catch (error) {
         if (error instanceof UsageError) throw error;
         reportOnce(describe(error));
-        const spreadMs = chooseRetrySpreadMs(
-          error,
-          performance.now() - sinceMs,
-          memberHealth.crowdSize(),
-        );
+        const spreadMs = chooseSpreadMs(error, performance.now() - sinceMs);
         await pause(times.retryMs + Math.random() * spreadMs);
       }
     }
@@ -124,6 +125,7 @@ export async function openSidecar(
   const cluster = await retry(
     options.verify,
     (error) => `Waiting for a cluster that passes verification: ${describeError(error)}`,
+    chooseBackOffMs,
   );
   const { appId, composeHash } = await retry(
     createGuestAgent(agent).info,
@@ -183,8 +185,7 @@ export async function openSidecar(
       const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs - earlyMs);
       if (errors !== null) {
         reportOnce(describeProblem(selectError(errors)));
-        const spreadMs = computeSpreadMs("signIn", memberHealth.crowdSize());
-        await pause(Math.random() * spreadMs, undefined, { ref: false });
+        await pause(Math.random() * signInSpreadMs(), undefined, { ref: false });
       } else if (lastProblem !== null) {
         report("The workload is signed in again.");
         lastProblem = null;
@@ -216,10 +217,10 @@ function describeMissingGrant(user: string, ownerOptions: string, hasNamespace: 
   ].join("\n");
 }
 
-/** Sidecars that start together can exceed an RPC plan, and do not know of one another before they have read the chain. */
-function chooseRetrySpreadMs(error: unknown, waitedMs: number, crowdSize: number): number {
+/** Sidecars that start together can exceed an RPC plan, and do not know of one another before they have verified a member. */
+function chooseBackOffMs(error: unknown, waitedMs: number): number {
   const isChainError = error instanceof Error && error.cause instanceof ChainError;
-  return isChainError ? Math.min(waitedMs, backOffMsMax) : computeSpreadMs("signIn", crowdSize);
+  return Math.min(isChainError ? waitedMs : waitedMs / 10, backOffMsMax);
 }
 
 /** A member that has restarted has another key. One that is merely busy is no reason for RPC calls. */

@@ -51,7 +51,20 @@ export function readChain(pem: string): readonly Certificate[] {
       `has ${derCertificates.length} certificates, 1 to ${chainLengthMax} expected`,
     );
   }
-  return derCertificates.map(readCertificate);
+  return derCertificates.map(recallCertificate);
+}
+
+/** Parsing is slow, and most quotes and collateral have the same certificates. No verdict is kept. */
+const parsedCertificates = new Map<string, Certificate>();
+const parsedLimits = { count: 64, bytes: 4_096 } as const;
+
+function recallCertificate(der: Buffer): Certificate {
+  if (der.length > parsedLimits.bytes) return readCertificate(der);
+  const key = der.toString("latin1");
+  const certificate = parsedCertificates.get(key) ?? readCertificate(der);
+  if (parsedCertificates.size === parsedLimits.count) parsedCertificates.clear();
+  parsedCertificates.set(key, certificate);
+  return certificate;
 }
 
 /** @throws CertificateError */
