@@ -151,7 +151,7 @@ function checkPermissions({ files, arePermissionsOn }: Facts): readonly Warning[
 }
 
 function checkMemberImages(members: Members, { osImages = [] }: Trusted): readonly Warning[] {
-  const remedy = "move to dstack's newest production image, with `deploy --os-image`";
+  const remedy = "move to dstack's newest production image, with `deploy --move-to-os-image`";
   return [...Map.groupBy(members, ({ osImageHash }) => osImageHash)].flatMap(([hash, group]) => {
     const image = `the image of ${listNames(group)} (${hash ?? "not measured"})`;
     if (hash === null)
