@@ -60,7 +60,7 @@ Object.assign(process.env, { COMPOSE_PROJECT_NAME: "dstack-cluster-none" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|members|mixedReleases|postgres|privateExamples|projects|registry|rollingUpdate)\.test\.ts$/;
+  /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|fault|image|members|package|postgres|privateExamples|projects|registry|rollingUpdate)\.test\.ts$/;
 
 const isolationTest = "test/containers/deployments/isolation.test.ts";
 

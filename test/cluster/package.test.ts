@@ -7,12 +7,13 @@ import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { isCoreRun } from "../levels/levels.ts";
 import { sharedFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);
 const folder = sharedFolder();
 const oldest = "20.20.2";
-const versions = [oldest, "22.24.0", "24.21.0"];
+const versions = isCoreRun ? [oldest] : [oldest, "22.24.0", "24.21.0"];
 const installMs = 900_000;
 
 /** Calls the service of the guide, and one that is built in. Nothing of the project's own sources is checked. */

@@ -10,7 +10,7 @@ import { hash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { createClient } from "../../node/client/index.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
 import { newestVersion, readClusterVersion } from "../../node/src/stateMachine/clusterVersion.ts";
@@ -24,6 +24,7 @@ import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../scripts/local/context.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { listValueFiles } from "../../scripts/operations/store/directoryValues.ts";
+import { isCoreRun } from "../levels/levels.ts";
 import { flipBit } from "../node/storage/sample.ts";
 import {
   attemptMs,
@@ -55,7 +56,15 @@ const oldShopNode = 1;
 type Disk = "intact" | "damaged" | "empty";
 type NodeStatus = Status & { readonly node: { readonly version: string } };
 
-test("nodes of the last release are replaced one by one under load, and nothing is lost", async (context) => {
+if (!isCoreRun) {
+  test(
+    "nodes of the last release are replaced one by one under load, and nothing is lost",
+    upgradeFromFirstRelease,
+    600_000,
+  );
+}
+
+async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
   context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
   const folder = temporaryFolder();
   const roots = {
@@ -161,7 +170,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   onTestFinished(() => resumed.stop());
   await expectAllWrites();
   await expect.poll(findVersions).toEqual(builds.map(() => newestVersion));
-}, 600_000);
+}
 
 test("a cluster with value files is upgraded under load, although its leader's files are damaged", async (context) => {
   context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");

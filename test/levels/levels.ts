@@ -5,6 +5,10 @@ import { join } from "node:path";
 export const slowUnitFiles = readList("slowUnit.txt");
 export const coreFiles = readList("core.txt");
 
+const { TEST_LEVEL: level } = process.env;
+/** True in `.ci/run` without `--all`. A core file may then leave out further variants of a test. */
+export const isCoreRun = level === "core";
+
 /** @throws Error for a missing file, because a test that is renamed would silently change its level */
 function readList(name: string): string[] {
   const lines = readFileSync(join(import.meta.dirname, name), "utf8").split(/\r?\n/);
