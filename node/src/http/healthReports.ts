@@ -5,8 +5,10 @@
  * The client selects this protocol in the handshake (ALPN). The member sends lines of JSON:
  *
  * - `null`, or why clients should not use the member. A change between the two is reported at once.
- * - The number of these connections, before each report. Sidecars spread their work by it.
+ * - The number of these connections, before each report. Sidecars spread their work by it. Once a connection's
+ *   certificate is accepted, it is told only the number of such connections, which strangers cannot raise.
  * - `{"caller": …}` as in `POST /admission`, for this connection's certificate, whenever the client has sent `?`.
+ *   After a refusal, another question closes the connection.
  *
  * These connections count as idle, so a full server may close them.
  */
@@ -31,6 +33,8 @@ export function createHealthReports(
   findCaller: (socket: Socket) => Promise<object | null>,
 ): HealthReports {
   const groups = Array.from({ length: groupCount }, () => new Set<Socket>());
+  const signedIn = new Set<Socket>();
+  const refused = new WeakSet<Socket>();
   let [acceptedCount, lastTurn, isClosed] = [0, 0, false];
   let lastReason: string | null = null;
   let timer: NodeJS.Timeout | undefined;
@@ -48,20 +52,31 @@ export function createHealthReports(
     const dueCount = hasChanged ? groupCount : Math.min(turn - lastTurn, groupCount);
     [lastReason, lastTurn] = [reason, turn];
     const line = encodeReport(reason);
+    const signedInLine = encodeReport(reason, signedIn.size);
     for (let back = 0; back < dueCount; back += 1) {
-      for (const socket of groups[(turn - back) % groupCount] ?? []) send(socket, line);
+      for (const socket of groups[(turn - back) % groupCount] ?? [])
+        send(socket, signedIn.has(socket) ? signedInLine : line);
     }
   }
 
-  function encodeReport(reason: string | null): Buffer {
-    const connectionCount = groups.reduce((sum, { size }) => sum + size, 0);
+  function encodeReport(reason: string | null, count?: number): Buffer {
+    const connectionCount = count ?? groups.reduce((sum, { size }) => sum + size, 0);
     return Buffer.from(`${connectionCount}\n${JSON.stringify(reason)}\n`);
   }
 
-  async function answer(socket: Socket, question: Buffer): Promise<void> {
-    if (question.toString("latin1") !== callerQuestion) return void socket.destroy();
-    socket.pause();
+  async function identify(socket: Socket): Promise<object | null> {
     const caller = await clientWork.runLater(() => findCaller(socket).catch(() => null));
+    if (caller === null || socket.destroyed) signedIn.delete(socket);
+    else signedIn.add(socket);
+    return caller;
+  }
+
+  async function answer(socket: Socket, question: Buffer): Promise<void> {
+    if (refused.has(socket) || question.toString("latin1") !== callerQuestion)
+      return void socket.destroy();
+    socket.pause();
+    const caller = await identify(socket);
+    if (caller === null) refused.add(socket);
     send(socket.resume(), `${JSON.stringify({ caller })}\n`);
   }
 
@@ -75,12 +90,14 @@ export function createHealthReports(
       socket.setNoDelay().on("data", (bytes: Buffer) => void answer(socket, bytes));
       socket.once("close", () => {
         group?.delete(socket);
+        signedIn.delete(socket);
         if (groups.some(({ size }) => size > 0)) return;
         clearInterval(timer);
         timer = undefined;
       });
       timer ??= setInterval(report, turnMs).unref();
       socket.write(encodeReport(readReason()));
+      void identify(socket);
     },
     close() {
       isClosed = true;

@@ -10,8 +10,10 @@ const spacingsMs = {
   handshake: 30,
   /** A workload's quote, which a member has to verify. */
   signIn: 40,
-  /** A verification while at most one verified member is healthy. */
+  /** A verification while only one verified member is healthy. */
   urgentVerification: 30,
+  /** A verification while none is, so that apps are waiting. */
+  outageVerification: 2,
   /** It takes two or three calls at each RPC endpoint, and small plans allow 20 a second. */
   verification: 150,
   /** A check that may be repeated for ever. */
@@ -24,4 +26,15 @@ const crowdSizeMax = 1_000;
 /** @returns the time over which that many sidecars spread this kind of work */
 export function computeSpreadMs(work: keyof typeof spacingsMs, crowdSize: number): number {
   return spacingsMs[work] * (Math.min(crowdSize, crowdSizeMax) - 1);
+}
+
+/** The fewer healthy members a sidecar has, the sooner it looks for another one. */
+export function computeVerificationSpreadMs(healthyCount: number, crowdSize: number): number {
+  if (healthyCount === 0) return computeSpreadMs("outageVerification", crowdSize);
+  return computeSpreadMs(healthyCount === 1 ? "urgentVerification" : "verification", crowdSize);
+}
+
+/** @returns the lower median, which the connections to a single member cannot raise */
+export function estimateCrowdSize(reported: readonly number[]): number {
+  return reported.toSorted((a, b) => a - b)[Math.floor((reported.length - 1) / 2)] ?? 1;
 }

@@ -3,7 +3,7 @@ import { healthProtocol } from "../../../node/src/http/healthReports.ts";
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get, ResponseTimeoutError } from "../../clusterAccess/request.ts";
 import { connectTls, PinMismatchError } from "../../clusterAccess/tls.ts";
-import { computeSpreadMs } from "./crowd.ts";
+import { computeSpreadMs, estimateCrowdSize } from "./crowd.ts";
 import type { Identity } from "./identity.ts";
 import { type Caller, closed, followReports, type ReportStream, silence } from "./reportStream.ts";
 
@@ -14,10 +14,15 @@ export type MemberHealth = {
    * Call this for one member at a time.
    *
    * @param identity for members of earlier releases, which are polled
+   * @param mayBackOff whether a recent error may be repeated instead of a handshake; true by default
    * @returns why the member is unhealthy; null if it is healthy
    * @throws PinMismatchError; Error if it cannot be reached
    */
-  check(member: Member, identity: () => Identity | null): Promise<string | null>;
+  check(
+    member: Member,
+    identity: () => Identity | null,
+    mayBackOff?: boolean,
+  ): Promise<string | null>;
   /**
    * Asks the member about a certificate. That needs a handshake only the first time.
    *
@@ -36,7 +41,7 @@ type Subscription = {
   /** The certificate of that connection. */
   identity?: Identity | undefined;
   opening?: Promise<ReportStream | "polled"> | undefined;
-  /** Until that time, checks fail with this error, and open no connection. */
+  /** Until that time, checks that may back off fail with this error, and open no connection. */
   failure?: { readonly error: unknown; readonly untilMs: number } | undefined;
 };
 
@@ -45,7 +50,7 @@ export function createMemberHealth(): MemberHealth {
   const subscriptions = new Map<string, Subscription>();
   /** By endpoint. A member that has just started knows only a part of the sidecars. */
   const crowdSizes = new Map<string, number>();
-  const crowdSize = () => Math.max(1, ...crowdSizes.values());
+  const crowdSize = () => estimateCrowdSize([...crowdSizes.values()]);
   let lastIdentity: Identity | undefined;
 
   function find(member: Member): Subscription {
@@ -74,24 +79,23 @@ export function createMemberHealth(): MemberHealth {
       return reports;
     } catch (error) {
       const isRestarted = error instanceof PinMismatchError;
-      // Two failed checks close the clients' connections, so one failure must not count twice.
-      const share = isRestarted || subscription.failure !== undefined ? Math.random() : 0;
       const spreadMs = computeSpreadMs(isRestarted ? "routine" : "handshake", crowdSize());
-      subscription.failure = { error, untilMs: performance.now() + share * spreadMs };
+      subscription.failure = { error, untilMs: performance.now() + Math.random() * spreadMs };
       throw error;
     }
   }
 
   return {
     crowdSize,
-    async check(member, identity) {
+    async check(member, identity, mayBackOff = true) {
       const subscription = find(member);
       if (subscription.reports === "polled") return await poll(member, identity());
       const reason = await findOpenStream(subscription)?.read();
       // A gateway or a full server may close the connection of a healthy member.
       if (reason !== undefined && reason !== closed) return reason;
       const { failure } = subscription;
-      if (failure !== undefined && performance.now() < failure.untilMs) throw failure.error;
+      if (mayBackOff && failure !== undefined && performance.now() < failure.untilMs)
+        throw failure.error;
       const reports = findOpenStream(subscription) ?? (await open(member, subscription));
       return await (reports === "polled" ? poll(member, identity()) : reports.read());
     },

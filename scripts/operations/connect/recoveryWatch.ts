@@ -1,20 +1,25 @@
 /**
  * Notices when a member that failed verification reports itself healthy again, which is a reason to verify it at once. In
- * a rolling upgrade the next member restarts at that moment.
+ * a rolling upgrade the next member restarts at that moment. The checks are spread (crowd.ts), so that verification needs
+ * no delay of its own.
  */
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get } from "../../clusterAccess/request.ts";
-import { computeSpreadMs } from "./crowd.ts";
+import { computeVerificationSpreadMs } from "./crowd.ts";
 
 /** @returns a function that checks these members, and calls `onRecovered` if one is healthy that was not at its last check */
-export function createRecoveryWatch(crowdSize: () => number) {
+export function createRecoveryWatch(crowdSize: () => number, countHealthy: () => number) {
   let healthy: readonly string[] = [];
-  let nextCheckMs = 0;
+  let last = { list: "", checkedMs: 0, share: 0 };
+  let isChecking = false;
   return async (endpoints: readonly string[], onRecovered: () => unknown): Promise<void> => {
-    if (performance.now() < nextCheckMs) return;
-    nextCheckMs = Number.POSITIVE_INFINITY;
+    const list = endpoints.join(" ");
+    const pauseMs = last.share * computeVerificationSpreadMs(countHealthy(), crowdSize());
+    if (isChecking || (list === last.list && performance.now() < last.checkedMs + pauseMs)) return;
+    isChecking = true;
     const checks = await Promise.all(endpoints.map(isHealthy));
-    nextCheckMs = performance.now() + Math.random() * computeSpreadMs("routine", crowdSize());
+    isChecking = false;
+    last = { list, checkedMs: performance.now(), share: Math.random() };
     const before = healthy;
     healthy = endpoints.filter((_, at) => checks[at]);
     if (healthy.some((endpoint) => !before.includes(endpoint))) onRecovered();

@@ -13,6 +13,8 @@ export type Checks = ReadonlyMap<string, string | null>;
 
 export type Rotation = {
   isExcluded(endpoint: string): boolean;
+  /** Whether the member has lost its connections to a healthy one. Only then does no client depend on its next check. */
+  hasFailed(endpoint: string): boolean;
   /** The number of members that passed the last round. */
   countHealthy(): number;
   /** True for one round, once no member has been healthy for longer than an election takes. The roster may have ended. */
@@ -30,6 +32,7 @@ export function createRotation(report: (message: string) => void): Rotation {
   const failures = new Map<string, number>();
   let unhealthyRounds = 0;
   let healthyCount = 0;
+  const hasFailed = (endpoint: string) => (failures.get(endpoint) ?? 0) >= failuresMax;
 
   function update(checks: Checks): readonly string[] {
     const wasNoneHealthy = unhealthyRounds > 0;
@@ -51,11 +54,12 @@ export function createRotation(report: (message: string) => void): Rotation {
         failures.set(endpoint, (previousFailures ?? 0) + 1);
       }
     }
-    return [...checks.keys()].filter((endpoint) => (failures.get(endpoint) ?? 0) >= failuresMax);
+    return [...checks.keys()].filter(hasFailed);
   }
 
   return {
     update,
+    hasFailed,
     countHealthy: () => healthyCount,
     isExcluded: (endpoint) => failures.has(endpoint),
     hasOutageBegun: () => unhealthyRounds === outageRounds,

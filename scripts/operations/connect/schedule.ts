@@ -2,7 +2,7 @@
  * Decides when the members are verified again. Only a verification that could add a member is ever delayed (crowd.ts). The
  * regular one, which finds revocations, never comes later than `regularEveryMs`.
  */
-import { computeSpreadMs } from "./crowd.ts";
+import { computeSpreadMs, computeVerificationSpreadMs } from "./crowd.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
 export const regularEveryMs = 300_000;
@@ -23,8 +23,7 @@ export type ScheduleOptions = {
   /** The pause that the last verification has asked for. */
   readonly pauseMs: () => number;
   readonly crowdSize: () => number;
-  /** Whether clients would still have a member if another one failed. */
-  readonly hasSpareMember: () => boolean;
+  readonly countHealthy: () => number;
 };
 
 /** A shorter delay is not worth waiting for the next call of `verifyIfDue`. */
@@ -34,7 +33,7 @@ export function createSchedule({
   verify,
   pauseMs,
   crowdSize,
-  hasSpareMember,
+  countHealthy,
 }: ScheduleOptions): Schedule {
   /** This sidecar's place among all, from 0 to 1. */
   const place = Math.random();
@@ -66,9 +65,8 @@ export function createSchedule({
   }
 
   function verifyIfDue(): void {
-    const work = hasSpareMember() ? "verification" : "urgentVerification";
     const dueMs = Math.min(
-      requestedMs + place * computeSpreadMs(work, crowdSize()),
+      requestedMs + place * computeVerificationSpreadMs(countHealthy(), crowdSize()),
       // Sidecars that have started together would otherwise verify together for ever.
       firstRegularMs - (1 - place) * computeSpreadMs("routine", crowdSize()),
     );

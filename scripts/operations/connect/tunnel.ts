@@ -96,13 +96,13 @@ export async function openTunnel(
   const dial = createDialer((message) => health?.report(message));
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
   const renewal = createRenewal();
-  const watchRecovery = createRecoveryWatch(memberHealth.crowdSize);
+  const watchRecovery = createRecoveryWatch(memberHealth.crowdSize, rotation.countHealthy);
   let roundRobinIndex: number | undefined;
   const schedule = createSchedule({
     verify: () => verify(members).then(updateTrusted, logVerificationFailure),
     pauseMs: () => reverifyAfterMs,
     crowdSize: memberHealth.crowdSize,
-    hasSpareMember: () => rotation.countHealthy() > 1,
+    countHealthy: rotation.countHealthy,
   });
 
   function updateTrusted(trusted: TrustedMembers): void {
@@ -124,7 +124,8 @@ export async function openTunnel(
   async function checkMembers(): Promise<void> {
     memberHealth.keepOnly(members);
     const checks = members.map(async (member) => {
-      const reason = await memberHealth.check(member, identity).catch((error: unknown) => {
+      const check = memberHealth.check(member, identity, rotation.hasFailed(member.endpoint));
+      const reason = await check.catch((error: unknown) => {
         if (!(error instanceof PinMismatchError)) return describeError(error);
         // A verification in flight may have seen the old key.
         if (!schedule.isVerifying() && unexpectedKeys.get(member.endpoint) !== error.message) {
@@ -147,7 +148,7 @@ export async function openTunnel(
       if (!server.listening) return memberHealth.keepOnly([]);
       await checkMembers();
       if (members.length > 0 && rotation.hasOutageBegun()) schedule.request();
-      if (!schedule.isVerifying()) void watchRecovery(untrusted, schedule.request);
+      if (!schedule.isVerifying()) void watchRecovery(untrusted, schedule.verifyNow);
       schedule.verifyIfDue();
     }
   }
@@ -187,9 +188,8 @@ export async function openTunnel(
   const connectOrVerify = createConnector(schedule.verifyNow);
   const isReady = () =>
     members.length > 0 && rotation.countHealthy() > 0 && (isSignedIn?.() ?? true);
-  const server = createForwarder(isReady, async (protocol, localPort) => {
-    const tunnel = { protocol, port: localPort, hasNamespace };
-    return await connectOrVerify(() => connectToMember(tunnel));
+  const server = createForwarder(isReady, async (protocol, port) => {
+    return await connectOrVerify(() => connectToMember({ protocol, port, hasNamespace }));
   });
   updateTrusted(initialMembers);
   if (health !== null) await checkMembers();

@@ -142,7 +142,8 @@ export function openContract(
     blockAt: (number) =>
       readWithQuorum(endpoints, quorum, {
         query: (endpoint) => readBlock(endpoint, number),
-        toKey: (block) => block?.hash ?? "none",
+        toKey: (block) =>
+          block === null ? "none" : `${block.number} ${block.hash} ${block.timestampMs}`,
         turn: getTurn?.(),
       }),
     readAdmission: (machine) => readAdmission(machine, getTurn?.()),

@@ -3,6 +3,7 @@
  * and each sidecar needs one from each member.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import { combineNonces, sharedNoncesMax } from "../../lib/sharedNonce.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import type { Attestation, NodeApi } from "../../runtime/nodeApi.ts";
@@ -11,19 +12,19 @@ type SharedAttestation = Attestation & { readonly nonces: readonly string[] };
 type Batch = { readonly nonces: string[]; readonly result: Promise<SharedAttestation> };
 
 /** Rejects with CallError overloaded, or like `NodeApi.attestation`. */
-export type ShareQuote = (nonce: string) => Promise<SharedAttestation>;
+export type ShareQuote = (nonce: string, address: string) => Promise<SharedAttestation>;
 
-const batchesMax = 4;
+/** One address gets half of them, which is enough for a thousand sidecars behind a gateway. */
+const placesMax = 8 * sharedNoncesMax;
 /** After a quote, the host gets as much time for others, such as this node's own proof, up to this limit. */
 const restMsMax = 1_000;
 
 export function createSharedQuotes(service: Pick<NodeApi, "attestation">): ShareQuote {
   const waiting: Batch[] = [];
+  const places = createFairLimiter(placesMax);
   let turn = Promise.resolve();
 
   function addBatch(): Batch {
-    if (waiting.length === batchesMax)
-      throw overloaded(`${batchesMax * sharedNoncesMax} requests already wait for a quote`);
     const nonces: string[] = [];
     let startedMs = 0;
     const result = turn.then(async () => {
@@ -37,9 +38,11 @@ export function createSharedQuotes(service: Pick<NodeApi, "attestation">): Share
     return { nonces, result };
   }
 
-  return async (nonce) => {
+  return async (nonce, address) => {
+    const release = places.tryAcquire(address);
+    if (release === null) throw overloaded("too many requests already wait for a quote");
     const batch = waiting.find(({ nonces }) => nonces.length < sharedNoncesMax) ?? addBatch();
     batch.nonces.push(nonce);
-    return await batch.result;
+    return await batch.result.finally(release);
   };
 }

@@ -419,7 +419,7 @@ async function attestation(
   const sharedNonce = readHex(query, "sharedNonce", nonceBytesMax);
   if (sharedNonce === null) return jsonResponse(await service.attestation(nonce));
   if (nonce !== null) throw invalid("sharedNonce", "expected nonce or sharedNonce, but not both");
-  return jsonResponse(await shareQuote(sharedNonce));
+  return jsonResponse(await shareQuote(sharedNonce, getClientNetwork(context.env?.incoming)));
 }
 
 async function login(

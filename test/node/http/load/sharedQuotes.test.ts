@@ -9,20 +9,20 @@ test("requests that arrive during a quote share the next one, even if that quote
   const slow = Promise.withResolvers<Attestation>();
   const attestation = vi.fn(quote).mockReturnValueOnce(slow.promise);
   const share = createSharedQuotes({ attestation });
-  const first = share("01");
+  const first = share("01", "gateway");
   await expect.poll(() => attestation).toHaveBeenCalled();
-  const later = Promise.all([share("02"), share("03")]);
+  const later = Promise.all([share("02", "gateway"), share("03", "gateway")]);
   slow.reject(new Error("no agent"));
   await expect(first).rejects.toThrow("no agent");
   const expected = { nonces: ["02", "03"], reportData: combineNonces(["02", "03"]) };
   expect(await later).toEqual([expected, expected]);
 });
 
-test("1,024 requests take four quotes, and further ones are refused", async () => {
+test("1,024 requests of one address take four quotes, and leave room only for others", async () => {
   const attestation = vi.fn(quote);
   const share = createSharedQuotes({ attestation });
-  const waiting = Array.from({ length: 1_024 }, () => share("01"));
-  await expect(share("02")).rejects.toMatchObject({ fault: { code: "overloaded" } });
-  await Promise.all(waiting);
-  expect(attestation).toHaveBeenCalledTimes(4);
+  const waiting = Array.from({ length: 1_024 }, () => share("01", "gateway"));
+  await expect(share("02", "gateway")).rejects.toMatchObject({ fault: { code: "overloaded" } });
+  await Promise.all([...waiting, share("03", "other")]);
+  expect(attestation).toHaveBeenCalledTimes(5);
 });

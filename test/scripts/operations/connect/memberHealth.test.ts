@@ -4,6 +4,7 @@ import { createHealthReports } from "../../../../node/src/http/healthReports.ts"
 import type { Health } from "../../../../node/src/runtime/nodeApi.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { PinMismatchError } from "../../../../scripts/clusterAccess/tls.ts";
+import { estimateCrowdSize } from "../../../../scripts/operations/connect/crowd.ts";
 import { createMemberHealth } from "../../../../scripts/operations/connect/memberHealth.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { listenLocally } from "../../../support/servers.ts";
@@ -80,13 +81,15 @@ test("questions about one certificate share the connection of the reports", asyn
 });
 
 test("one of many sidecars does not repeat its handshake with a member that has another key", async () => {
-  const { health, check } = await startMember((socket) => socket.write("1000\nnull\n"));
+  const { health, check, member } = await startMember((socket) => socket.write("1000\nnull\n"));
   const random = vi.spyOn(Math, "random").mockReturnValue(0.9);
   onTestFinished(() => random.mockRestore());
   await check();
   expect(health.crowdSize()).toBe(1_000);
   const error = await check("sha256//of another start").catch((thrown: unknown) => thrown);
   await expect(check("sha256//of another start")).rejects.toBe(error);
+  const restarted = { ...member, pin: "sha256//of another start" };
+  await expect(health.check(restarted, () => null, false)).rejects.not.toBe(error);
 });
 
 test.each([
@@ -96,4 +99,25 @@ test.each([
 ])("%s makes the member unhealthy", async (_, text, reason) => {
   const { check } = await startMember((socket) => socket.write(text));
   expect(await check()).toBe(reason);
+});
+
+test("one member cannot raise the size of the crowd", () => {
+  expect([[], [1_000, 3], [4, 1_000, 3]].map(estimateCrowdSize)).toEqual([1, 3, 4]);
+});
+
+test("a stranger gets one answer, and does not count for those who are signed in", async () => {
+  let caller: object | null = null;
+  const reports = createHealthReports(
+    () => ({ ok: true }),
+    async () => caller,
+  );
+  const { sockets, health, member } = await startMember(reports.serve);
+  const identity = { secureContext: createSecureContext(), expiresAtMs: 0 };
+  const stranger = createMemberHealth();
+  expect(await stranger.askCaller(member, identity)).toBeNull();
+  caller = { roles: [] };
+  await health.askCaller(member, identity);
+  await expect.poll(health.crowdSize).toBe(1);
+  expect(await stranger.askCaller(member, identity)).toBeNull();
+  expect(sockets[0]?.destroyed).toBe(true);
 });

@@ -42,3 +42,12 @@ test("an outage begins once, in the fifth round in a row without a healthy membe
   });
   expect(rounds.flatMap((hasBegun, round) => (hasBegun ? round : []))).toEqual([7]);
 });
+
+test("a member may back off only after two failures beside a healthy member", () => {
+  const rotation = createRotation(() => undefined);
+  const results = [null, null, "down", null, null].map((other) => {
+    rotation.update(new Map<string, string | null>().set("a", "down").set("b", other));
+    return rotation.hasFailed("a");
+  });
+  expect(results).toEqual([false, true, false, false, true]);
+});

@@ -4,7 +4,7 @@ import { createSchedule, regularEveryMs } from "../../../../scripts/operations/c
 afterEach(() => void vi.useRealTimers().restoreAllMocks());
 
 /** A sidecar in the middle of the crowd. */
-function start({ crowdSize = 1_000, pauseMs = regularEveryMs, hasSpareMember = true }) {
+function start({ crowdSize = 1_000, pauseMs = regularEveryMs, healthyCount = 2 }) {
   vi.useFakeTimers();
   vi.spyOn(Math, "random").mockReturnValue(0.5);
   const seconds: number[] = [];
@@ -12,7 +12,7 @@ function start({ crowdSize = 1_000, pauseMs = regularEveryMs, hasSpareMember = t
     verify: async () => void seconds.push(performance.now() / 1_000),
     pauseMs: () => pauseMs,
     crowdSize: () => crowdSize,
-    hasSpareMember: () => hasSpareMember,
+    countHealthy: () => healthyCount,
   });
   setInterval(schedule.verifyIfDue, 1_000);
   return { schedule, seconds };
@@ -22,7 +22,8 @@ test.each([
   [{ crowdSize: 3 }, 0],
   [{ crowdSize: 1_000 }, 74],
   [{ crowdSize: 1_000_000 }, 74],
-  [{ hasSpareMember: false }, 14],
+  [{ healthyCount: 1 }, 14],
+  [{ healthyCount: 0 }, 0],
 ])("with %o, a requested verification runs after %i s", async (options, second) => {
   const { schedule, seconds } = start(options);
   schedule.request();

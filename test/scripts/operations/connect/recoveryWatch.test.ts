@@ -1,0 +1,25 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { createRecoveryWatch } from "../../../../scripts/operations/connect/recoveryWatch.ts";
+
+const get = vi.hoisted(() => vi.fn(() => Promise.reject(new Error("down"))));
+vi.mock("../../../../scripts/clusterAccess/request.ts", () => ({ get }));
+afterEach(() => void vi.useRealTimers().restoreAllMocks());
+
+test("a pause ends when the list changes, or when no member is healthy", async () => {
+  vi.useFakeTimers();
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  let healthyCount = 2;
+  const watch = createRecoveryWatch(
+    () => 1_000,
+    () => healthyCount,
+  );
+  const check = () => watch(["https://127.0.0.1"], vi.fn());
+  await watch([], vi.fn());
+  await check();
+  vi.advanceTimersByTime(2_000);
+  await check();
+  expect(get).toHaveBeenCalledTimes(1);
+  healthyCount = 0;
+  await check();
+  expect(get).toHaveBeenCalledTimes(2);
+});
