@@ -64,6 +64,12 @@ async function* readResponses<Response>(stream: ClientHttp2Stream, message: Mess
   }
 }
 
+async function readResponse<Response>(stream: ClientHttp2Stream, message: Message<Response>) {
+  const responses: Response[] = [];
+  for await (const response of readResponses(stream, message)) responses.push(response);
+  return responses[0] ?? expect.unreachable("the call was refused");
+}
+
 /** Sends puts and transactions in turn, eight at a time. */
 async function writeRounds(position: number, roundCount: number): Promise<void> {
   const call = await connectTo(position);
@@ -79,9 +85,7 @@ async function writeRounds(position: number, roundCount: number): Promise<void> 
         number % 3 === 0
           ? call("KV/Txn", schema.txnRequest, { success })
           : call("KV/Put", schema.putRequest, put);
-      expect(
-        await Array.fromAsync(readResponses(stream.end(), schema.headerResponse)),
-      ).toHaveLength(1);
+      await readResponse(stream.end(), schema.headerResponse);
     }
   }
   await Promise.all(sizes.map(writeUntilEnd));
@@ -89,8 +93,8 @@ async function writeRounds(position: number, roundCount: number): Promise<void> 
 
 async function readHashes(position: number): Promise<Map<string, string>> {
   const stream = (await connectTo(position))("KV/Range", schema.rangeRequest, allKeys).end();
-  const [response] = await Array.fromAsync(readResponses(stream, schema.rangeResponse));
-  return new Map(response?.kvs.map(({ key, value }) => [key, hash("sha256", value)]));
+  const { kvs } = await readResponse(stream, schema.rangeResponse);
+  return new Map(kvs.map(({ key, value }) => [key, hash("sha256", value)]));
 }
 
 test("a watcher that reads nothing for a while, and a follower that was frozen, get every value", {

@@ -116,7 +116,7 @@ test("entries in a message that waits for the disk are not freed", () => {
 
 test("a page of the log can still be sent after its entries were dropped", () => {
   const { entries, log, dropAll } = makeLargeLog(2);
-  const empty = boot(makeSetup(a), { promised: null, snapshot: null, entries: [] });
+  const empty = boot(makeSetup(a), { promised: null, snapshot: null, entries: [] }, 0);
   const page = readLogPage(
     { ...empty, log, commitIndex: 2 },
     { from: 1, limit: 1, mayRead: () => true },

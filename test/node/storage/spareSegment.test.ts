@@ -1,4 +1,11 @@
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
 import { origin } from "../../../node/src/consensus/state/log.ts";
+import { realDisk } from "../../../node/src/storage/disk.ts";
+import { createSpareSegment } from "../../../node/src/storage/spareSegment.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { faultyDisk } from "./faultyDisk.ts";
 import {
   copyAsAfterCrash,
   entriesAfter,
@@ -6,13 +13,6 @@ import {
   makeAppendWrite,
   openTestJournal,
 } from "./sample.ts";
-import { statSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
-import { realDisk } from "../../../node/src/storage/disk.ts";
-import { createSpareSegment } from "../../../node/src/storage/spareSegment.ts";
-import { temporaryFolder } from "../../support/folders.ts";
-import { faultyDisk } from "./faultyDisk.ts";
 
 const sizeBytes = 1_048_576 + 5;
 

@@ -1,6 +1,9 @@
 /** Messages that arrive in pieces, from clients that complete them and from clients that do not. */
 import fc from "fast-check";
-import { seed } from "../../../support/seed.ts";
+import { expect, test } from "vitest";
+import { toFailure } from "../../../../node/src/http/etcd/context.ts";
+import { createMessageReader, frameMessage } from "../../../../node/src/http/etcd/messages.ts";
+import { createSendBacklog } from "../../../../node/src/http/etcd/sendBacklog.ts";
 import {
   createFrameReader,
   encodeFrameHead,
@@ -8,15 +11,12 @@ import {
   frameBytesMax,
   types,
 } from "../../../../node/src/http/http2/frames.ts";
-import { expect, test } from "vitest";
-import { toFailure } from "../../../../node/src/http/etcd/context.ts";
-import { createMessageReader, frameMessage } from "../../../../node/src/http/etcd/messages.ts";
-import { createSendBacklog } from "../../../../node/src/http/etcd/sendBacklog.ts";
 import { close, newStream } from "../../../../node/src/http/http2/stream.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { putRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
+import { seed } from "../../../support/seed.ts";
 import { wireFrom } from "../http2/wireFrom.ts";
 
 const kibibyte = 1_024;
