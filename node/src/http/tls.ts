@@ -55,6 +55,14 @@ export type HandshakeOptions = {
 };
 
 /**
+ * By default, a client without ML-KEM is asked to start again with P-384, which takes a round trip and three times the computing.
+ * This order accepts the same clients. OpenSSL understands it from version 3.5 on.
+ */
+const keyExchanges = /^3\.[0-4]\./.test(process.versions.openssl)
+  ? "auto"
+  : "X25519MLKEM768/X25519:P-256/DEFAULT";
+
+/**
  * Puts TLS in front of `server`. Its existing connection listeners get each connection after the handshake.
  *
  * @returns a function that destroys all connections, including those that are still in their handshake
@@ -74,6 +82,7 @@ export function serveTls(
     cert: own.certificate,
     key: own.privateKey.export({ type: "pkcs8", format: "pem" }),
     minVersion,
+    ecdhCurve: keyExchanges,
     ...(hasAuthorities ? { ca: [...anchors] } : {}),
   });
   const tlsServer = createServer({

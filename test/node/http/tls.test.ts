@@ -122,3 +122,15 @@ test("an ordinary certificate is served with TLS 1.2 as well", async () => {
   expect(await negotiate(server.port, { maxVersion: "TLSv1.2" })).toBe("TLSv1.2 without ALPN");
   expect(await negotiate(server.port, {})).toBe("TLSv1.3 without ALPN");
 });
+
+test.each([
+  ["X25519:X25519MLKEM768", "X25519MLKEM768"],
+  ["X25519:P-256:P-384", "X25519"],
+  ["P-384", "secp384r1"],
+])("a client that offers the key exchanges %s gets %s", async (ecdhCurve, name) => {
+  const { server } = await start();
+  const socket = connectTls({ port: server.port, host, rejectUnauthorized: false, ecdhCurve });
+  onTestFinished(() => void socket.destroy());
+  await once(socket, "secureConnect");
+  expect(socket.getEphemeralKeyInfo()).toMatchObject({ name });
+});
