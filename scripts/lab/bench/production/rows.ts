@@ -26,6 +26,7 @@ export const firstWarmUp = {
 
 /** In the order in which they run. */
 export const rowNames = [
+  "sidecars",
   "idle",
   "put",
   "txn",
@@ -37,7 +38,6 @@ export const rowNames = [
   "large-0",
   "large-20",
   "large-80",
-  "sidecars",
 ] as const;
 
 export type RowName = (typeof rowNames)[number];
@@ -91,7 +91,7 @@ function createLargeRow(roundTripMs: number): LoadRow {
   return {
     label: `puts of 100 kB, 32 connections, round trip of ${roundTripMs} ms`,
     load: { workload: "large-put", connections: 32 },
-    warmUpCount: 1_000,
+    warmUpCount: 3_000,
     roundTripMs,
   };
 }

@@ -55,6 +55,8 @@ type Fleets = { readonly complete: Fleet; readonly sharing: Fleet };
 
 /** This many sidecars share nothing, and call the providers. */
 const completeCountMax = 20;
+/** With more, one thread cannot keep their timeouts when they all reconnect. */
+const countInProcessMax = 250;
 const timeoutMs = 180_000;
 /** Time for the apps to notice a closed connection, and to report that. */
 const noticeMs = 1_000;
@@ -76,12 +78,14 @@ export async function measureSidecars(load: SidecarLoad): Promise<SidecarFigures
     const start = await measurePhase(load, fleets, async () => {
       const completeCount = Math.min(count, completeCountMax);
       fleets.complete.add({ count: completeCount, agent, verifyOptions, sharesVerdicts: false });
-      fleets.sharing.add({
-        count: count - completeCount,
-        agent,
-        verifyOptions: { ...verifyOptions, rpc: [cluster.rpcUrl] },
-        sharesVerdicts: true,
-      });
+      for (let left = count - completeCount; left > 0; left -= countInProcessMax) {
+        fleets.sharing.add({
+          count: Math.min(left, countInProcessMax),
+          agent,
+          verifyOptions: { ...verifyOptions, rpc: [cluster.rpcUrl] },
+          sharesVerdicts: true,
+        });
+      }
       await waitForApps();
     });
     await wait(idleMs / 6);

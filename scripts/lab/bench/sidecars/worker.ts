@@ -26,7 +26,7 @@ export type WorkerState = {
 
 const reportEveryMs = 100;
 /** With more, this process would be too busy to keep the sidecars' timeouts. */
-const startingMax = { sharing: 16, complete: 2 } as const;
+const startingMax = { sharing: 4, complete: 2 } as const;
 
 process.once("disconnect", () => process.exit());
 setMaxListeners(0);
