@@ -22,6 +22,8 @@ const spacingsMs = {
 
 /** Anybody can open connections to a member, so a larger number must not prolong the delays. */
 const crowdSizeMax = 1_000;
+/** An attempt that fails after this time gets the longest back-off. */
+const slowAttemptMs = 5_000;
 
 /** @returns the time over which that many sidecars spread this kind of work */
 export function computeSpreadMs(work: keyof typeof spacingsMs, crowdSize: number): number {
@@ -37,4 +39,16 @@ export function computeVerificationSpreadMs(healthyCount: number, crowdSize: num
 /** @returns the lower median, which the connections to a single member cannot raise */
 export function estimateCrowdSize(reported: readonly number[]): number {
   return reported.toSorted((a, b) => a - b)[Math.floor((reported.length - 1) / 2)] ?? 1;
+}
+
+/**
+ * The pause after an attempt that has failed. An overloaded member fails slowly, and would stay overloaded if all sidecars tried
+ * again at once. So the pause grows with the time that the attempt took.
+ */
+export function drawBackOffMs(
+  work: keyof typeof spacingsMs,
+  crowdSize: number,
+  tookMs: number,
+): number {
+  return Math.random() * computeSpreadMs(work, crowdSize) * Math.min(1, tookMs / slowAttemptMs);
 }

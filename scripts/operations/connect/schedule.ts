@@ -2,24 +2,26 @@
  * Decides when the members are verified again. Only a verification that could add a member is ever delayed (crowd.ts). The
  * regular one, which finds revocations, never comes later than `regularEveryMs`.
  */
-import { computeSpreadMs, computeVerificationSpreadMs } from "./crowd.ts";
+import { computeSpreadMs, computeVerificationSpreadMs, drawBackOffMs } from "./crowd.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
 export const regularEveryMs = 300_000;
 
 export type Schedule = {
-  /** Verifies at once. Concurrent callers share one verification. */
+  /** Verifies at once, unless it backs off after a failure. Concurrent callers share one verification. */
   verifyNow(): Promise<void>;
   /** Verifies when it is this sidecar's turn. */
   request(): void;
+  /** Like `request`, for a member that has responded with a new key. That ends a back-off. */
+  requestForNewKey(): void;
   /** Call this about every second. */
   verifyIfDue(): void;
   isVerifying(): boolean;
 };
 
 export type ScheduleOptions = {
-  /** It never rejects. */
-  readonly verify: () => Promise<void>;
+  /** It never rejects. @returns whether it has succeeded */
+  readonly verify: () => Promise<boolean>;
   /** The pause that the last verification has asked for. */
   readonly pauseMs: () => number;
   readonly crowdSize: () => number;
@@ -39,17 +41,28 @@ export function createSchedule({
   const place = Math.random();
   let firstRegularMs = performance.now() + regularEveryMs;
   let requestedMs = Number.POSITIVE_INFINITY;
+  let backOffUntilMs = 0;
   let verifying: Promise<void> | null = null;
   let timer = startTimer();
 
   function startTimer(): NodeJS.Timeout {
     const mayWait =
       pauseMs() + computeSpreadMs("verification", Number.POSITIVE_INFINITY) < regularEveryMs;
-    return setTimeout(mayWait ? request : verifyNow, pauseMs()).unref();
+    return setTimeout(mayWait ? request : start, pauseMs()).unref();
   }
 
-  function verifyNow(): Promise<void> {
-    verifying ??= verify().finally(() => {
+  async function verifyNow(): Promise<void> {
+    if (verifying !== null || backOffUntilMs - performance.now() < delayMsMin) await start();
+    else requestedMs = Math.min(requestedMs, performance.now());
+  }
+
+  function start(): Promise<void> {
+    const startedMs = performance.now();
+    verifying ??= verify().then((hasSucceeded) => {
+      const tookMs = performance.now() - startedMs;
+      backOffUntilMs = hasSucceeded
+        ? 0
+        : performance.now() + drawBackOffMs("verification", crowdSize(), tookMs);
       verifying = null;
       requestedMs = Number.POSITIVE_INFINITY;
       firstRegularMs = Number.POSITIVE_INFINITY;
@@ -73,5 +86,16 @@ export function createSchedule({
     if (dueMs - performance.now() < delayMsMin) void verifyNow();
   }
 
-  return { verifyNow, request, verifyIfDue, isVerifying: () => verifying !== null };
+  function requestForNewKey(): void {
+    backOffUntilMs = 0;
+    request();
+  }
+
+  return {
+    verifyNow,
+    request,
+    requestForNewKey,
+    verifyIfDue,
+    isVerifying: () => verifying !== null,
+  };
 }

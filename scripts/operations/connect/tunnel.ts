@@ -9,10 +9,12 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { HttpProtocol, Tunnel } from "../../../node/src/http/tunnelProtocol.ts";
 import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
+import { healthTimeoutMs } from "../../clusterAccess/health.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { isPinMismatch, PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
+import { drawBackOffMs } from "./crowd.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
 import { createMemberHealth, type MemberHealth } from "./memberHealth.ts";
@@ -99,7 +101,7 @@ export async function openTunnel(
   const watchRecovery = createRecoveryWatch(memberHealth.crowdSize, rotation.countHealthy);
   let roundRobinIndex: number | undefined;
   const schedule = createSchedule({
-    verify: () => verify(members).then(updateTrusted, logVerificationFailure),
+    verify: () => logFailure(verify(members).then(updateTrusted)),
     pauseMs: () => reverifyAfterMs,
     crowdSize: memberHealth.crowdSize,
     countHealthy: rotation.countHealthy,
@@ -130,7 +132,7 @@ export async function openTunnel(
         // A verification in flight may have seen the old key.
         if (!schedule.isVerifying() && unexpectedKeys.get(member.endpoint) !== error.message) {
           unexpectedKeys.set(member.endpoint, error.message);
-          schedule.request();
+          schedule.requestForNewKey();
         }
         return "its TLS key has changed, and is not verified yet";
       });
@@ -146,7 +148,10 @@ export async function openTunnel(
     for (;;) {
       await pause(everyMs, undefined, { ref: false });
       if (!server.listening) return memberHealth.keepOnly([]);
+      const startedMs = performance.now();
       await checkMembers();
+      // Open connections go on meanwhile, and new ones try all members.
+      if (rotation.countHealthy() === 0) await backOff(memberHealth.crowdSize(), startedMs);
       if (members.length > 0 && rotation.hasOutageBegun()) schedule.request();
       if (!schedule.isVerifying()) void watchRecovery(untrusted, schedule.verifyNow);
       schedule.verifyIfDue();
@@ -199,8 +204,23 @@ export async function openTunnel(
   return server;
 }
 
-function logVerificationFailure(error: unknown): void {
-  printError(`could not re-verify the members: ${describeError(error)}`);
+/** @returns whether it has succeeded */
+async function logFailure(verification: Promise<void>): Promise<boolean> {
+  try {
+    await verification;
+    return true;
+  } catch (error) {
+    printError(`could not re-verify the members: ${describeError(error)}`);
+    return false;
+  }
+}
+
+/** Waits after a round of checks that has run into a timeout. */
+async function backOff(crowdSize: number, startedMs: number): Promise<void> {
+  const tookMs = performance.now() - startedMs;
+  // A timer can fire early.
+  if (tookMs < 0.9 * healthTimeoutMs) return;
+  await pause(drawBackOffMs("handshake", crowdSize, tookMs), undefined, { ref: false });
 }
 
 async function keepRenewing(server: Server, renewal: Renewal, identity: () => Identity | null) {
