@@ -2,7 +2,6 @@
  * Generates the tables of the pages on performance and gas. The figures come from the `bench` reports in
  * docs/benchmarks, and from the gas that the contracts' tests measured.
  */
-import { existsSync } from "node:fs";
 import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
 import { type OutageFigures, tabulateOutages } from "../lab/bench/outages/report.ts";
 import { outages } from "../lab/bench/outages/schedule.ts";
@@ -48,9 +47,9 @@ type ScaleRow = {
 export function generatePerformancePages(): Pages {
   return new Map([
     fillPage("docs/performance.md", {
-      production: existsSync(new URL("../../docs/benchmarks/production.json", import.meta.url))
-        ? productionSection(readReport<{ production: Comparison }>("production").production)
-        : "This release has not been measured yet.",
+      production: productionSection(
+        readReport<{ production: Comparison }>("production").production,
+      ),
       calls: callsTable(),
       ratios: ratiosTable(),
       "round-trips": roundTripsTable(),
@@ -103,19 +102,14 @@ function callsTable(): Table {
 }
 
 function ratiosTable(): Table {
-  const makeRows = (report: string, suffix: string) =>
-    readPairs(report).map(({ ours, etcd }) => [
-      `\`${ours.workload}\`${suffix}`,
-      String(ours.connections),
-      ...listFigures(ours).map((figure, index) =>
-        formatNumber(figure / (listFigures(etcd)[index] ?? Number.NaN), 2),
-      ),
-    ]);
-  return [
-    ["load", "connections", "requests/s", "p50", "p99", "CPU"],
-    ...makeRows("calls", ""),
-    ...makeRows("calls-tls", " with TLS"),
-  ];
+  const rows = readPairs("calls").map(({ ours, etcd }) => [
+    `\`${ours.workload}\``,
+    String(ours.connections),
+    ...listFigures(ours).map((figure, index) =>
+      formatNumber(figure / (listFigures(etcd)[index] ?? Number.NaN), 2),
+    ),
+  ]);
+  return [["load", "connections", "requests/s", "p50", "p99", "CPU"], ...rows];
 }
 
 /** Pairs each dstack-cluster measurement with the etcd measurement for the same load, if etcd can run it. */
@@ -141,7 +135,9 @@ function listFigures({ perSecond, latencyMs, cpuMicros }: Measurement): readonly
 
 function roundTripsTable(): Table {
   const { roundTrips } = readReport<{ roundTrips: readonly RoundTripMeasurement[] }>("round-trips");
-  const byLoad = Map.groupBy(roundTrips, ({ roundTripMs, workload }) => roundTripMs + workload);
+  // Large puts are in the table of the production shape.
+  const small = roundTrips.filter(({ workload }) => workload !== "large-put");
+  const byLoad = Map.groupBy(small, ({ roundTripMs, workload }) => roundTripMs + workload);
   const rows = [...byLoad.values()].map(([ours, etcd]) => {
     if (ours === undefined || etcd === undefined)
       throw new Error("round-trips.json has no figures for etcd. Run bench with --vs-etcd.");

@@ -17,7 +17,7 @@ test.each([
 test.each([
   ["--production --rows put", "--rows applies only to --production --vs-etcd"],
   ["--vs-etcd --rounds 3", "--rounds applies only to --production --vs-etcd"],
-  [`${both} --rows lease`, "Expected one or more of idle, put"],
+  [`${both} --rows lease`, "Expected one or more of sidecars, idle"],
   [`${both} --rounds 0`, "from 1 to 100"],
   [`${both} --loads put`, "select them with --rows"],
   [`${both} --connections 4`, "select them with --rows"],
