@@ -13,5 +13,7 @@ test("the recovery table has a row for each condition of the chain that was meas
 
 test("the first table refuses a report of only some rows", () => {
   const comparison = { idle: { ours: [3], etcd: [2] }, loads: [], failures: [] };
-  expect(() => productionSection(comparison)).toThrow(/lacks the rows put, txn, .*, sidecars\./);
+  expect(() => productionSection(comparison)).toThrow(
+    /lacks the rows sidecars, put, txn, .*, large-80\./,
+  );
 });

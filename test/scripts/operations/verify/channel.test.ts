@@ -82,7 +82,7 @@ test("a redirect is not followed, and an endless response is aborted", async () 
   );
   const client = createNodeClient(redirecting, patienceMs);
   const result = await client.fetchJson(z.object({}), "/status");
-  expect(result).toEqual({ kind: "none", reason: "/status: status 302" });
+  expect(result).toEqual({ kind: "none", reason: "/status: status 302", status: 302 });
   expect(client.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
 
   const silent = await serve(enclave, (_, response) => void response.write("{"));
