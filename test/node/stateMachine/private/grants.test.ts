@@ -26,11 +26,11 @@ import { a } from "../../consensus/boots.ts";
 const [firstContract, nextContract] = [`0x${"c1".repeat(20)}`, `0x${"c2".repeat(20)}`];
 
 function createCluster(options: BackupClusterOptions = {}, contract = firstContract) {
-  const workloads: WorkloadRole[] = [
+  const workloads: readonly WorkloadRole[] = [
     { user: app, role: "private" },
     { user: otherApp, role: "shop" },
   ];
-  const view = { owner, workloads, block: { number: 7n } } as unknown as ChainView;
+  let view = { owner, workloads, block: { number: 7n } } as unknown as ChainView;
   const chainView = () => ({ view, readAtMs: 0 });
   const contractRoles = createContractRoleLookup(contract, chainView, () => 0);
   const cluster = createBackupCluster({ ...options, contractRoles });
@@ -50,6 +50,10 @@ function createCluster(options: BackupClusterOptions = {}, contract = firstContr
   return {
     ...cluster,
     workloads,
+    /** As in a node, each read of the contract gives a new view. */
+    setWorkloads(next: readonly WorkloadRole[]) {
+      view = { ...view, workloads: next };
+    },
     readRecord: () => read(readGrantRecord),
     readAs: (user: string) => cluster.ask("kv/range", below(prefix), user),
     publishGrant,
@@ -66,7 +70,7 @@ function createCluster(options: BackupClusterOptions = {}, contract = firstContr
 }
 
 test("a grant opens nothing until the leader has recorded it, and the record outlasts it", async () => {
-  const { sweep, readAs, readRecord, workloads, log } = createCluster();
+  const { sweep, readAs, readRecord, setWorkloads, log } = createCluster();
   await sweep(false);
   await expect(readAs(app)).rejects.toThrow("permission denied");
   await sweep();
@@ -75,7 +79,7 @@ test("a grant opens nothing until the leader has recorded it, and the record out
   await sweep();
   expect(log).toHaveLength(entryCount);
 
-  workloads.length = 0;
+  setWorkloads([]);
   await expect(readAs(app)).rejects.toThrow("permission denied");
   const [appId, composeHash] = app.split("/");
   expect(readRecord()).toEqual({
@@ -105,7 +109,7 @@ test("a record whose entry is lost opens nothing, and is written again", async (
 });
 
 test("an upgrade interrupts no app, and the record reports that it began late", async () => {
-  const { sweep, readAs, readRecord, commit, workloads } = createCluster({
+  const { sweep, readAs, readRecord, commit, workloads, setWorkloads } = createCluster({
     version: privateStateVersion,
   });
   for (const step of [sweep, () => commit(encodeRaiseVersion(ownersVersion)), sweep]) {
@@ -118,7 +122,7 @@ test("an upgrade interrupts no app, and the record reports that it began late", 
     upgrade: { block: 7 },
     grants: { length: 1 },
   });
-  workloads.push({ user: upgradedApp, role: "private" });
+  setWorkloads([...workloads, { user: upgradedApp, role: "private" }]);
   await expect(readAs(upgradedApp)).rejects.toThrow("permission denied");
 });
 
