@@ -2,8 +2,18 @@
 import { expect, test } from "vitest";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
+import { boot } from "../../../../node/src/consensus/state/replica.ts";
 import { a, b, b2, c } from "../boots.ts";
-import { findEffects } from "../support.ts";
+import {
+  connect,
+  findEffects,
+  findMessages,
+  makeSetup,
+  observeView,
+  propose,
+  receive,
+  stepAll,
+} from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
 
 /** Counts votes as Mandates.sol does: by member, until the vote is withdrawn or the mandate ends. */
@@ -60,4 +70,19 @@ test("8.9 a restarted member withdraws its previous boot's vote when it hears fr
   // That vote may still have been on its way into a block.
   cluster.pass(100_000);
   expect(withdrawn()).toMatchObject([{ mandate: 1 }, { mandate: 1 }]);
+});
+
+test("8.9 a new member pays for no withdrawal, even if it reads the contract before its registration is confirmed", () => {
+  const cluster = createServingCluster([a, b, c]);
+  const [append = expect.unreachable()] = findMessages(cluster.take(a, propose(1)), "append", b);
+  const booted = boot(makeSetup(b), { promised: null, snapshot: null, entries: [] }, 0);
+  const { replica, effects } = stepAll(booted, [
+    observeView(cluster.replica(b).view ?? expect.unreachable()),
+    { kind: "registered" },
+    ...connect(a, c),
+    receive(a, append),
+    { kind: "tick", monotonicMs: 50, wallMs: 50 },
+  ]);
+  expect(replica.following).toMatchObject({ active: true });
+  expect(findEffects(effects, "cast-vote")).toEqual([]);
 });
