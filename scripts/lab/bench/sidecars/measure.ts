@@ -35,9 +35,9 @@ export type SidecarPhase = {
   readonly lostConnections: number;
   readonly lostLeases: number;
   readonly verifications: number;
-  /** Of all sidecars at each provider, extrapolated from those that verify by themselves. null if none of those did. */
+  /** All sidecars' calls to each provider, extrapolated from those that verify by themselves. null if none of those did. */
   readonly rpcCalls: number | null;
-  /** Of all members at each provider. */
+  /** All members' calls to each provider. */
   readonly memberRpcCalls: number;
 };
 
