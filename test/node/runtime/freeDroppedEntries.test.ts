@@ -1,6 +1,6 @@
 /** Large entries are freed when a snapshot replaces them, unless somebody still needs them. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Input } from "../../../node/src/consensus/input.ts";
 import { allocatePayload, type Entry } from "../../../node/src/consensus/state/entry.ts";
 import { free, markFreeable } from "../../../node/src/consensus/state/freeable.ts";
@@ -17,11 +17,14 @@ import { freeDroppedEntries } from "../../../node/src/runtime/freeDroppedEntries
 import { createGroupWriter } from "../../../node/src/runtime/groupWriter.ts";
 import type { Journal } from "../../../node/src/runtime/ports.ts";
 import { createRunner } from "../../../node/src/runtime/runner.ts";
+import { openMemberFiles } from "../../../node/src/runtime/state/memberFiles.ts";
 import { createReplicated } from "../../../node/src/runtime/state/replicated.ts";
+import type { StoreFiles } from "../../../node/src/runtime/state/storeFiles.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { decodeFrame, encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createFrameReader } from "../../../node/src/transport/frame.ts";
+import { recordingLog } from "../../support/recorders.ts";
 import { largePuts, storeOptions } from "../../support/storeCommands.ts";
 import { a, b, c } from "../consensus/boots.ts";
 import { createServingCluster } from "../consensus/protocol/cluster.ts";
@@ -132,6 +135,29 @@ test("a backup of the last signed state can still apply entries that were droppe
   const steps = createReplicated(storeOptions).rebuild(mark, log);
   dropAll();
   expect(finish(steps).store.data.keyCount).toBe(2);
+});
+
+test("a member that copies a snapshot can still read its own commands that were dropped meanwhile", async () => {
+  const { entries, log, dropAll } = makeLargeLog(2);
+  const empty = boot(makeSetup(a), { promised: null, snapshot: null, entries: [] }, 0);
+  const openStoreFiles = vi.fn<Journal["openStoreFiles"]>(() => ({}) as StoreFiles);
+  openMemberFiles(
+    {
+      journal: { openStoreFiles },
+      sealKeys: { current: () => expect.unreachable(), accepted: () => [] },
+      services: [],
+      log: recordingLog().log,
+      replica: () => ({ ...empty, log }),
+      peers: () => null,
+      report: () => undefined,
+      onInternalError: (error) => expect.unreachable(String(error)),
+    },
+    () => createReplicated(storeOptions),
+  );
+  const ownState = await openStoreFiles.mock.lastCall?.[0].readOwnState();
+  dropAll();
+  expect(entries.map(isFreed)).toEqual([false, false]);
+  expect(ownState?.listCommands()).toHaveLength(2);
 });
 
 test("applying a freed entry is an error, and not an entry without writes", () => {

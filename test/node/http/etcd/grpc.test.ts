@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { encodeWatchResponse } from "../../../../node/src/http/etcd/encodeWatchResponse.ts";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
 import { frameMessage, openRequests } from "../../../../node/src/http/etcd/messages.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
@@ -133,6 +134,20 @@ test("a large revision reaches a watch whole, before what follows it, by gRPC an
   expect(
     lines.map((events) => events.map(({ prev_kv }) => prev_kv?.value === btoa(value))),
   ).toEqual(expected);
+});
+
+test("a watch's responses go through the encoder that all watchers share", async () => {
+  const { session } = await open();
+  // The encoder returns a view of its own buffer, so this view shows whatever it has encoded last.
+  const filler = create(schema.watchResponse, { cancel_reason: "x".repeat(200) });
+  const lastEncoded = encodeWatchResponse(filler);
+  const create_request = create(schema.watchCreateRequest, { key: toBytes("k") });
+  const stream = openStream(session, "etcdserverpb.Watch/Watch");
+  stream.write(encodeFramed(schema.watchRequest, { create_request }));
+  const [framed] = await once(stream, "data");
+  const message: Buffer = framed.subarray(5);
+  expect(decode(schema.watchResponse, message).created).toBe(true);
+  expect(Buffer.from(lastEncoded.subarray(0, message.length))).toEqual(message);
 });
 
 test("a client gets a flow-control window for a whole long message once the message's length is known", async () => {

@@ -2,15 +2,23 @@
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
+import { syncBuiltinESMExports } from "node:module";
 import { connect } from "node:net";
 import { join } from "node:path";
+import timers from "node:timers/promises";
 import { createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { healthTimeoutMs } from "../../../../scripts/clusterAccess/health.ts";
+import { drawBackOffMs } from "../../../../scripts/operations/connect/crowd.ts";
 import {
   createIdentityLoader,
   type Identity,
 } from "../../../../scripts/operations/connect/identity.ts";
+import {
+  createMemberHealth,
+  type MemberHealth,
+} from "../../../../scripts/operations/connect/memberHealth.ts";
 import {
   type Member,
   openTunnel,
@@ -141,6 +149,64 @@ test("a member that failed verification is verified again once it is healthy, an
   [status, checkCount] = [200, 0];
   await expect.poll(() => checkCount).toBeGreaterThan(3);
   expect(verify).toHaveBeenCalledOnce();
+});
+
+const everyMs = 1;
+const crowdSize = 100;
+
+/** Opens a tunnel to the members "a" and "b". Nothing connects to them, and `check` decides their health. */
+async function openWithChecks(check: MemberHealth["check"]): Promise<void> {
+  const members = ["a", "b"].map((name) => ({ endpoint: name, pin: name }));
+  const trusted = { members, reverifyAfterMs };
+  const health = { everyMs, report: () => undefined };
+  const memberHealth = { ...createMemberHealth(), check, crowdSize: () => crowdSize };
+  const server = await openTunnel(0, trusted, async () => trusted, undefined, health, {
+    memberHealth,
+  });
+  onTestFinished(() => void server.close());
+}
+
+test("the checks of a member may back off only after it has lost its connections", async () => {
+  const mayBackOffByRound: (boolean | undefined)[] = [];
+  await openWithChecks(async ({ endpoint }, _identity, mayBackOff) => {
+    if (endpoint === "a") return null;
+    mayBackOffByRound.push(mayBackOff);
+    return "it is unreachable";
+  });
+  await expect.poll(() => mayBackOffByRound.length).toBeGreaterThanOrEqual(3);
+  expect(mayBackOffByRound.slice(0, 3)).toEqual([false, false, true]);
+});
+
+test.each([
+  ["backs off if it times out with no healthy member", healthTimeoutMs, "no leader", true],
+  ["does not back off if it times out with a healthy member", healthTimeoutMs, null, false],
+  ["does not back off if it fails before the timeout", healthTimeoutMs / 2, "no leader", false],
+])("a round of health checks %s", async (_name, tookMs, reasonOfA, backsOff) => {
+  let nowMs = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  const pause = vi.spyOn(timers, "setTimeout");
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
+  // The first round runs before the tunnel listens, and never backs off.
+  let roundCount = 0;
+  const nextPauseMs = Promise.withResolvers<number | undefined>();
+  await openWithChecks(async ({ endpoint }) => {
+    if (endpoint === "a") return reasonOfA;
+    nowMs += tookMs;
+    roundCount += 1;
+    if (roundCount === 2)
+      pause.mockImplementationOnce((ms) => {
+        nextPauseMs.resolve(ms);
+        return new Promise<never>(() => undefined);
+      });
+    return "it is unreachable";
+  });
+  const backOffMs = drawBackOffMs("handshake", crowdSize, tookMs);
+  expect(await nextPauseMs.promise).toBe(backsOff ? backOffMs : everyMs);
 });
 
 test("the tunnel presents the current client certificate, until it expires", async () => {
