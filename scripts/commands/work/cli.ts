@@ -72,7 +72,7 @@ function baseCommand(): Command {
       "submits their results, and collects the rewards at its key's address.",
     notes:
       "After Ctrl-C it finishes the running jobs and takes no more; a second Ctrl-C releases them. A job gets no network " +
-      "unless it asks for one. To run as a verified worker in its own CVM, connect through `connect --cert --key`.",
+      "unless it asks for one. To run as a verified worker in its own CVM, connect through `connect --attest`.",
     examples: [
       ["work --wasm", "works for the local cluster"],
       [

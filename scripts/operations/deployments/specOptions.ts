@@ -131,7 +131,7 @@ export function addSpecOptions(command: Command): Command {
       "an argument for the entrypoint, in place of the image's; repeatable",
       collect,
     )
-    .option("--at-most-once", "never run two copies at once, even during failures")
+    .option("--at-most-once", "run one replica or none, and give it a fencing token")
     .addOption(
       new Option("--restart <when>", "always, on-failure, or never: a task that runs once").choices(
         restartPolicies,

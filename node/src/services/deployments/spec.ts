@@ -130,7 +130,7 @@ const template = {
     .refine((env) => Object.keys(env).length <= variablesMax, `expected at most ${variablesMax}`)
     .default({}),
   /** More variables, which only members can read. They take precedence over `env`. */
-  sealedEnv: sealedSchema("deploy --secret").nullable().default(null),
+  sealedEnv: sealedSchema("run --secret").nullable().default(null),
   /** A replica without ports has no network. `published` is the port on the member; null picks any free port. */
   ports: boundedList(
     z.strictObject({ port, published: port.nullable().default(null) }),
@@ -207,7 +207,7 @@ const fields = z.strictObject({
   /** Every member listens at `at`, and passes connections to `port` of a healthy replica. */
   front: boundedList(z.strictObject({ port, at: port }), 16).optional(),
   /** A login for the image's registry, which only members can read. Changing it does not replace any replicas. */
-  registryAuth: sealedSchema("deploy --registry-auth").nullable().default(null),
+  registryAuth: sealedSchema("run --registry-auth").nullable().default(null),
   constraints: z
     .strictObject({
       /** Restricts the deployment to the members with these wallets. If empty, any member may run it. */
@@ -222,8 +222,8 @@ const fields = z.strictObject({
   update: z
     .strictObject({
       /**
-       * How many replicas may be unavailable during an update. If null, this is 1 if ports are published, and otherwise
-       * 0.
+       * How many replicas may be unavailable during an update. If null, this is 0 while there is room for a
+       * replacement, and otherwise 1.
        */
       maxUnavailable: z.int().min(0).max(100).nullable().default(null),
     })
