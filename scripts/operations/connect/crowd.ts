@@ -12,7 +12,7 @@ const spacingsMs = {
   signIn: 40,
   /** A verification while only one verified member is healthy. */
   urgentVerification: 30,
-  /** A verification while none is, so that apps are waiting. */
+  /** A verification after a change while none is, so that apps are waiting. */
   outageVerification: 2,
   /** It takes two or three calls at each RPC endpoint, and small plans allow 20 a second. */
   verification: 150,
@@ -33,6 +33,14 @@ export function computeSpreadMs(work: keyof typeof spacingsMs, crowdSize: number
 /** The fewer healthy members a sidecar has, the sooner it looks for another one. */
 export function computeVerificationSpreadMs(healthyCount: number, crowdSize: number): number {
   if (healthyCount === 0) return computeSpreadMs("outageVerification", crowdSize);
+  return computeRepetitionSpreadMs(healthyCount, crowdSize);
+}
+
+/**
+ * For a verification that is only repeated, without a sign that anything has changed. An outage does not make it urgent: the
+ * members need the same RPC plan for their cold start.
+ */
+export function computeRepetitionSpreadMs(healthyCount: number, crowdSize: number): number {
   return computeSpreadMs(healthyCount === 1 ? "urgentVerification" : "verification", crowdSize);
 }
 
@@ -51,4 +59,26 @@ export function drawBackOffMs(
   tookMs: number,
 ): number {
   return Math.random() * computeSpreadMs(work, crowdSize) * Math.min(1, tookMs / slowAttemptMs);
+}
+
+/**
+ * Most apps have one connection, so each sidecar of a crowd takes the members in its own random order. With a common order,
+ * all apps of a failed member would move to the same other member.
+ *
+ * @returns a function that returns the members, beginning with the one whose turn it is
+ */
+export function createRoundRobin(crowdSize: () => number) {
+  const ranks = new Map<string, number>();
+  let index = 0;
+
+  function findRank(endpoint: string): number {
+    if (!ranks.has(endpoint) && crowdSize() > 1) ranks.set(endpoint, Math.random());
+    return ranks.get(endpoint) ?? 0;
+  }
+
+  return <Member extends { readonly endpoint: string }>(members: readonly Member[]): Member[] => {
+    const order = members.toSorted((a, b) => findRank(a.endpoint) - findRank(b.endpoint));
+    index = (index + 1) % Math.max(1, order.length);
+    return [...order.slice(index), ...order.slice(0, index)];
+  };
 }

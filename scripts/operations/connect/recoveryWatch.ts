@@ -5,21 +5,26 @@
  */
 import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get } from "../../clusterAccess/request.ts";
-import { computeVerificationSpreadMs } from "./crowd.ts";
+import { computeVerificationSpreadMs, drawBackOffMs } from "./crowd.ts";
 
 /** @returns a function that checks these members, and calls `onRecovered` if one is healthy that was not at its last check */
 export function createRecoveryWatch(crowdSize: () => number, countHealthy: () => number) {
   let healthy: readonly string[] = [];
-  let last = { list: "", checkedMs: 0, share: 0 };
+  let last = { list: "", checkedMs: 0, share: 0, backOffMs: 0 };
   let isChecking = false;
   return async (endpoints: readonly string[], onRecovered: () => unknown): Promise<void> => {
     const list = endpoints.join(" ");
-    const pauseMs = last.share * computeVerificationSpreadMs(countHealthy(), crowdSize());
+    const spreadMs = computeVerificationSpreadMs(countHealthy(), crowdSize());
+    const pauseMs = Math.max(last.share * spreadMs, last.backOffMs);
     if (isChecking || (list === last.list && performance.now() < last.checkedMs + pauseMs)) return;
     isChecking = true;
+    const startedMs = performance.now();
     const checks = await Promise.all(endpoints.map(isHealthy));
     isChecking = false;
-    last = { list, checkedMs: performance.now(), share: Math.random() };
+    const checkedMs = performance.now();
+    // Each check is a handshake, and members that are starting must have time for one another.
+    const backOffMs = drawBackOffMs("handshake", crowdSize(), checkedMs - startedMs);
+    last = { list, checkedMs, share: Math.random(), backOffMs };
     const before = healthy;
     healthy = endpoints.filter((_, at) => checks[at]);
     if (healthy.some((endpoint) => !before.includes(endpoint))) onRecovered();

@@ -2,7 +2,12 @@
  * Decides when the members are verified again. Only a verification that could add a member is ever delayed (crowd.ts). The
  * regular one, which finds revocations, never comes later than `regularEveryMs`.
  */
-import { computeSpreadMs, computeVerificationSpreadMs, drawBackOffMs } from "./crowd.ts";
+import {
+  computeRepetitionSpreadMs,
+  computeSpreadMs,
+  computeVerificationSpreadMs,
+  drawBackOffMs,
+} from "./crowd.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
 export const regularEveryMs = 300_000;
@@ -41,6 +46,7 @@ export function createSchedule({
   const place = Math.random();
   let firstRegularMs = performance.now() + regularEveryMs;
   let requestedMs = Number.POSITIVE_INFINITY;
+  let pauseEndedMs = Number.POSITIVE_INFINITY;
   let backOffUntilMs = 0;
   let verifying: Promise<void> | null = null;
   let timer = startTimer();
@@ -48,7 +54,12 @@ export function createSchedule({
   function startTimer(): NodeJS.Timeout {
     const mayWait =
       pauseMs() + computeSpreadMs("verification", Number.POSITIVE_INFINITY) < regularEveryMs;
-    return setTimeout(mayWait ? request : start, pauseMs()).unref();
+    return setTimeout(mayWait ? endPause : start, pauseMs()).unref();
+  }
+
+  function endPause(): void {
+    pauseEndedMs = performance.now();
+    verifyIfDue();
   }
 
   async function verifyNow(): Promise<void> {
@@ -65,6 +76,7 @@ export function createSchedule({
         : performance.now() + drawBackOffMs("verification", crowdSize(), tookMs);
       verifying = null;
       requestedMs = Number.POSITIVE_INFINITY;
+      pauseEndedMs = Number.POSITIVE_INFINITY;
       firstRegularMs = Number.POSITIVE_INFINITY;
       clearTimeout(timer);
       timer = startTimer();
@@ -80,6 +92,7 @@ export function createSchedule({
   function verifyIfDue(): void {
     const dueMs = Math.min(
       requestedMs + place * computeVerificationSpreadMs(countHealthy(), crowdSize()),
+      pauseEndedMs + place * computeRepetitionSpreadMs(countHealthy(), crowdSize()),
       // Sidecars that have started together would otherwise verify together for ever.
       firstRegularMs - (1 - place) * computeSpreadMs("routine", crowdSize()),
     );

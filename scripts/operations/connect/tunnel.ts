@@ -14,7 +14,7 @@ import { host } from "../../clusterAccess/ports.ts";
 import { isPinMismatch, PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
-import { drawBackOffMs } from "./crowd.ts";
+import { computeSpreadMs, createRoundRobin, drawBackOffMs } from "./crowd.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
 import { createMemberHealth, type MemberHealth } from "./memberHealth.ts";
@@ -99,7 +99,7 @@ export async function openTunnel(
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
   const renewal = createRenewal();
   const watchRecovery = createRecoveryWatch(memberHealth.crowdSize, rotation.countHealthy);
-  let roundRobinIndex: number | undefined;
+  const takeTurns = createRoundRobin(memberHealth.crowdSize);
   const schedule = createSchedule({
     verify: () => logFailure(verify(members).then(updateTrusted)),
     pauseMs: () => reverifyAfterMs,
@@ -162,10 +162,7 @@ export async function openTunnel(
   function nextOrder(): readonly Member[] {
     const excluded = members.filter(({ endpoint }) => rotation.isExcluded(endpoint));
     const healthy = members.filter((member) => !excluded.includes(member));
-    // Most apps have one connection, and those of all sidecars must not go to the same member.
-    roundRobinIndex ??= Math.floor(Math.random() * memberHealth.crowdSize());
-    roundRobinIndex = (roundRobinIndex + 1) % Math.max(1, healthy.length);
-    return [...healthy.slice(roundRobinIndex), ...healthy.slice(0, roundRobinIndex), ...excluded];
+    return [...takeTurns(healthy), ...excluded];
   }
 
   /** @returns null if no trusted member responds */
@@ -190,7 +187,7 @@ export async function openTunnel(
     return null;
   }
 
-  const connectOrVerify = createConnector(schedule.verifyNow);
+  const connectOrVerify = createConnector(schedule.verifyNow, memberHealth.crowdSize);
   const isReady = () =>
     members.length > 0 && rotation.countHealthy() > 0 && (isSignedIn?.() ?? true);
   const server = createForwarder(isReady, async (protocol, port) => {
@@ -290,7 +287,7 @@ export function pipeSockets(from: Socket, to: Socket): void {
 }
 
 /** @returns a function that connects, and verifies the members again if that fails */
-function createConnector(reverify: () => Promise<void>) {
+function createConnector(reverify: () => Promise<void>, crowdSize: () => number) {
   let failingSinceMs: number | null = null;
   let nextVerificationMs = 0;
   return async <Connection>(connect: () => Promise<Connection | null>) => {
@@ -299,8 +296,11 @@ function createConnector(reverify: () => Promise<void>) {
       failingSinceMs ??= performance.now();
       const failingMs = performance.now() - failingSinceMs;
       await reverify();
-      if (failingMs >= outage.afterMs)
-        nextVerificationMs = performance.now() + chooseWaitPauseMs(failingMs, 0, outage.pauseMsMax);
+      const pauseMs =
+        failingMs < outage.afterMs ? 0 : chooseWaitPauseMs(failingMs, 0, outage.pauseMsMax);
+      // The health checks notice a member that returns meanwhile, and cost no RPC call.
+      const spreadMs = Math.random() * computeSpreadMs("routine", crowdSize());
+      nextVerificationMs = performance.now() + pauseMs + spreadMs;
       connection = await connect();
     }
     if (connection !== null) [failingSinceMs, nextVerificationMs] = [null, 0];

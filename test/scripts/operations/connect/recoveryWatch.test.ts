@@ -23,3 +23,23 @@ test("a pause ends when the list changes, or when no member is healthy", async (
   await check();
   expect(get).toHaveBeenCalledTimes(2);
 });
+
+test("a crowd checks a member that responds slowly less often", async () => {
+  vi.useFakeTimers();
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  get.mockClear().mockImplementationOnce(() => {
+    vi.advanceTimersByTime(3_000);
+    return Promise.reject(new Error("no response"));
+  });
+  const watch = createRecoveryWatch(
+    () => 1_000,
+    () => 0,
+  );
+  const counts: number[] = [];
+  for (const pauseMs of [0, 8_000, 1_000, 1_000]) {
+    vi.advanceTimersByTime(pauseMs);
+    await watch(["https://127.0.0.1"], vi.fn());
+    counts.push(get.mock.calls.length);
+  }
+  expect(counts).toEqual([1, 1, 2, 3]);
+});

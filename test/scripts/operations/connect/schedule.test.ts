@@ -46,11 +46,14 @@ test("in a crowd, the first regular verification is early, and none is late", as
   expect(seconds).toEqual([150, 450, 750]);
 });
 
-test("a crowd verifies a failing member less often", async () => {
-  const { seconds } = start({ pauseMs: 30_000 });
-  await vi.advanceTimersByTimeAsync(250_000);
-  expect(seconds).toEqual([104, 208]);
-});
+test.each([2, 0])(
+  "with %i healthy members, a crowd repeats a verification less often",
+  async (healthyCount) => {
+    const { seconds } = start({ pauseMs: 30_000, healthyCount });
+    await vi.advanceTimersByTimeAsync(250_000);
+    expect(seconds).toEqual([104, 208]);
+  },
+);
 
 test.each([
   [1_000, [1, 85]],

@@ -151,6 +151,49 @@ test("a member that failed verification is verified again once it is healthy, an
   expect(verify).toHaveBeenCalledOnce();
 });
 
+/** Opens a tunnel without health checks, as one of 1,000. @returns a function that sends a request on a new connection */
+async function openInCrowd(members: readonly Member[], verify: () => Promise<TrustedMembers>) {
+  const memberHealth = { ...createMemberHealth(), crowdSize: () => 1_000 };
+  const server = await openTunnel(0, { members, reverifyAfterMs }, verify, undefined, null, {
+    memberHealth,
+  });
+  onTestFinished(() => void server.close());
+  return () => {
+    const client = connect(portOf(server), host);
+    onTestFinished(() => void client.destroy());
+    client.write("1");
+    return client;
+  };
+}
+
+test("in a crowd, a client that keeps finding no member does not cause a verification each time", async () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const verify = vi.fn(async () => ({ members: [], reverifyAfterMs }));
+  const send = await openInCrowd([], verify);
+  const counts: number[] = [];
+  for (const nowMs of [0, 1_000, 100_000, 150_000]) {
+    now.mockReturnValue(nowMs);
+    await once(send(), "close");
+    counts.push(verify.mock.calls.length);
+  }
+  expect(counts).toEqual([1, 1, 1, 2]);
+});
+
+test("in a crowd, the clients of one member reconnect to different members", async () => {
+  const members = await Promise.all(["a", "b", "c"].map(startMember));
+  const moves = new Set<string>();
+  // A common order allows only three of the six moves.
+  for (let count = 0; count < 100 && moves.size <= 3; count += 1) {
+    const send = await openInCrowd(members, neverCalled);
+    const [first, second] = [await readResponse(send()), await readResponse(send())];
+    expect(second).not.toBe(first);
+    moves.add(first + second);
+  }
+  expect(moves.size).toBeGreaterThan(3);
+});
+
 const everyMs = 1;
 const crowdSize = 100;
 
