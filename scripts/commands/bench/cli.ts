@@ -231,7 +231,7 @@ function comparisonOptions(): readonly Option[] {
   return [
     new Option("--rows <list>", `which rows to measure: ${rowNames.join(", ")}`)
       .argParser(listOf(parseRow))
-      .default(rowNames, "all"),
+      .default(rowNames, "every row"),
     new Option(
       "--rounds <count>",
       `how often the systems take turns in each row; here --seconds is ${seconds}, and --warm-up is a limit of ${warmUp} for each row`,

@@ -120,7 +120,7 @@ async function runSidecars(
   started: BenchSystem[],
 ): Promise<SidecarFigures> {
   const { sidecars: count, rounds, seconds, verifyOptions, signal } = options;
-  printError(`sidecars: starting a cluster, and ${count} of them once it has read their role`);
+  printError(`sidecars: starting a cluster. Its ${count} sidecars start up to a minute later`);
   const providerCalls = createProviderCalls();
   const { cluster, ...system } = await startDstackCluster(join(options.dataDir, "ours"), {
     withProxy: false,
