@@ -24,6 +24,8 @@ const sources = [
   "simulator/src",
 ];
 const note = () => undefined;
+/** Each test builds four images, while other tests run their clusters. */
+const buildsTimeoutMs = 1_800_000;
 
 /** Commits the present files as the only commit of a repository. */
 async function commitSources(repository: string): Promise<void> {
@@ -81,4 +83,5 @@ test.each([
       },
     ]);
   },
+  buildsTimeoutMs,
 );
