@@ -4,9 +4,12 @@ import { expect, test } from "vitest";
 import { noHash } from "../../node/src/consensus/state/ids.ts";
 import { asCandidate } from "../../node/src/consensus/state/replica.ts";
 import { revoke } from "./contract/roster.ts";
+import { checkLiveness } from "./liveness/check.ts";
 import { memberAt } from "./names.ts";
+import { setElectingStage } from "./schedules/elections.ts";
 import { removeAtOnce, removeMember } from "./schedules/members.ts";
 import { type Stage, setStage } from "./stage.ts";
+import { blocksKept } from "./world/chain.ts";
 import { blankDisk } from "./world/disk.ts";
 import { join } from "./world/operators.ts";
 
@@ -102,4 +105,20 @@ test("a node can join a single-member cluster after a reorganisation has reverte
   join(stage.world, siteAt(stage, b), "kept");
   stage.untilWell();
   stage.expectValue(1, [b]);
+});
+
+// The members were normal, so none of them named the chain as an obstacle.
+test("members report that they need the chain after it has lost a cold start's confirmation", () => {
+  const stage = setElectingStage(setStage, 3, { siteCount: 4, confirmations: 2, blockMs: 1_000 });
+  const { chain } = stage.world;
+  restart(stage, [a, b, c]);
+  stage.untilWell();
+  // Once this admission is reverted, the leader needs a new term in the cold start's mandate.
+  join(stage.world, siteAt(stage, d), "kept");
+  stage.until("D is admitted", () => chain.head().roster.members.length === 4);
+  stage.untilWell();
+  chain.halt(true);
+  chain.reorganise(blocksKept, 1);
+  stage.run(150);
+  expect(checkLiveness(stage.world, [a, b, c])?.remedies).toEqual(["repair the chain"]);
 });

@@ -59,6 +59,9 @@ export function applyRemedy(world: World, majority: Host[], frozenMs: number): R
 function needsNoOperator(world: World, replicas: readonly Replica[]): boolean {
   const [first] = replicas;
   if (first === undefined || world.scenario.chainWaitMs === null) return false;
+  // A reorganisation can take a beginning's confirmations away after the members have acted on it (10.9).
+  const { confirmed, coldMandate, mandate } = world.chain.newestView();
+  if (!confirmed && coldMandate === mandate) return false;
   const { roster, revoked } = world.chain.head();
   const { membership } = replicas.reduce((a, b) => (isGreater(b.log.last, a.log.last) ? b : a));
   const committed = Math.max(...replicas.map(({ commitIndex }) => commitIndex));

@@ -64,6 +64,8 @@ export type Chain = {
   loseTransactions(isLosing: boolean): void;
   /** Whether blocks are mined, transactions arrive, and all endpoints show the newest block. */
   isWorking(): boolean;
+  /** What a working endpoint shows. */
+  newestView(): ContractView;
   /** Ends all faults of the chain and its endpoints, except those of the sites before `firstSite`. */
   repair(firstSite?: number): void;
   /** Makes the endpoint at `site` show the newest block from now on. */
@@ -211,6 +213,7 @@ export function createChain(options: {
       request(site) ? showView(endpoints[site] ?? workingEndpoint, blocks, caller) : null,
     mine,
     reorganise,
+    newestView: () => newest().view,
     head,
     contract: head,
   };

@@ -81,7 +81,10 @@ function findOtherViews(replica: Replica, view: ContractView): Obstacle | null {
 function findStepOnChain(replica: Replica, view: ContractView, rosters: readonly Roster[]) {
   const { setup, elections, status, log } = replica;
   const responding = listResponding(replica, view.roster);
-  if (log.last.index > 0 && needsColdStart(replica, view, rosters)) return "cold-start";
+  // After a reorganisation, even a cold start that is complete may have to be confirmed again.
+  const isUnconfirmed = view.coldMandate === view.mandate && !view.confirmed;
+  if (log.last.index > 0 && (isUnconfirmed || needsColdStart(replica, view, rosters)))
+    return "cold-start";
   if (!isQuorum(view.roster, responding.filter(({ last }) => last.index > 0).length)) {
     if (log.last.index === 0 || isQuorum(view.roster, responding.length)) return "election";
   }
