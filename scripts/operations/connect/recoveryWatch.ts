@@ -7,12 +7,28 @@ import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { computeVerificationSpreadMs, drawBackOffMs } from "./crowd.ts";
 
-/** @returns a function that checks these members, and calls `onRecovered` if one is healthy that was not at its last check */
-export function createRecoveryWatch(crowdSize: () => number, countHealthy: () => number) {
+export type RecoveryWatch = {
+  /** Checks these members, and calls `onRecovered` if one is healthy that was not at its last check. */
+  check(endpoints: readonly string[], onRecovered: () => unknown): Promise<void>;
+  /**
+   * Whether a verification may repeat its rounds until a starting member passes. Each round reads the chain, so a crowd waits
+   * with these checks instead, until the member is healthy.
+   */
+  mayRepeatRounds(): boolean;
+};
+
+/** So few sidecars stay within a small RPC plan, even if each reads the chain twice a second. */
+const fewSidecarsMax = 5;
+
+export function createRecoveryWatch(
+  crowdSize: () => number,
+  countHealthy: () => number,
+): RecoveryWatch {
   let healthy: readonly string[] = [];
   let last = { list: "", checkedMs: 0, share: 0, backOffMs: 0 };
   let isChecking = false;
-  return async (endpoints: readonly string[], onRecovered: () => unknown): Promise<void> => {
+
+  async function check(endpoints: readonly string[], onRecovered: () => unknown): Promise<void> {
     const list = endpoints.join(" ");
     const spreadMs = computeVerificationSpreadMs(countHealthy(), crowdSize());
     const pauseMs = Math.max(last.share * spreadMs, last.backOffMs);
@@ -28,7 +44,9 @@ export function createRecoveryWatch(crowdSize: () => number, countHealthy: () =>
     const before = healthy;
     healthy = endpoints.filter((_, at) => checks[at]);
     if (healthy.some((endpoint) => !before.includes(endpoint))) onRecovered();
-  };
+  }
+
+  return { check, mayRepeatRounds: () => crowdSize() <= fewSidecarsMax || healthy.length > 0 };
 }
 
 async function isHealthy(endpoint: string): Promise<boolean> {

@@ -27,7 +27,7 @@ import { computeSpreadMs } from "./crowd.ts";
 import { createMemberHealth } from "./memberHealth.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
 import { shareChecks } from "./sharedChecks.ts";
-import { type Member, openTunnel } from "./tunnel.ts";
+import { type Member, openTunnel, type Reverify } from "./tunnel.ts";
 import { createMemberVerifier, healthEveryMs, type VerifiedCluster } from "./verified.ts";
 import { createWorkloadLogin, NotAllowedError, type WorkloadLogin } from "./workloadLogin.ts";
 
@@ -144,8 +144,8 @@ export async function openSidecar(
   let firstAcceptedMs: number | null = null;
   let isOpen = false;
 
-  async function reverify(previousMembers: readonly Member[]) {
-    trusted = await cluster.reverify(previousMembers);
+  async function reverify(...args: Parameters<Reverify>) {
+    trusted = await cluster.reverify(...args);
     verifiedMs = performance.now();
     return trusted;
   }

@@ -40,6 +40,12 @@ export type TrustedMembers = {
   readonly ended?: AbortSignal;
 };
 
+/** @param mayRepeatRounds asked after a round in which a member fails that may pass soon; by default true */
+export type Reverify = (
+  previousMembers: readonly Member[],
+  mayRepeatRounds?: () => boolean,
+) => Promise<TrustedMembers>;
+
 export type HealthChecks = {
   /** Pause between two rounds. */
   readonly everyMs: number;
@@ -81,7 +87,7 @@ const probe = {
 export async function openTunnel(
   port: number,
   initialMembers: TrustedMembers,
-  verify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>,
+  verify: Reverify,
   identity: () => Identity | null = () => null,
   health: HealthChecks | null = null,
   {
@@ -98,10 +104,10 @@ export async function openTunnel(
   const dial = createDialer((message) => health?.report(message));
   let { members, untrusted = [], reverifyAfterMs } = initialMembers;
   const renewal = createRenewal();
-  const watchRecovery = createRecoveryWatch(memberHealth.crowdSize, rotation.countHealthy);
+  const recoveryWatch = createRecoveryWatch(memberHealth.crowdSize, rotation.countHealthy);
   const takeTurns = createRoundRobin(memberHealth.crowdSize);
   const schedule = createSchedule({
-    verify: () => logFailure(verify(members).then(updateTrusted)),
+    verify: () => logFailure(verify(members, recoveryWatch.mayRepeatRounds).then(updateTrusted)),
     pauseMs: () => reverifyAfterMs,
     crowdSize: memberHealth.crowdSize,
     countHealthy: rotation.countHealthy,
@@ -153,7 +159,7 @@ export async function openTunnel(
       // Open connections go on meanwhile, and new ones try all members.
       if (rotation.countHealthy() === 0) await backOff(memberHealth.crowdSize(), startedMs);
       if (members.length > 0 && rotation.hasOutageBegun()) schedule.request();
-      if (!schedule.isVerifying()) void watchRecovery(untrusted, schedule.verifyNow);
+      if (!schedule.isVerifying()) void recoveryWatch.check(untrusted, schedule.verifyNow);
       schedule.verifyIfDue();
     }
   }

@@ -16,7 +16,7 @@ import type { ConnectOptions } from "./options.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { regularEveryMs } from "./schedule.ts";
 import type { StrictCheck } from "./strict.ts";
-import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
+import { type Member, openTunnel, type Reverify, type TrustedMembers } from "./tunnel.ts";
 import { createVerifier, type Verifier } from "./verifier.ts";
 
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
@@ -49,7 +49,7 @@ export type VerifiedCluster = {
   readonly summary: string;
   readonly contract: string;
   readonly trusted: TrustedMembers;
-  readonly reverify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>;
+  readonly reverify: Reverify;
 };
 
 type MemberVerifyOptions = VerifyOptions & Partial<Pick<ConnectOptions, "audit" | "recoveriesMax">>;
@@ -120,12 +120,11 @@ export function createMemberVerifier(
 
     async function reverify(
       previousMembers: readonly Member[],
-      isRoutine: boolean,
+      mayRepeatRounds: () => boolean,
     ): Promise<TrustedMembers> {
-      // In a rolling restart, clients need the member that is back, while the next one is still starting.
-      const isSufficient = (verdict: Verdict) => hasNewMember(verdict, previousMembers);
       const newReport = await verify({
-        isSufficient: isRoutine ? () => true : isSufficient,
+        // In a rolling restart, clients need the member that is back, while the next one is still starting.
+        isSufficient: (verdict) => !mayRepeatRounds() || hasNewMember(verdict, previousMembers),
         // Clients must not wait for a machine that is switched off. One that is this slow gets no connections anyway.
         silenceMsMax: healthTimeoutMs,
       });
@@ -161,12 +160,13 @@ function findExcessRecoveries(
  * tunnel does not wait for this timer when a member recovers.
  */
 function withSlowerRetries(
-  reverify: (previousMembers: readonly Member[], isRoutine: boolean) => Promise<TrustedMembers>,
-): VerifiedCluster["reverify"] {
+  reverify: (...args: Required<Parameters<Reverify>>) => Promise<TrustedMembers>,
+): Reverify {
   let problem: { readonly sinceMs: number; readonly pauseMsMin: number } | null = null;
   let routineFromMs = Number.POSITIVE_INFINITY;
-  return async (previousMembers) => {
-    const trusted = await reverify(previousMembers, performance.now() >= routineFromMs);
+  return async (previousMembers, mayRepeatRounds = () => true) => {
+    const isRoutine = performance.now() >= routineFromMs;
+    const trusted = await reverify(previousMembers, () => !isRoutine && mayRepeatRounds());
     routineFromMs = Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     const pauseMsMin = trusted.reverifyAfterMs;
@@ -202,10 +202,21 @@ export function createChangeLog(first: Report): (report: Report) => void {
     formatSummary({ ...report, target: { ...report.target, nodeNames: new Map() } });
   let lastKey = toKey(first);
   let logging = Promise.resolve();
+  let { nodeNames } = first.target;
+
+  /** A search takes several RPC calls, and a member keeps its name. */
+  async function addNames(report: Report): Promise<Report> {
+    const known = { ...report, target: { ...report.target, nodeNames } };
+    if (report.verdict.members.every(({ wallet }) => nodeNames.has(wallet))) return known;
+    const named = await nameFailures(report);
+    ({ nodeNames } = named.target);
+    return named;
+  }
+
   return (report) => {
     if (toKey(report) === lastKey) return;
     lastKey = toKey(report);
-    logging = logging.then(async () => printError(formatSummary(await nameFailures(report))));
+    logging = logging.then(async () => printError(formatSummary(await addNames(report))));
   };
 }
 

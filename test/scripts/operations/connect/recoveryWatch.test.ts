@@ -13,8 +13,8 @@ test("a pause ends when the list changes, or when no member is healthy", async (
     () => 1_000,
     () => healthyCount,
   );
-  const check = () => watch(["https://127.0.0.1"], vi.fn());
-  await watch([], vi.fn());
+  const check = () => watch.check(["https://127.0.0.1"], vi.fn());
+  await watch.check([], vi.fn());
   await check();
   vi.advanceTimersByTime(2_000);
   await check();
@@ -38,7 +38,7 @@ test("a crowd checks a member that responds slowly less often", async () => {
   const counts: number[] = [];
   for (const pauseMs of [0, 8_000, 1_000, 1_000]) {
     vi.advanceTimersByTime(pauseMs);
-    await watch(["https://127.0.0.1"], vi.fn());
+    await watch.check(["https://127.0.0.1"], vi.fn());
     counts.push(get.mock.calls.length);
   }
   expect(counts).toEqual([1, 1, 2, 3]);

@@ -22,6 +22,7 @@ import {
 import {
   type Member,
   openTunnel,
+  type Reverify,
   type TrustedMembers,
 } from "../../../../scripts/operations/connect/tunnel.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
@@ -180,6 +181,31 @@ test("in a crowd, a client that keeps finding no member does not cause a verific
   }
   expect(counts).toEqual([1, 1, 1, 2]);
 });
+
+test.for([
+  { size: 5, expected: [true, true] },
+  { size: 6, expected: [false, true] },
+])(
+  "one of $size sidecars repeats rounds for a starting and for a healthy member: $expected",
+  async ({ size, expected }) => {
+    let status = 503;
+    const member = createHttpServer((_, response) => response.writeHead(status).end());
+    const untrusted = [`http://${host}:${await listenLocally(member)}`];
+    const trusted = { members: [], untrusted, reverifyAfterMs };
+    const decisions: unknown[] = [];
+    const verify: Reverify = async (_, mayRepeatRounds) => {
+      decisions.push(mayRepeatRounds?.());
+      return trusted;
+    };
+    const health = { everyMs: 1, report: () => undefined };
+    const memberHealth = { ...createMemberHealth(), crowdSize: () => size };
+    const server = await openTunnel(0, trusted, verify, undefined, health, { memberHealth });
+    onTestFinished(() => void server.close());
+    await once(connect(portOf(server), host).end("1"), "close");
+    status = 200;
+    await expect.poll(() => decisions).toEqual(expected);
+  },
+);
 
 test("in a crowd, the clients of one member reconnect to different members", async () => {
   const members = await Promise.all(["a", "b", "c"].map(startMember));

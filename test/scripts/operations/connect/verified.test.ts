@@ -71,6 +71,24 @@ test("a member that is back is trusted while the next one rejoins, which is then
   expect(vi.mocked(queryMembers).mock.lastCall?.[1].silenceMsMax).toBe(3_000);
 });
 
+test.for([
+  { mayRepeat: true, readCount: 2, pin: "new a" },
+  { mayRepeat: false, readCount: 1, pin: "a" },
+])(
+  "while a member rejoins, the chain is read again only if rounds may repeat: $mayRepeat",
+  async ({ mayRepeat, readCount, pin }) => {
+    vi.mocked(examine)
+      .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+      .mockResolvedValueOnce(createVerdict(null, "b", "c"))
+      .mockResolvedValue(createVerdict("new a", "b", "c"));
+    const { trusted, reverify } = await verifyMembers(options);
+    read.mockClear();
+    const next = await reverify(trusted.members, () => mayRepeat);
+    expect(next.members[0]?.pin).toBe(pin);
+    expect(read).toHaveBeenCalledTimes(readCount);
+  },
+);
+
 test("a member whose guest agent is down stays trusted for an hour, unless it is revoked", async () => {
   const findings = missingEvidenceFindings("503");
   const members = createVerdict().members.map((member) => ({ ...member, findings }));

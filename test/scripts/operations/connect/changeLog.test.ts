@@ -1,0 +1,31 @@
+import { expect, test, vi } from "vitest";
+import { printError } from "../../../../scripts/lib/terminal.ts";
+import { createChangeLog } from "../../../../scripts/operations/connect/verified.ts";
+import type { Report } from "../../../../scripts/operations/verify/report.ts";
+import { nameFailures } from "../../../../scripts/operations/verify/verifyTarget.ts";
+
+vi.mock("../../../../scripts/lib/terminal.ts");
+vi.mock("../../../../scripts/operations/verify/verifyTarget.ts");
+vi.mock("../../../../scripts/operations/verify/report.ts", () => ({
+  formatSummary: ({ verdict, target }: Report) =>
+    verdict.members.map(({ wallet }) => target.nodeNames.get(wallet) ?? wallet).join(" "),
+}));
+
+function createReport(...wallets: readonly string[]): Report {
+  const members = wallets.map((wallet) => ({ wallet }));
+  return { verdict: { members }, target: { nodeNames: new Map() } } as unknown as Report;
+}
+
+test("the log searches the chain for names again only if there is a new member", async () => {
+  vi.mocked(nameFailures).mockImplementation(async (report) => {
+    const { members } = report.verdict;
+    const nodeNames = new Map(members.map(({ wallet }) => [wallet, `node-${wallet}`]));
+    return { ...report, target: { ...report.target, nodeNames } };
+  });
+  const log = createChangeLog(createReport("1"));
+  for (const wallets of [["1", "2"], ["2"], ["2"], ["2", "3"]]) log(createReport(...wallets));
+  await expect
+    .poll(() => vi.mocked(printError).mock.calls.flat())
+    .toEqual(["node-1 node-2", "node-2", "node-2 node-3"]);
+  expect(nameFailures).toHaveBeenCalledTimes(2);
+});
