@@ -252,11 +252,13 @@ function selectTrusted(
   previousMembers: readonly Member[],
   recentMembers: readonly Member[],
 ): TrustedMembers {
-  const { members, logs, cluster } = verdict;
+  const { members, logs, cluster, presentedKeys } = verdict;
   const trusted = members.flatMap((member) => {
     const { endpoint, pin, wallet } = member;
     if (pin !== null) return [{ endpoint, pin }];
-    const isSame = (known: Member) => known.endpoint === endpoint;
+    // The key of an earlier start never returns, and each client's attempt with it would cost the member a handshake.
+    const isSame = (known: Member) =>
+      known.endpoint === endpoint && presentedKeys.includes(known.pin);
     // While a leader is replaced, members may disagree about it. Their enclaves are still the same.
     if (mayPassSoon(member)) return previousMembers.filter(isSame);
     // A member serves on while its guest agent is down, and its key is still that of the verified enclave.

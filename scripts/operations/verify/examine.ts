@@ -7,7 +7,7 @@ import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { describeError } from "../../lib/failure.ts";
 import { checkBootKey, type LogClient } from "./bootKey.ts";
-import { checkChannel } from "./channel.ts";
+import { checkChannel, formatPin } from "./channel.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import { type CertifiedLeader, verifyElections } from "./elections.ts";
 import { type Appraisal, appraise, missingEvidenceFindings } from "./evidence.ts";
@@ -46,6 +46,8 @@ export type Verdict = {
   readonly logs: Pick<LogComparison, "forks" | "common" | "laggards">;
   /** The newest leader that a passing member has valid certificates for; null if the contract is not behind. */
   readonly unrecordedLeader: RecordedLeader | null;
+  /** The TLS keys with which the listed members have responded. They are not verified, so never pin them. */
+  readonly presentedKeys: readonly string[];
   readonly passing: number;
   readonly quorum: number;
 };
@@ -126,6 +128,9 @@ export async function examine(
     unrecordedLeader: findNewestLeader(
       certifiedLeaders.filter((_, index) => verdicts[index]?.passes),
     ),
+    presentedKeys: listedMembers
+      .flatMap(({ client }) => client.peers())
+      .flatMap((peer) => (peer === null ? [] : [formatPin(peer.key)])),
     passing: members.filter(({ passes }) => passes).length,
     quorum: quorumSize(cluster.members.length),
   };

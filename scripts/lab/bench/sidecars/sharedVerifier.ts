@@ -1,6 +1,8 @@
 /** A verifier for many sidecars in one process. Each call queries the members, but all share the verdict on the same keys. */
 import { createVerifier, type Verifier } from "../../../operations/connect/verifier.ts";
 import { formatPin } from "../../../operations/verify/channel.ts";
+import { missingEvidenceFindings } from "../../../operations/verify/evidence.ts";
+import type { Verdict } from "../../../operations/verify/examine.ts";
 import type { VerifyOptions } from "../../../operations/verify/options.ts";
 import { queryMembers } from "../../../operations/verify/queryMembers.ts";
 
@@ -15,7 +17,7 @@ export async function createSharedVerifier(options: VerifyOptions): Promise<Veri
       attestation.kind === "answer" ? formatPin(client.peers()[0]?.key ?? "") : null,
     );
     if (pins.filter((pin) => pin !== null).length < report.verdict.quorum)
-      throw new Error("too few members have sent a quote");
+      return { ...report, verdict: failAllMembers(report.verdict) };
     if (report.verdict.members.every(({ pin }, position) => pin === pins[position])) return report;
     verifying ??= verify(method).finally(() => {
       verifying = null;
@@ -23,4 +25,11 @@ export async function createSharedVerifier(options: VerifyOptions): Promise<Veri
     report = await verifying;
     return report;
   };
+}
+
+function failAllMembers(verdict: Verdict): Verdict {
+  const findings = missingEvidenceFindings("too few members have sent a quote");
+  const failure = { answers: false, passes: false, pin: null, findings };
+  const members = verdict.members.map((member) => ({ ...member, ...failure }));
+  return { ...verdict, members, passing: 0 };
 }

@@ -29,7 +29,7 @@ const read = vi.fn(async () => onChain);
 const { root: _root, ...defaults } = localVerifyOptions();
 const options = { ...defaults, contract: onChain.contract, rpc: ["http://127.0.0.1:1"] };
 
-/** @param pins null for a member that has restarted, and has not rejoined yet */
+/** @param pins null for a member that still has its first key, and may pass soon */
 function createVerdict(...pins: readonly (string | null)[]): Verdict {
   const notNamed = failed("roster", "boot key", { expected: "the old one", actual: "a new one" });
   const members = records.map(({ slot, id: wallet, endpoint }, position) => {
@@ -54,12 +54,13 @@ function createVerdict(...pins: readonly (string | null)[]): Verdict {
     given: null,
     logs,
     unrecordedLeader: null,
+    presentedKeys: ["a", "b", "c"].map((firstKey, position) => pins[position] ?? firstKey),
     passing,
     quorum: 2,
   };
 }
 
-test("a member that is back is trusted while the next one rejoins, which is then verified soon", async () => {
+test("a member that is back is trusted while the next one fails for a moment, which is then verified soon", async () => {
   vi.mocked(examine)
     .mockResolvedValueOnce(createVerdict("a", "b", "c"))
     .mockResolvedValueOnce(createVerdict("new a", null, "c"))
@@ -105,6 +106,20 @@ test("a member whose guest agent is down stays trusted for an hour, unless it is
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 3_600_001);
   onTestFinished(() => clock.mockRestore());
   expect((await reverify(next.members)).members).toEqual([]);
+});
+
+test.for([
+  { problem: "has not rejoined", findings: createVerdict().members[0]?.findings ?? [] },
+  { problem: "has no quote", findings: missingEvidenceFindings("503") },
+])("a member that has restarted and $problem loses its old key", async ({ findings }) => {
+  const members = createVerdict().members.map((member) => ({ ...member, findings }));
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValue({ ...createVerdict(), members, presentedKeys: ["new a", "b", "c"] });
+  const { trusted, reverify } = await verifyMembers(options);
+  const next = await reverify(trusted.members, () => false);
+  expect(next.members.map(({ pin }) => pin)).toEqual(["b", "c"]);
+  expect(next.untrusted).toContain(records[0]?.endpoint);
 });
 
 const recovered = { ...onChain, recovery: createRecovery(1) };

@@ -59,6 +59,7 @@ function createReport(change: Partial<Verdict> = {}, quorumIsEnough = false): Re
       given: null,
       logs: { forks: [], common: null, laggards: [] },
       unrecordedLeader: null,
+      presentedKeys: [],
       passing: members.filter(({ passes }) => passes).length,
       quorum: 2,
       ...change,
