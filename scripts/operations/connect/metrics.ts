@@ -15,14 +15,10 @@ import type { MemberVerdict } from "../verify/examine.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, isAccepted, type Report } from "../verify/report.ts";
 import { findEnclavePin } from "../verify/survivors.ts";
+import { createChangeLog } from "./changeLog.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { listen } from "./tunnel.ts";
-import {
-  chooseReverifyAfterMs,
-  createChangeLog,
-  requirePinnedContract,
-  retryMs,
-} from "./verified.ts";
+import { chooseReverifyAfterMs, requirePinnedContract, retryMs } from "./verified.ts";
 import { createVerifier } from "./verifier.ts";
 
 type Target = Pick<MemberVerdict, "wallet" | "endpoint" | "pin">;

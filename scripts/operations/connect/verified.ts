@@ -10,6 +10,7 @@ import { describeUnfinishedRecovery } from "../verify/recoveries/completion.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
 import { nameFailures } from "../verify/verifyTarget.ts";
+import { createChangeLog } from "./changeLog.ts";
 import { createIdentityLoader } from "./identity.ts";
 import { lastViewMsMax } from "./lastView.ts";
 import type { ConnectOptions } from "./options.ts";
@@ -89,6 +90,8 @@ export function createMemberVerifier(
     const selectRecent = createRecentFilter(trusted.members);
     /** The signal of the members that were returned last. */
     let { ended } = first;
+    /** These have lost their trust only by being silent. One that returns with its key may do without a new quote. */
+    let silentMembers: readonly Member[] = [];
 
     function logRefusal(refusal: string | null): void {
       const accepted =
@@ -102,7 +105,8 @@ export function createMemberVerifier(
       previousMembers: readonly Member[],
     ): Promise<TrustedMembers> {
       const { verdict } = newReport;
-      const recentMembers = selectRecent(newReport, previousMembers);
+      const recentMembers = selectRecent(newReport, [...previousMembers, ...silentMembers]);
+      silentMembers = selectSilent(verdict, recentMembers);
       const selected = selectTrusted(newReport, previousMembers, recentMembers);
       const newExcess = findExcessRecoveries(newReport, options);
       // Without members there is nothing to audit.
@@ -112,7 +116,10 @@ export function createMemberVerifier(
           ? await checkStrictly(newReport)
           : { refusal: newExcess, isCurrent: true };
       logRefusal(refusal);
-      if (refusal !== null) return { members: [], reverifyAfterMs: retryMs };
+      if (refusal !== null) {
+        silentMembers = [];
+        return { members: [], reverifyAfterMs: retryMs };
+      }
       if (hasNewMember(verdict, previousMembers) && verdict.members.some(mayPassSoon))
         return { ...selected, reverifyAfterMs: nextRoundMs };
       return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
@@ -130,6 +137,7 @@ export function createMemberVerifier(
       });
       logChange(newReport);
       // A new member may have the endpoint of an old one, and must not inherit its key.
+      if (ended.aborted) silentMembers = [];
       const selected = await select(newReport, ended.aborted ? [] : previousMembers);
       ({ ended } = newReport);
       if (ended.aborted) return { members: [], reverifyAfterMs: nextRoundMs };
@@ -196,30 +204,6 @@ export function requirePinnedContract({ target }: Report): void {
   );
 }
 
-/** Logs each verdict that differs from the one before. No client waits while the members' names are looked up. */
-export function createChangeLog(first: Report): (report: Report) => void {
-  const toKey = (report: Report) =>
-    formatSummary({ ...report, target: { ...report.target, nodeNames: new Map() } });
-  let lastKey = toKey(first);
-  let logging = Promise.resolve();
-  let { nodeNames } = first.target;
-
-  /** A search takes several RPC calls, and a member keeps its name. */
-  async function addNames(report: Report): Promise<Report> {
-    const known = { ...report, target: { ...report.target, nodeNames } };
-    if (report.verdict.members.every(({ wallet }) => nodeNames.has(wallet))) return known;
-    const named = await nameFailures(report);
-    ({ nodeNames } = named.target);
-    return named;
-  }
-
-  return (report) => {
-    if (toKey(report) === lastKey) return;
-    lastKey = toKey(report);
-    logging = logging.then(async () => printError(formatSummary(await addNames(report))));
-  };
-}
-
 export function chooseReverifyAfterMs({ members, cluster }: Report["verdict"]): number {
   if (describeUnfinishedRecovery({ members, cluster }) !== null) return recoveryRetryMs;
   return members.every(({ passes }) => passes) && !cluster.isLastView ? regularEveryMs : retryMs;
@@ -245,7 +229,7 @@ function createRecentFilter(first: readonly Member[]) {
 
 /**
  * @param previousMembers the members trusted until now
- * @param recentMembers those of them whose last quote is recent
+ * @param recentMembers the trusted or silent members whose last quote is recent
  */
 function selectTrusted(
   { verdict }: Report,
@@ -270,6 +254,12 @@ function selectTrusted(
     untrusted: members.filter(({ pin }) => pin === null).map(({ endpoint }) => endpoint),
     reverifyAfterMs: chooseReverifyAfterMs(verdict),
   };
+}
+
+function selectSilent({ members, logs }: Verdict, known: readonly Member[]): readonly Member[] {
+  if (logs.forks.length > 0) return [];
+  const silent = members.filter(({ answers: hasResponded }) => !hasResponded);
+  return known.filter(({ endpoint }) => silent.some((member) => member.endpoint === endpoint));
 }
 
 function lacksOnlyQuote({ answers: hasResponded, findings }: MemberVerdict): boolean {

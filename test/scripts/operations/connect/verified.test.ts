@@ -122,6 +122,26 @@ test.for([
   expect(next.untrusted).toContain(records[0]?.endpoint);
 });
 
+test("a member without a quote is trusted again after silence, but not after a failed check", async () => {
+  const findings = missingEvidenceFindings("503");
+  const withoutQuote = createVerdict().members.map((member) => ({ ...member, findings }));
+  const wrongApp = failed("chain of trust", "compose hash", { expected: "a", actual: "b" });
+  const members = withoutQuote.map((member, position) =>
+    position === 0 ? { ...member, findings: [wrongApp] } : { ...member, answers: false },
+  );
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValueOnce({ ...createVerdict(), members, presentedKeys: ["a"] })
+    .mockResolvedValue({
+      ...createVerdict(),
+      members: withoutQuote,
+      presentedKeys: ["a", "b", "new c"],
+    });
+  const { trusted, reverify } = await verifyMembers(options);
+  expect((await reverify(trusted.members)).members).toEqual([]);
+  expect((await reverify([])).members.map(({ pin }) => pin)).toEqual(["b"]);
+});
+
 const recovered = { ...onChain, recovery: createRecovery(1) };
 
 /** Verifies three members. The next verification then finds a recovery, with these keys at the same endpoints. */
