@@ -144,12 +144,15 @@ export function command(): Command {
     exitMeanings: ["the benchmark finished", "it failed"],
   });
   const options = [
-    new Option("--seconds <count>", "how long each load runs")
+    new Option(
+      "--seconds <count>",
+      `how long each load runs; with --production --vs-etcd the default is ${comparisonDefaults.seconds}`,
+    )
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
     new Option(
       "--warm-up <count>",
-      "seconds of puts before the first load: until V8 has compiled the hot paths, a put costs twice as much",
+      `seconds of puts before the first load, while V8 compiles the hot paths; with --production --vs-etcd a limit for each row, by default ${comparisonDefaults.warmUp}`,
     )
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
@@ -177,10 +180,9 @@ export function command(): Command {
     )
       .default(false)
       .conflicts(["tls", "token", "failovers", "overload", "recovery", "roundTrip", "scale"]),
-    new Option(
-      "--vs-etcd",
-      "also measure an etcd of the same size, alternating for three rounds",
-    ).default(false),
+    new Option("--vs-etcd", "also measure an etcd of the same size, in alternating rounds").default(
+      false,
+    ),
     new Option("--overload [times]", "run only the overload test, at this multiple of the capacity")
       .argParser((text) => wholeNumber(text, 2, 20))
       .preset("5")
@@ -227,15 +229,11 @@ export function command(): Command {
 const parseChains = listOf(parseChainCondition);
 
 function comparisonOptions(): readonly Option[] {
-  const { seconds, warmUp } = comparisonDefaults;
   return [
     new Option("--rows <list>", `which rows to measure: ${rowNames.join(", ")}`)
       .argParser(listOf(parseRow))
       .default(rowNames, "every row"),
-    new Option(
-      "--rounds <count>",
-      `how often the systems take turns in each row; here --seconds is ${seconds}, and --warm-up is a limit of ${warmUp} for each row`,
-    )
+    new Option("--rounds <count>", "how often the systems take turns in each row")
       .argParser((text) => wholeNumber(text, 1, 100))
       .default(5),
     new Option("--sidecars <count>", "how many sidecars the row `sidecars` runs")

@@ -59,7 +59,7 @@ export const outages: readonly Outage[] = [
   {
     name: "One stops before another has rejoined",
     reasonToWait:
-      "The two are a quorum of three. They may have committed writes that only the absent one still holds.",
+      "The stopped and the rejoining member are a quorum of three. They may have committed writes that only the absent one still holds.",
     async inject(system, { follower, last }) {
       await reboot(system, follower);
       await system.signal(last, "SIGTERM");

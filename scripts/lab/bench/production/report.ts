@@ -17,12 +17,14 @@ export function formatComparison(comparison: Comparison): string {
     "production shape: TLS for clients and between members, and a login, in both systems",
     ...columns(tabulateComparison(comparison)),
     "CPU: all members together, and the sidecar or etcd's grpc-proxy; spread: the lowest and highest ratio of a round",
+    "ratio: dstack-cluster divided by etcd; above 1 is better for a rate, and below 1 for CPU and memory",
     ...(loads.length === 0
       ? []
       : [
           "",
           "CPU µs per call or event, by process",
           ...columns([costsHead, ...loads.flatMap(tabulateCosts)]),
+          "generator: the process that sends the load; relay: this command, which also delays the members' traffic",
         ]),
     ...(sidecars ? ["", formatSidecars(sidecars)] : []),
     ...listWarnings(comparison).map((warning) => `warning: ${warning}`),
@@ -93,7 +95,11 @@ function tabulateSidecars({
       formatNumber(100 * idle.leaderCoreShare, 1),
     ],
     ["", "starting together, s", formatSeconds(start)],
-    ["", "reconnecting after a follower is killed, s", formatSeconds(reconnect)],
+    [
+      "",
+      "reconnecting after a follower is killed, s",
+      reconnect.lostConnections === 0 ? "-" : formatSeconds(reconnect),
+    ],
     ["", "elections", formatTotal("elections")],
     ["", "lost leases", formatTotal("lostLeases")],
   ].map((cells) => [...cells, "", "", ""]);
