@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
@@ -59,6 +59,7 @@ function startSidecar(
 ) {
   const reports: string[] = [];
   const trust = () => ({ members: [...members], reverifyAfterMs: never });
+  const reverify = vi.fn(async () => trust());
   const opened = openSidecar({
     port: 0,
     namespace,
@@ -66,7 +67,7 @@ function startSidecar(
     verify: async () => {
       if (members.length === 0) throw new Error("no quorum");
       const { contract } = loneCluster;
-      return { summary: "", contract, trusted: trust(), reverify: async () => trust() };
+      return { summary: "", contract, trusted: trust(), reverify };
     },
     formatOwnerOptions: (contract) => ` --contract ${contract}`,
     report: (message) => reports.push(message),
@@ -79,7 +80,7 @@ function startSidecar(
     const request = { method: "POST", body: '{"key": "YQ=="}', headers: { connection: "close" } };
     return ((await (await fetch(url, request)).json()) as { error?: string }).error ?? "stored";
   }
-  return { opened, put, reports, log: () => reports.join("\n") };
+  return { opened, put, reports, reverify, log: () => reports.join("\n") };
 }
 
 test("the sidecar waits for the cluster and for its role, and prints the owner's command once", async () => {
@@ -114,11 +115,13 @@ test("the first connection after a changed root password is already signed in", 
 test("the sidecar signs in at members with new keys and a new secret, as after a restore", async () => {
   const [old, restored] = [await startMember(), await startMember()];
   const members = [old.member];
-  const { put } = startSidecar(members);
+  const { put, reverify } = startSidecar(members);
   expect(await put()).toBe("stored");
   await old.server.close();
   members[0] = restored.member;
   expect(await put()).toBe("stored");
+  // The tunnel decides whether the verification may repeat its rounds.
+  expect(reverify).toHaveBeenCalledWith([old.member], expect.any(Function));
 });
 
 test("an old certificate is renewed although no client connects", async () => {

@@ -161,6 +161,20 @@ test("after a recovery, an old key is not trusted at the endpoint of a new membe
   expect([trusted.ended?.aborted, next.ended?.aborted]).toEqual([true, false]);
 });
 
+test("after a recovery, the key of a member that was silent does not return", async () => {
+  const findings = missingEvidenceFindings("503");
+  const members = createVerdict().members.map((member) => ({ ...member, findings }));
+  const silent = members.map((member) => ({ ...member, answers: false }));
+  vi.mocked(examine)
+    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+    .mockResolvedValueOnce({ ...createVerdict(), members: silent })
+    .mockResolvedValue({ ...createVerdict(), members, cluster: recovered });
+  const { trusted, reverify } = await verifyMembers(options);
+  await reverify(trusted.members);
+  read.mockResolvedValueOnce(recovered);
+  expect((await reverify([])).members).toEqual([]);
+});
+
 test("a view from before a known recovery is replaced by the last view", async () => {
   const { trusted, reverify } = await verifyBeforeRecovery(null, "x", "y", "z");
   await reverify((await reverify(trusted.members)).members);
