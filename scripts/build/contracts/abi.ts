@@ -16,12 +16,13 @@ type Artefact = {
   readonly bytecode: { readonly object: string };
 };
 
-const kmsSource = "contracts/test/support/DevelopmentKms.sol";
+const standIns = ["DevelopmentKms", "DevelopmentApp"];
+const standInSources = standIns.map((name) => `contracts/test/support/${name}.sol`);
 
 function main(): void {
   const { values } = parseArgs({ options: { check: { type: "boolean", default: false } } });
   // Skips the Solidity tests: after a contract changes, they may not compile until they are updated.
-  execFileSync(foundryProgram("forge"), ["build", "contracts/src", kmsSource], {
+  execFileSync(foundryProgram("forge"), ["build", "contracts/src", ...standInSources], {
     cwd: root,
     stdio: ["ignore", "ignore", "inherit"],
   });
@@ -35,7 +36,6 @@ function main(): void {
 function generateModules(): readonly (readonly [path: string, text: string])[] {
   const membership = readMembership();
   const verifier = readArtefact("ReceiptVerifier");
-  const kms = readArtefact("DevelopmentKms");
   const workloads = readArtefact("Workloads");
   const jobBook = readArtefact("JobBook");
   const reputationBook = readArtefact("ReputationBook");
@@ -83,10 +83,7 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
       "scripts/contracts/receiptVerifier.ts",
       `${formatAbi("receiptVerifier", verifier)}\n\n${formatBytecode("receiptVerifier", verifier)}`,
     ),
-    formatModule(
-      "scripts/contracts/developmentKms.ts",
-      `${formatAbi("developmentKms", kms)}\n\n${formatBytecode("developmentKms", kms)}`,
-    ),
+    ...standIns.map(generateCommandLineModule),
     ...["CanteenFront", "LamdaRegistry", "TimelockController"].map(generateCommandLineModule),
   ];
 }
