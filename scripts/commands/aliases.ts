@@ -42,6 +42,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDeployOptions(args);
   if (options.replay !== undefined && !(options.phala === true && options.rehearse))
     throw new UsageError("--replay: expected --phala and --rehearse as well");
+  if (options.cloudMachines !== undefined && !(options.phala === true && options.rehearse))
+    throw new UsageError("--cloud-machines: expected --phala and --rehearse as well");
   return (await import("./deploy/failureReport.ts")).withFailureReport(options, deployCluster);
 }
 

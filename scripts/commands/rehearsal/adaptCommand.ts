@@ -1,32 +1,14 @@
 /**
  * Turns a command for a real cluster into one for a rehearsal, in a terminal that has entered its workspace. Only the
- * arguments change, so no command knows of rehearsals. The simulator's root is added only after the checks here have
+ * arguments change, so no command for real clusters knows of rehearsals. The simulator's root is added only after the checks here have
  * shown that the command stays on the rehearsal's chain, and each command reports that it is in a rehearsal.
  */
 import { resolve, sep } from "node:path";
-import { z } from "zod";
-import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
-import { splitUrls } from "../../../node/src/lib/list.ts";
-import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
-
-const runningSchema = z.object({
-  workspace: z.string(),
-  /** The script that enters the workspace. */
-  script: z.string(),
-  rpc: z.string(),
-  kms: z.string(),
-  operator: z.string(),
-  root: z.string(),
-  /** Empty if Phala Cloud is simulated. */
-  vmmUrls: z.array(z.string()).readonly(),
-  pccsUrl: z.string(),
-  environment: z.record(z.string(), z.string()),
-});
-
-export type RunningRehearsal = z.infer<typeof runningSchema>;
+import { findForeignUrl, listValues, splitOption } from "../../local/rehearsal/foreignUrls.ts";
+import { type RunningRehearsal, readRunningRehearsal } from "../../local/rehearsal/running.ts";
 
 export type Invocation = {
   /** The command's name. */
@@ -66,22 +48,6 @@ export function adaptCommand(file: string, invocation: Invocation): readonly str
   return [...signed, ...listAdditions(rehearsal, own), ...args.slice(end)];
 }
 
-function readRunningRehearsal(file: string): RunningRehearsal {
-  const text = readTextIfExists(file);
-  if (text === null)
-    throw new UsageError("this terminal's rehearsal has ended: open a new terminal in the clone");
-  try {
-    return runningSchema.parse(JSON.parse(text));
-  } catch (cause) {
-    const message = `DSTACK_CLUSTER_REHEARSAL names ${file}, which no rehearsal has written: open a new terminal`;
-    throw new UsageError(message, { cause });
-  }
-}
-
-function splitOption(arg: string): readonly string[] {
-  return /^(--[a-z-]+)=(.*)$/s.exec(arg)?.slice(1) ?? [arg];
-}
-
 function findTerminalProblem(
   rehearsal: RunningRehearsal,
   { cwd, environment }: Invocation,
@@ -93,33 +59,22 @@ function findTerminalProblem(
 }
 
 function findArgumentProblem(
-  { workspace, rpc, vmmUrls }: RunningRehearsal,
+  rehearsal: RunningRehearsal,
   { name, args, cwd }: Invocation,
 ): string | null {
   if (refusedCommands.includes(name)) return `which does not need \`${name}\`: skip this step`;
   const refused = args.find((arg) => refusedOptions.includes(arg) || /^DOCKER_SOCKET=/.test(arg));
   if (refused !== undefined) return `which cannot use ${refused}: leave it out`;
-  const listValues = (option: string) => args.filter((_, at) => args[at - 1] === option);
-  const folder = listValues("--dir").find((dir) => !isWithin(workspace, resolve(cwd, dir)));
+  const { workspace, vmmUrls } = rehearsal;
+  const folder = listValues(args, "--dir").find((dir) => !isWithin(workspace, resolve(cwd, dir)));
   if (folder !== undefined) return `but --dir ${folder} is not: expected a folder in ${workspace}`;
-  // A port on this machine may be a tunnel to a real chain or host, so these must match exactly.
-  const chains = [
-    ...listValues("--rpc"),
-    ...args.flatMap((arg) => /^RPC_URLS=(.*)/s.exec(arg)?.[1] ?? []),
-  ];
-  if (chains.some((url) => url !== rpc))
-    return `which has its own chain: expected ${rpc} in --rpc and RPC_URLS`;
-  const isOtherHost = (arg: string) => /^https?:/i.test(arg) && ![rpc, ...vmmUrls].includes(arg);
+  // A port on this machine may be a tunnel to a real host, so these must match exactly.
+  const known = [...vmmUrls, ...listValues(args, "--rpc")];
+  const isOtherHost = (arg: string) => /^https?:/i.test(arg) && !known.includes(arg);
   const isOtherProvider = args.includes(vmmUrls.length === 0 ? "--vmm" : "--phala");
   if (name === "deploy" && (isOtherProvider || args.some(isOtherHost)))
     return `which has its own machines: expected ${formatProvider(vmmUrls)}`;
-  const remote = args
-    .flatMap(splitUrls)
-    .flatMap((arg) => arg.match(/(?:https?|postgres(?:ql)?):\/\/[^,\s]+/gi) ?? [])
-    .flatMap((text) => URL.parse(text) ?? [])
-    .find(({ href, hostname }) => !isLoopback(href) && !hostname.endsWith(".localhost"));
-  if (remote === undefined) return null;
-  return `which does not contact ${remote.hostname}: expected a server on this machine`;
+  return findForeignUrl(rehearsal, args);
 }
 
 export function formatProvider(vmmUrls: readonly string[]): string {
@@ -132,7 +87,7 @@ function isWithin(folder: string, path: string): boolean {
 
 /** The options that a real cluster does not need, unless the user has given them. */
 function listAdditions(
-  { root, kms, pccsUrl }: RunningRehearsal,
+  { root, kms, pccsUrl, sharesMachines }: RunningRehearsal,
   { name, args, isInteractive }: Invocation,
 ): readonly string[] {
   const add = (option: string, ...value: readonly string[]) =>
@@ -150,6 +105,8 @@ function listAdditions(
     ...trust,
     // The simulated KMS reads only final blocks, like Phala Cloud's.
     ...add("--wait"),
+    // A second cluster has the same machines as the first, whose folder remembers this.
+    ...(sharesMachines && args.includes("--dir") ? add("--share-machines") : []),
     ...(isInteractive ? [] : add("--yes")),
     ...(args.some((arg) => arg.startsWith("PCCS_URL=")) ? [] : [`PCCS_URL=${pccsUrl}`]),
   ];

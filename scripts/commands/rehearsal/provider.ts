@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
+import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -18,7 +19,7 @@ import {
   startSimulatedProviders,
 } from "../../local/rehearsal/providers.ts";
 import { openReplay, type Replay } from "../../local/rehearsal/replay.ts";
-import { checkValues } from "../../operations/deploy/chooseDeployment.ts";
+import { checkValues, defaultMemberCount } from "../../operations/deploy/chooseDeployment.ts";
 import { readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { placeholderValues, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
@@ -60,11 +61,13 @@ export async function rehearseProvider(
   await requireUnused(join(dir, "logs"));
   await rm(dir, { recursive: true, force: true });
   const signal = abortOnStopRequest();
-  const providers = await startSimulatedProviders(
-    join(dir, "logs"),
-    options.vmm?.length ?? 0,
-    replay?.options.osImage,
-  );
+  const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0, {
+    furtherImages: replay?.options.osImage,
+    machineCount: options.cloudMachines,
+  });
+  // Whoever wants so many members has a larger account.
+  if ((options.members ?? 0) >= providers.conditions.cvmCountMax)
+    providers.conditions.cvmCountMax = nodeCountMax;
   const lock = lockDirectory(join(dir, "logs"));
   // The report of a failure needs the machines.
   const collect = () => recorder && collectState(recorder);
@@ -145,12 +148,19 @@ async function adaptOptions(
     ),
   ];
   if (unused.length > 0) printLine(`The simulated machines do not use your ${unused.join(", ")}.`);
+  if (!("CHAIN_POLL_MS" in options.values))
+    printLine(
+      "These members read the chain every few seconds, so they make far more RPC calls than real ones.",
+    );
   const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
   return {
     ...rest,
     ...(await copyReleases(options)),
     ...(options.vmm === undefined ? {} : { vmm: vmmUrls }),
+    ...(options.phala === true && options.cloudMachines === undefined && { shareMachines: true }),
     values: {
+      // Members see a grant soon, and together stay within the providers' plans.
+      CHAIN_POLL_MS: `${1_000 * (options.members ?? defaultMemberCount)}`,
       // Gas is cheap on Base, which turns anchors on, but not on anvil.
       ANCHOR_EVERY_MS: "3600000",
       ...Object.fromEntries(Object.entries(options.values).filter(([name]) => !isUnusable(name))),
@@ -202,7 +212,14 @@ async function keepRehearsal(
     );
     return null;
   });
-  const script = await createWorkspace({ dir, providers, contract, nextRelease, bucket });
+  const script = await createWorkspace({
+    dir,
+    providers,
+    contract,
+    nextRelease,
+    bucket,
+    sharesMachines: options.shareMachines === true,
+  });
   return [
     "",
     `The cluster ${contract} serves. This is a rehearsal, and it runs until Ctrl-C.`,

@@ -12,17 +12,16 @@ import { projectRoot } from "../../lib/projectRoot.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { Bucket } from "../../local/rehearsal/bucket.ts";
 import type { SimulatedProviders } from "../../local/rehearsal/providers.ts";
-import type { RunningRehearsal } from "./adaptCommand.ts";
+import type { RunningRehearsal } from "../../local/rehearsal/running.ts";
+import { newerImage } from "../../local/rehearsal/simulatedImages.ts";
 
 type Variables = Readonly<Record<string, string>>;
 
 type WorkspaceOptions = {
   /** The rehearsal's folder. */
   readonly dir: string;
-  readonly providers: Pick<
-    SimulatedProviders,
-    "rpc" | "kms" | "operator" | "root" | "vmmUrls" | "values" | "environment" | "machinesUrl"
-  >;
+  readonly providers: SimulatedProviders;
+  readonly sharesMachines: boolean;
   readonly contract: string;
   /** The made-up release to upgrade to. */
   readonly nextRelease: string;
@@ -30,6 +29,7 @@ type WorkspaceOptions = {
 };
 
 const runningFile = "running.json";
+const deletionScript = "delete-cvm.sh";
 const lossScript = "lose-machines.sh";
 
 /** A terminal may have these for a real cluster. */
@@ -56,12 +56,18 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
     await cp(monitoring, join(workspace, "compose/monitoring"), { recursive: true });
 
   const { rpc, kms, operator, root, vmmUrls, values, environment } = options.providers;
+  const { basePort, accounts, machinesUrl } = options.providers;
   const running: RunningRehearsal = {
+    dir,
     workspace,
     script: join(dir, "enter.sh"),
     rpc,
     kms,
     operator,
+    appOwner: accounts.APP_OWNER,
+    basePort,
+    machinesUrl,
+    sharesMachines: options.sharesMachines,
     root,
     vmmUrls,
     pccsUrl: values.PCCS_URL,
@@ -73,17 +79,23 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   await writeFile(running.script, formatScript(options, workspace, marker), { mode: 0o600 });
   // For scripts that stay in their own folder, and pass the rehearsal's options themselves.
   await writeFile(join(dir, "rehearsal.sh"), `${formatExports(environment).join("\n")}\n`);
-  const loss = `curl -fsS --noproxy '*' -X DELETE ${options.providers.machinesUrl}`;
+  const loss = `curl -fsS --noproxy '*' -X DELETE ${machinesUrl}`;
   await writeFile(
     join(dir, lossScript),
     `# Deletes the rehearsal's CVMs and their disks.\n${loss}\n`,
+  );
+  const deletion = `curl -sS --fail-with-body --noproxy '*' -X DELETE -G --data-urlencode "id=$*" ${machinesUrl}/cvm`;
+  await writeFile(
+    join(dir, deletionScript),
+    `# Deletes the CVM with this id or name, as the provider's dashboard does.\n${deletion}\n`,
   );
   return running.script;
 }
 
 /** From now on, the terminals that have entered the workspace refuse all commands. Its files stay. */
 export async function closeWorkspace(dir: string): Promise<void> {
-  for (const name of [runningFile, lossScript]) await rm(join(dir, name), { force: true });
+  for (const name of [runningFile, lossScript, deletionScript])
+    await rm(join(dir, name), { force: true });
 }
 
 /** With a package.json here, npx runs these programs, and npm does not reach the scripts of the clone. */
@@ -123,6 +135,9 @@ function formatScript(
     RPC_URLS: providers.values.RPC_URLS,
     CONTRACT: contract,
     RELEASE: nextRelease,
+    NEW_HASH: newerImage.hash,
+    DELAY: "10s",
+    ...providers.accounts,
     ...(bucket && { S3_URL: bucket.url, S3_ENDPOINT: bucket.endpoint, S3_REGION: bucket.region }),
   };
   return [

@@ -50,7 +50,8 @@ export async function startRpcProxy(options: {
   // a connection for each call, a burst of calls would queue there until the nodes time out, and send it again.
   const agent = new Agent({ keepAlive: true });
   const server = createServer((incoming, response) => {
-    const node = Number(incoming.url?.slice(1));
+    // Any other path, such as one with an API key, counts as 0.
+    const node = Number(incoming.url?.slice(1)) || 0;
     serve(incoming, response, modes.get(node) ?? passThrough).catch(() => response.destroy());
   });
 

@@ -1,4 +1,4 @@
-/** What the simulated Phala Cloud offers, and how it describes it. The prices and the limits are made up. */
+/** What the simulated Phala Cloud offers, and how it describes it. The prices are made up. */
 import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import { getDeviceId } from "./kms.ts";
 import { newerImage, simulatedImages } from "./simulatedImages.ts";
@@ -18,6 +18,7 @@ export type Dishonesty =
 
 /** What may change at Phala Cloud while it runs. Each request reads it again. */
 export type PhalaConditions = {
+  readonly machineCount: number;
   /** The names of the images that it offers. A CVM keeps running with a delisted one. */
   readonly listedImages: Set<string>;
   /** For how long after the first request about an app the KMS does not know that app. */
@@ -27,11 +28,15 @@ export type PhalaConditions = {
   creditDollars: number;
 };
 
-export function createPhalaConditions(): PhalaConditions {
+const cvmsPerMachine = 4;
+
+/** By default, those of an ordinary account: two machines in one region, and eight CVMs. */
+export function createPhalaConditions(machineCount = 2): PhalaConditions {
   return {
+    machineCount,
     listedImages: new Set([...simulatedImages, newerImage].map(({ name }) => name)),
     kmsLagMs: 0,
-    cvmCountMax: nodeCountMax,
+    cvmCountMax: Math.min(cvmsPerMachine * machineCount, nodeCountMax),
     creditDollars: 100,
   };
 }
@@ -61,13 +66,13 @@ export const instanceTypes = ["medium", "large", "xlarge", "2xlarge", "4xlarge",
 );
 
 export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }: CatalogOptions) {
-  const nodes = regions.map((region, at) => {
+  const nodes = Array.from({ length: conditions.machineCount }, (_, at) => {
     const name = `prod${at + 1}`;
     // One machine uses a gateway that the catalog does not name.
     const hasGateway = name !== "prod3";
     return {
       name,
-      region,
+      region: regions[at % regions.length],
       hasGateway,
       teepod_id: at + 21,
       deviceId: getDeviceId(name).slice(2),

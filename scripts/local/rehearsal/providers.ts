@@ -1,4 +1,4 @@
-/** Starts all that `deploy --phala` and `deploy --vmm` talk to: a chain, a KMS, a gateway and the providers' APIs. */
+/** Starts all that `deploy --phala` and `deploy --vmm` talk to: a chain with its RPC providers, a KMS, a gateway and the providers' APIs. */
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:http";
@@ -6,18 +6,27 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
-import { Hono } from "hono";
+import type { Hono } from "hono";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { listRpcUrls, localRpcUrl } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
-import { findBasePort, getPccsPort, host, nodeCountMax } from "../../clusterAccess/ports.ts";
+import {
+  findBasePort,
+  getPccsPort,
+  getSidecarPort,
+  host,
+  nodeCountMax,
+} from "../../clusterAccess/ports.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
-import { startChain } from "../../operations/deploy/rehearse.ts";
+import { startProviderSet } from "../network/providerSet.ts";
 import { findPrograms } from "../programs.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
+import { startRehearsalChain } from "./chain.ts";
 import { type Cvms, createCvms } from "./cvms.ts";
+import { createDashboard } from "./dashboard.ts";
 import { startGateway } from "./gateway.ts";
 import { localhostNamesModule, resolveLocalhostNames } from "./localhostNames.ts";
 import { startPccs } from "./machine.ts";
@@ -27,10 +36,14 @@ import { newerImage, simulatedImages } from "./simulatedImages.ts";
 import { createSimulatedVmm } from "./simulatedVmm.ts";
 
 export type SimulatedProviders = {
+  readonly basePort: number;
+  /** The chain's own endpoint, which has the unlocked accounts and no limits. */
   readonly rpc: string;
   readonly kms: Address;
   /** An unlocked account with ether. */
   readonly operator: Address;
+  /** Further such accounts, by their variables in the guides. */
+  readonly accounts: Readonly<Record<"MULTISIG" | "GUARDIAN" | "APP_OWNER", Address>>;
   /** The file with the root certificate of the machines' quotes. */
   readonly root: string;
   readonly vmmUrls: readonly string[];
@@ -40,7 +53,7 @@ export type SimulatedProviders = {
   /** The variables with which a command reaches all this. */
   readonly environment: Readonly<Record<string, string>>;
   readonly cvms: Cvms;
-  /** A DELETE of this URL loses all CVMs and their disks. */
+  /** The URL of the dashboard, which lists and deletes CVMs. */
   readonly machinesUrl: string;
   /** How the simulated Phala Cloud cheats from now on. */
   readonly dishonesty: Set<Dishonesty>;
@@ -51,8 +64,13 @@ export type SimulatedProviders = {
   close(): Promise<void>;
 };
 
-/** A block is final after two seconds. */
-const anvilOptions = ["--block-time", "1", "--mixed-mining", "--slots-in-an-epoch", "1"];
+type SimulationOptions = {
+  /** The images that the KMS allows, besides those that the providers offer. */
+  readonly furtherImages?: readonly Bytes32[] | undefined;
+  /** How many machines Phala Cloud has. */
+  readonly machineCount?: number | undefined;
+};
+
 const rpcTimeoutMs = 30_000;
 const apiKey = "phak_simulated";
 
@@ -60,7 +78,7 @@ const apiKey = "phak_simulated";
 export async function startSimulatedProviders(
   logDir: string,
   vmmCount: number,
-  furtherImages: readonly Bytes32[] = [],
+  { furtherImages = [], machineCount }: SimulationOptions = {},
 ): Promise<SimulatedProviders> {
   const cleanups: (() => unknown)[] = [];
   const close = async () => {
@@ -78,8 +96,12 @@ export async function startSimulatedProviders(
     // The sockets' paths must be short, so this folder is not in the deployment's.
     const scratch = await mkdtemp(join(tmpdir(), "rehearsal-"));
     cleanups.push(() => rm(scratch, { recursive: true, force: true }));
-    const { url: rpc, stop } = await startChain(anvilOptions);
-    cleanups.push(stop);
+    const basePort = await findBasePort(nodeCountMax);
+    const chain = await startRehearsalChain(basePort);
+    cleanups.push(chain.close);
+    const rpcProviders = await startProviderSet(basePort);
+    cleanups.push(rpcProviders.close);
+    const rpc = localRpcUrl(basePort);
     const endpoint = createRpcEndpoint(rpc, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(endpoint, [
       ...new Set([...[...simulatedImages, newerImage].map(({ hash }) => hash), ...furtherImages]),
@@ -87,7 +109,6 @@ export async function startSimulatedProviders(
     const gateway = await startGateway();
     const processes = createProcesses(await findPrograms(undefined), logDir);
     cleanups.push(gateway.close, processes.close);
-    const basePort = await findBasePort(nodeCountMax);
     await startPccs(processes, scratch, getPccsPort(basePort));
     const cvms = createCvms({
       processes,
@@ -99,7 +120,7 @@ export async function startSimulatedProviders(
       blockTag: "finalized",
     });
     const dishonesty = new Set<Dishonesty>();
-    const conditions = createPhalaConditions();
+    const conditions = createPhalaConditions(machineCount);
     const vmms = Array.from({ length: vmmCount }, (_, at) =>
       createSimulatedVmm(cvms, `host${at + 1}`, gateway.port),
     );
@@ -121,32 +142,32 @@ export async function startSimulatedProviders(
         PHALA_CLOUD_API_KEY: apiKey,
       });
     }
+    const accounts = await createViemActions(endpoint).getAddresses();
+    const getAccount = (at: number) => accounts[at]?.toLowerCase() as Address;
     return {
+      basePort,
       rpc,
       kms,
-      operator: (await createViemActions(endpoint).getAddresses())[1]?.toLowerCase() as Address,
+      operator: getAccount(1),
+      accounts: { MULTISIG: getAccount(2), GUARDIAN: getAccount(3), APP_OWNER: getAccount(4) },
       root: attestationRoot(scratch),
       gatewayPort: gateway.port,
       vmmUrls: await Promise.all(vmms.map(listen)),
-      values: { RPC_URLS: rpc, PCCS_URL: `http://${host}:${getPccsPort(basePort)}` },
+      values: {
+        RPC_URLS: listRpcUrls({ basePort, production: true }, "members").join(),
+        PCCS_URL: `http://${host}:${getPccsPort(basePort)}`,
+      },
       environment,
       cvms,
-      machinesUrl: await listen(createLossRoute(cvms)),
+      machinesUrl: await listen(createDashboard(cvms)),
       dishonesty,
       conditions,
-      startBucket: () => startBucket(processes, join(scratch, "s3"), getPccsPort(basePort) + 1),
+      // No sidecar of a rehearsal uses this port.
+      startBucket: () => startBucket(processes, join(scratch, "s3"), getSidecarPort(basePort, 1)),
       close,
     };
   } catch (error) {
     await close();
     throw error;
   }
-}
-
-function createLossRoute(cvms: Cvms): Hono {
-  return new Hono().delete("/", async ({ text }) => {
-    const lost = [...cvms.all];
-    await Promise.all(lost.map(cvms.lose));
-    return text(`Deleted ${lost.length} simulated CVMs and their disks.\n`);
-  });
 }

@@ -20,6 +20,8 @@ export type DeployOptions = SignerOptions & {
   readonly rehearse: boolean;
   /** Whether a rehearsal also starts simulated machines. */
   readonly machines: boolean;
+  /** How many machines the simulated Phala Cloud has. */
+  readonly cloudMachines?: number;
   readonly prune: boolean;
   /** Whether to wait until changes are final. By default, it waits on chains where Phala Cloud has a KMS. */
   readonly wait?: boolean;

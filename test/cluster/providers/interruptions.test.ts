@@ -16,7 +16,7 @@ async function expectNothingTwice({ listTransactions, cvms }: Operator, memberCo
 test(
   "a deployment, an upgrade and a replacement go on where they were killed, and pay for nothing twice",
   async () => {
-    const operator = await createOperator();
+    const operator = await createOperator(0, {}, 6);
     const { deploy, deployWithKills, recordRelease, cvms, readGreeting, countTransactions } =
       operator;
     const { plan } = JSON.parse((await deploy("--dry-run", "--json")).stdout);

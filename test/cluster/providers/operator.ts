@@ -19,13 +19,17 @@ import { temporaryFolder } from "../../support/folders.ts";
 
 export type Operator = Awaited<ReturnType<typeof createOperator>>;
 
-/** @param vmmCount with none, the operator uses Phala Cloud */
+/**
+ * @param vmmCount with none, the operator uses Phala Cloud
+ * @param machineCount Phala Cloud's machines. By default it has two, which the members share.
+ */
 export async function createOperator(
   vmmCount = 0,
   variables: Readonly<Record<string, string>> = {},
+  machineCount?: number,
 ) {
   const folder = temporaryFolder();
-  const providers = await startSimulatedProviders(join(folder, "logs"), vmmCount);
+  const providers = await startSimulatedProviders(join(folder, "logs"), vmmCount, { machineCount });
   onTestFinished(providers.close);
   const { rpc, kms, operator, root, values, vmmUrls, cvms } = providers;
   const dir = join(folder, "deployment");
@@ -33,6 +37,7 @@ export async function createOperator(
   const environment = { ...providers.environment, ...variables };
   const listArgs = (more: readonly string[]) => [
     ...["deploy", ...(vmmCount === 0 ? ["--phala"] : ["--vmm", ...vmmUrls])],
+    ...(vmmCount === 0 && machineCount === undefined ? ["--share-machines"] : []),
     ...Object.entries(values).map(([name, value]) => `${name}=${value}`),
     ...[
       "--dir",

@@ -24,7 +24,7 @@ test("one command deploys three verified members, and a second run does nothing"
   expect(await countTransactions()).toBe(plan.transactions.length);
   expect(stderr.match(/The changes are final/g)).toHaveLength(1);
   expect(cvms.all.map(({ machine, image }) => [machine, image.hash])).toEqual(
-    ["prod1", "prod3", "prod4"].map((machine) => [machine, productionImages.at(-1)?.hash]),
+    ["prod1", "prod2", "prod1"].map((machine) => [machine, productionImages.at(-1)?.hash]),
   );
   for (const cvm of cvms.all) {
     expect(await readGreeting(cvm)).toBe("hello");

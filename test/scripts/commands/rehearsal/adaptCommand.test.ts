@@ -4,11 +4,12 @@ import { expect, test } from "vitest";
 import {
   adaptCommand,
   type Invocation,
-  type RunningRehearsal,
 } from "../../../../scripts/commands/rehearsal/adaptCommand.ts";
+import type { RunningRehearsal } from "../../../../scripts/local/rehearsal/running.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-const rpc = "http://127.0.0.1:1";
+const rpc = "http://127.0.0.1:464";
+const providers = "http://127.0.0.1:466/1,http://127.0.0.1:467,http://127.0.0.1:468/v2/{key}";
 const environment = {
   ETH_RPC_URL: rpc,
   PHALA_CLOUD_API_PREFIX: "http://127.0.0.1:2",
@@ -24,7 +25,12 @@ function adapt(
     workspace: "/clone/workspace",
     script: "/clone/enter.sh",
     rpc,
-    kms: "KMS",
+    kms: "0xKMS",
+    dir: "/clone/rehearsal",
+    basePort: 0,
+    appOwner: "0xOWNER",
+    machinesUrl: "",
+    sharesMachines: true,
     operator: "OPERATOR",
     root: "ROOT",
     vmmUrls,
@@ -41,12 +47,14 @@ function adapt(
 test.each([
   [
     "deploy --phala --account me --dir next",
-    "--phala --unlocked OPERATOR --dir next --root ROOT --kms KMS --wait PCCS_URL=PCCS",
+    "--phala --unlocked OPERATOR --dir next --root ROOT --kms 0xKMS --wait --share-machines PCCS_URL=PCCS",
   ],
   ["guardian --account=me", "--unlocked OPERATOR"],
-  ["verify --root mine", "--root mine --kms KMS"],
+  ["verify --root mine", "--root mine --kms 0xKMS"],
   [`connect --rpc ${rpc}`, `--rpc ${rpc} --root ROOT`],
-  ["connect --strict", "--strict --root ROOT --kms KMS"],
+  ["connect --strict", "--strict --root ROOT --kms 0xKMS"],
+  [`connect --rpc ${providers}`, `--rpc ${providers} --root ROOT`],
+  [`deploy RPC_URLS=${providers}`, `RPC_URLS=${providers}`],
   ["backup --url https://a.prod1.localhost:3", "--url https://a.prod1.localhost:3"],
   ["app -- program --account=me", "-- program --account=me"],
 ])("a rehearsal runs `%s` with `%s`", (line, expected) => {
@@ -57,6 +65,8 @@ test.each([
   ["verify --rpc https://eth.example", "its own chain"],
   ["connect --rpc=http://127.0.0.1:8545", "its own chain"],
   ["deploy --phala RPC_URLS=https://eth.example", "its own chain"],
+  [`verify --rpc ${providers},http://127.0.0.1:469`, "its own chain"],
+  ["verify --pccs https:pccs.example", "does not contact pccs.example"],
   ["deploy --vmm http://127.0.0.1:9080", "expected --phala"],
   ["deploy --phala BACKUP_S3_ENDPOINT=https://s3.example", "does not contact s3.example"],
   ["restore --cluster http://127.0.0.1:3,https://real.example", "does not contact real.example"],

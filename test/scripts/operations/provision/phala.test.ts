@@ -93,7 +93,7 @@ type Sent = {
 type Hook = (sent: Sent, forward: (changes?: object) => Promise<Response>) => Promise<Response>;
 
 async function createCloud() {
-  const [cvms, conditions, dir] = [createIdleCvms(), createPhalaConditions(), temporaryFolder()];
+  const [cvms, conditions, dir] = [createIdleCvms(), createPhalaConditions(3), temporaryFolder()];
   const service = createSimulatedPhala({
     cvms,
     conditions,
