@@ -27,6 +27,7 @@ test.each([
   ["4838b3b4", "--faults --tls"],
   ["90b2704d", "--faults"],
   ["0082f1d0", "--faults --tls"],
+  ["d88a4d09", "--faults --tls"],
 ])(
   "a cluster of %s with %s is upgraded in place, and no write fails",
   async (commit, options) => {

@@ -38,6 +38,22 @@ const references = [
   ["docs/private-state.md", "0.4.0", "## Backups"],
   ["docs/private-state.md", "0.4.0", "PRIVATE_BACKUP_RECIPIENTS"],
   ["docs/troubleshooting.md", "0.4.0", "A member is permanently lost"],
+  ["docs/deploy-by-hand.md", "0.5.0", "## Without a gateway"],
+  ["docs/kms-rotation.md", "0.5.0", "## On Phala Cloud"],
+  ["docs/move.md", "0.5.0", "dstack-cluster move"],
+  ["docs/operations.md", "0.5.0", "--public-logs"],
+  ["docs/recover.md", "0.5.0", "--last-signed"],
+  ["docs/recover.md", "0.5.0", "--recover"],
+  ["docs/reference/deploy.md", "0.5.0", "## What is checked"],
+  ["docs/reference/effects.md", "0.5.0", "## After a recovery"],
+  ["docs/reference/errors.md", "0.5.0", "## Permits for a cold start"],
+  ["docs/reference/events.md", "0.5.0", "startBlock"],
+  ["docs/reference/recovery.md", "0.5.0", "## Rotated keys"],
+  ["docs/reference/rehearsal.md", "0.5.0", "--recover"],
+  ["docs/reference/standby.md", "0.5.0", "PRIVATE_BACKUP_RECIPIENTS"],
+  ["docs/reference/workers.md", "0.5.0", "NATS"],
+  ["docs/services.md", "0.5.0", "--image"],
+  ["docs/timelock.md", "0.5.0", "--timelock"],
 ] as const;
 
 test.each(references)("%s, which %s names, leads to %j", (page, _release, fact) => {

@@ -1,17 +1,18 @@
 /**
- * The public interface of the releases d805584, e48c7c7e, 4838b3b4, 90b2704d and 0082f1d0. Names are separated by spaces.
+ * The public interface of the releases d805584, e48c7c7e, 4838b3b4, 90b2704d, 0082f1d0 and d88a4d09.
+ * Names are separated by spaces.
  *
  * Nothing may be removed here: programs that were written for one release must keep working with later ones. Add a
  * release's new names when it is made.
  */
 export const scripts =
-  "bench chaos check compose-hash contracts:abi contracts:build contracts:coverage contracts:keep contracts:test demo fault format join leave lint posttest prepare release sim simulator soak start stop test test:all test:changed test:cluster test:clusters-and-simulation test:containers test:fuzz test:one-cluster test:other-clusters test:quick-unit test:rest test:simulation test:slow-unit test:slow-unit-and-contracts test:unit types unused verify verify-receipt";
+  "bench chaos check compose-hash contracts:abi contracts:build contracts:coverage contracts:keep contracts:test demo docs fault format join leave lint posttest prepare release sim simulator soak start stop test test:all test:changed test:cluster test:clusters-and-simulation test:containers test:fuzz test:one-cluster test:other-clusters test:quick-unit test:rest test:simulation test:slow-unit test:slow-unit-and-contracts test:unit types unused verify verify-receipt";
 
 export const variables =
   "ACCEPT_DATA_LOSS ALLOW_RESTORE ANCHOR_EVERY_MS ATTESTATION_ROOT BACKUP_KEEP BACKUP_RECIPIENTS BACKUP_S3_CREDENTIALS BACKUP_S3_ENDPOINT BACKUP_S3_REGION BACKUP_S3_STYLE BACKUP_S3_URL BACKUP_SCHEDULE CALL_MS_MAX CAPACITY CAPACITY_MEMORY_MB CHAIN_POLL_MS CHAIN_WAIT_MS CHECKPOINT_EVERY CHECKPOINT_MS CLIENT_CA COLD_START COLLATERAL_GRACE_MS CONFIRMATIONS CONTRACT_ADDRESS CORS_ORIGINS DATABASE_PASSWORD DATABASE_URL DATA_DIR DOCKER_SOCKET DSTACK_SIMULATOR_ENDPOINT DURABILITY ENDPOINT FRONT_PORTS GATEWAY_DOMAIN HEALTH_FILE HEARTBEAT_MS HTTP_HOST HTTP_PORT IPFS_API_URL LOG_DIR LOG_LEVEL MAX_CHAIN_LAG_MS MEASURED_SERVICE OS_MEASUREMENTS PCCS_CERTIFICATE PCCS_URL PEER_ENDPOINT PEER_HOST PEER_PORT PRIVATE_BACKUP_RECIPIENTS PRIVATE_BACKUP_SIGNERS PROXY_PROTOCOL_FROM QUOTE_AGE_MS_MAX RATE_LIMIT REATTEST_EVERY_MS REMOVE_AFTER_MS REPUTATION_BOOK REPUTATION_RPC_URLS ROOT_PASSWORD RPC_KEYS RPC_PLAINTEXT RPC_QUORUM RPC_URLS SERVICES SERVICES_OFF SERVICES_ON SHARED_PORTS SHARED_PORTS_FILE SHARED_PORTS_NETWORK SNAKE_CASE SNAPSHOT_EVERY STORE_ANONYMOUS_QUOTA STORE_DISK_QUOTA STORE_MEMORY_QUOTA SUSPECT_AFTER_MS TCB_GRACE_MS TCB_POLICY TLS TLS_CERT TLS_KEY TOKEN_ID TRANSACTION_GWEI_MAX TRUSTED_PROXIES VOTE_FALLBACK_MS WALLET_SECRET";
 
 export const metrics =
-  "dstack_cluster_anchored_index dstack_cluster_applied_index dstack_cluster_attestation_refused_total dstack_cluster_attested_members dstack_cluster_backup_incomplete dstack_cluster_backup_pruning_failed dstack_cluster_blocking_damaged_disks dstack_cluster_calls_waiting dstack_cluster_catch_up_throttled_seconds_total dstack_cluster_chain_age_seconds dstack_cluster_chain_disagreements_total dstack_cluster_chain_transactions_total dstack_cluster_clock_offset_seconds dstack_cluster_command_seconds dstack_cluster_commit_index dstack_cluster_contract_requests_total dstack_cluster_daemon_failing dstack_cluster_disk_healthy dstack_cluster_effects_failing dstack_cluster_effects_failing_age_seconds dstack_cluster_event_loop_busy_ratio dstack_cluster_event_loop_delay_seconds dstack_cluster_healthy dstack_cluster_heap_used_bytes dstack_cluster_http_connections_dropped_total dstack_cluster_http_requests_total dstack_cluster_increment_seconds dstack_cluster_journal_damaged_total dstack_cluster_last_backup_age_seconds dstack_cluster_last_backup_timestamp_seconds dstack_cluster_last_index dstack_cluster_leader_unrecorded_seconds dstack_cluster_leading dstack_cluster_mandate dstack_cluster_members dstack_cluster_part_away dstack_cluster_part_away_since_seconds dstack_cluster_peer_dropped_total dstack_cluster_peer_rejected_total dstack_cluster_petitions_total dstack_cluster_process_cpu_seconds dstack_cluster_process_heap_used_bytes dstack_cluster_process_resident_memory_bytes dstack_cluster_raised_alarms dstack_cluster_reads_allowed dstack_cluster_reads_under_way dstack_cluster_refused_members dstack_cluster_repeated_heartbeats_total dstack_cluster_rpc_requests_total dstack_cluster_service_failures_total dstack_cluster_snapshot_fetched_bytes_total dstack_cluster_store_anonymous_bytes dstack_cluster_store_anonymous_idempotency_bytes dstack_cluster_store_anonymous_idempotency_quota_bytes dstack_cluster_store_anonymous_quota_bytes dstack_cluster_store_check_age_seconds dstack_cluster_store_checked_bytes_total dstack_cluster_store_disk_bytes dstack_cluster_store_disk_quota_bytes dstack_cluster_store_files_bytes dstack_cluster_store_full dstack_cluster_store_idempotency_bytes dstack_cluster_store_idempotency_quota_bytes dstack_cluster_store_memory_bytes dstack_cluster_store_memory_quota_bytes dstack_cluster_stream_bytes_total dstack_cluster_streams dstack_cluster_streams_total dstack_cluster_term dstack_cluster_uptime_seconds dstack_cluster_values_awaiting_repair dstack_cluster_values_damaged_total dstack_cluster_values_repaired_total dstack_cluster_values_unavailable dstack_cluster_values_unchecked_bytes dstack_cluster_version dstack_cluster_wallet_balance_coins dstack_cluster_wallet_leader_changes dstack_cluster_writes_allowed dstack_cluster_writes_under_way etcd_debugging_mvcc_db_total_size_in_bytes etcd_debugging_mvcc_keys_total etcd_debugging_mvcc_watch_stream_total etcd_debugging_mvcc_watcher_total etcd_disk_wal_fsync_duration_seconds etcd_mvcc_db_total_size_in_bytes etcd_mvcc_db_total_size_in_use_in_bytes etcd_network_active_peers etcd_network_client_grpc_received_bytes_total etcd_network_client_grpc_sent_bytes_total etcd_network_peer_received_bytes_total etcd_network_peer_round_trip_time_seconds etcd_network_peer_sent_bytes_total etcd_network_peer_sent_failures_total etcd_server_has_leader etcd_server_is_leader etcd_server_is_learner etcd_server_leader_changes_seen_total etcd_server_proposals_applied_total etcd_server_proposals_committed_total etcd_server_proposals_failed_total etcd_server_proposals_pending etcd_server_quota_backend_bytes grpc_server_handled_total grpc_server_handling_seconds grpc_server_started_total process_cpu_seconds_total process_max_fds process_open_fds process_resident_memory_bytes process_start_time_seconds";
+  "dstack_cluster_anchored_index dstack_cluster_applied_index dstack_cluster_attestation_refused_total dstack_cluster_attested_members dstack_cluster_backup_incomplete dstack_cluster_backup_pruning_failed dstack_cluster_blocking_damaged_disks dstack_cluster_calls_waiting dstack_cluster_catch_up_throttled_seconds_total dstack_cluster_chain_age_seconds dstack_cluster_chain_disagreements_total dstack_cluster_chain_transactions_total dstack_cluster_clock_offset_seconds dstack_cluster_command_seconds dstack_cluster_commit_index dstack_cluster_contract_requests_total dstack_cluster_daemon_failing dstack_cluster_disk_healthy dstack_cluster_effects_failing dstack_cluster_effects_failing_age_seconds dstack_cluster_event_loop_busy_ratio dstack_cluster_event_loop_delay_seconds dstack_cluster_healthy dstack_cluster_heap_used_bytes dstack_cluster_http_connections_dropped_total dstack_cluster_http_requests_total dstack_cluster_increment_seconds dstack_cluster_journal_damaged_total dstack_cluster_last_backup_age_seconds dstack_cluster_last_backup_timestamp_seconds dstack_cluster_last_index dstack_cluster_leader_unrecorded_seconds dstack_cluster_leading dstack_cluster_mandate dstack_cluster_members dstack_cluster_part_away dstack_cluster_part_away_since_seconds dstack_cluster_peer_dropped_total dstack_cluster_peer_rejected_total dstack_cluster_petitions_total dstack_cluster_process_cpu_seconds dstack_cluster_process_heap_used_bytes dstack_cluster_process_resident_memory_bytes dstack_cluster_raised_alarms dstack_cluster_reads_allowed dstack_cluster_reads_under_way dstack_cluster_refused_members dstack_cluster_repeated_heartbeats_total dstack_cluster_rpc_requests_total dstack_cluster_service_failures_total dstack_cluster_snapshot_fetched_bytes_total dstack_cluster_store_anonymous_bytes dstack_cluster_store_anonymous_idempotency_bytes dstack_cluster_store_anonymous_idempotency_quota_bytes dstack_cluster_store_anonymous_quota_bytes dstack_cluster_store_check_age_seconds dstack_cluster_store_checked_bytes_total dstack_cluster_store_disk_bytes dstack_cluster_store_disk_quota_bytes dstack_cluster_store_files_bytes dstack_cluster_store_full dstack_cluster_store_idempotency_bytes dstack_cluster_store_idempotency_quota_bytes dstack_cluster_store_memory_bytes dstack_cluster_store_memory_quota_bytes dstack_cluster_store_share_bytes dstack_cluster_store_share_quota_bytes dstack_cluster_stream_bytes_total dstack_cluster_streams dstack_cluster_streams_total dstack_cluster_term dstack_cluster_uptime_seconds dstack_cluster_values_awaiting_repair dstack_cluster_values_damaged_total dstack_cluster_values_repaired_total dstack_cluster_values_unavailable dstack_cluster_values_unchecked_bytes dstack_cluster_version dstack_cluster_wallet_balance_coins dstack_cluster_wallet_leader_changes dstack_cluster_writes_allowed dstack_cluster_writes_under_way etcd_debugging_mvcc_db_total_size_in_bytes etcd_debugging_mvcc_keys_total etcd_debugging_mvcc_watch_stream_total etcd_debugging_mvcc_watcher_total etcd_disk_wal_fsync_duration_seconds etcd_mvcc_db_total_size_in_bytes etcd_mvcc_db_total_size_in_use_in_bytes etcd_network_active_peers etcd_network_client_grpc_received_bytes_total etcd_network_client_grpc_sent_bytes_total etcd_network_peer_received_bytes_total etcd_network_peer_round_trip_time_seconds etcd_network_peer_sent_bytes_total etcd_network_peer_sent_failures_total etcd_server_has_leader etcd_server_is_leader etcd_server_is_learner etcd_server_leader_changes_seen_total etcd_server_proposals_applied_total etcd_server_proposals_committed_total etcd_server_proposals_failed_total etcd_server_proposals_pending etcd_server_quota_backend_bytes grpc_server_handled_total grpc_server_handling_seconds grpc_server_started_total process_cpu_seconds_total process_max_fds process_open_fds process_resident_memory_bytes process_start_time_seconds";
 
 export const exports = {
   "./service": "service table value z",
@@ -49,7 +50,7 @@ export const types = {
 
 export const options = {
   start:
-    "--base-port --block-time --data-dir --detach --faults --fresh --in-background --json --no-governance --no-tls --nodes --tls",
+    "--base-port --block-time --data-dir --detach --faults --fresh --identity --in-background --json --no-governance --no-production --no-tls --nodes --production --recover --tls",
   stop: "--data-dir --json",
   status: "--compose --data-dir --json",
   join: "--data-dir --json --timeout",
@@ -81,9 +82,9 @@ export const options = {
   "fault handover": "",
   "fault heal": "",
   verify:
-    "--cluster --compose --compose-hash --contract --data-dir --json --kms --max-age --measurements --pccs --quorum --record --root --rpc --strict --tcb-grace-days --tcb-policy --timeout --url --verbose",
+    "--cluster --compose --compose-hash --contract --data-dir --json --kms --max-age --measurements --os-image --pccs --quorum --record --root --rpc --standby --strict --tcb-grace-days --tcb-policy --timeout --url --verbose",
   connect:
-    "--agent --attest --cert --cluster --compose --compose-hash --contract --data-dir --json --key --max-age --measurements --own --pccs --port --root --rpc --secret --secrets-dir --tcb-grace-days --tcb-policy --timeout --url",
+    "--agent --attest --cert --cluster --compose --compose-hash --contract --data-dir --json --key --kms --max-age --max-recoveries --measurements --metrics --namespace --os-image --own --pccs --port --record --root --rpc --rpc-plaintext --secret --secrets-dir --standby --strict --tcb-grace-days --tcb-policy --timeout --url",
   admission: "--agent --cluster --compose --contract --data-dir --dir --json --url",
   login:
     "--account --cluster --compose --contract --data-dir --json --keystore --ledger --password-file --pin --rpc --trezor --unlocked --url",
@@ -135,25 +136,25 @@ export const options = {
   "store save": "--accept-loss --from --prefix",
   "store restore": "--accept-loss --keep --leased --overwrite --prefix",
   deploy:
-    "--account --any-device --calldata --compose-hash --contract --despite-silence --device --dir --dry-run --full --fund --gateway --governed --job-book --json --keep --keystore --kms --kms-root --ledger --member --members --no-any-device --no-full --no-gateway --no-machines --no-public-logs --no-wait --no-with --os-image --owner --password-file --phala --prune --public-logs --record --rehearse --release --remove --root --rpc --share-machines --trezor --unlocked --vmm --wait --with --yes",
+    "--account --any-device --calldata --compose-hash --contract --despite-silence --device --dir --dry-run --full --fund --gateway --governed --identity --job-book --json --keep --keystore --kms --kms-root --ledger --member --members --move-to-os-image --no-any-device --no-full --no-gateway --no-machines --no-public-logs --no-wait --no-with --os-image --owner --password-file --phala --prune --public-logs --record --recover --recovery-number --rehearse --release --remove --replay --root --rpc --share-machines --timelock --timelock-delay --trezor --unlocked --unset --vmm --wait --with --yes",
   "deploy IMAGE":
     "--adopt --at-most-once --capability --cluster --command --compose --contract --cpu --data-dir --egress --entrypoint --env --executable --file --front --health --json --login --memory --name --no-adopt --no-login --port --registry-auth --replicas --restart --rpc --secret --stop-grace --timeout --token --url --uses --volume --writable",
-  doctor: "--compose --data-dir --dir --json --record --timeout --wait",
+  doctor: "--compose --data-dir --dir --json --record --report --timeout --wait",
   release:
     "--base --build --check --commit --connect-image --core --image --json --oci --push --record --version",
   password: "--json",
   workload:
     "--account --calldata --compose --contract --data-dir --json --keystore --ledger --password-file --remove --role --rpc --trezor --unlocked --yes",
   "app-compose":
-    "--json --no-gateway --no-public-logs --output --public-logs --record --release --with",
+    "--json --kms-ca-key --no-gateway --no-public-logs --output --public-logs --record --release --with",
   "compose-hash": "--add --calldata --contract --dir --force --json --remove --rpc --strict",
   demo: "--image --json",
   chaos:
-    "--base-port --beyond --clients --docker --dry-run --each --faults --json --keep-disks --nodes --out --pause --seconds --seed",
+    "--base-port --beyond --clients --docker --dry-run --each --faults --json --keep-disks --nodes --out --pause --production --seconds --seed",
   soak: "--base-port --clients --hours --json --nodes --out --restarts --sample-every",
   bench:
-    "--chains --connections --failovers --json --loads --overload --recovery --round-trip --scale --seconds --size --tls --token --vs-etcd --warm-up",
-  sim: "--exhaust --failures --from --json --liveness --members --minutes --replay --rules --seconds --seed --trace",
+    "--chains --connections --failovers --json --loads --outages --overload --production --recovery --round-trip --rounds --rows --rpc-calls --scale --seconds --sidecars --size --tls --token --vs-etcd --warm-up",
+  sim: "--exhaust --failures --from --json --liveness --members --minutes --recoveries --replay --rules --seconds --seed --trace",
   completion: "--json",
   "new": "--json",
   "job logs": "--follow",
@@ -174,19 +175,25 @@ export const options = {
     "--budget --cluster --compose --contract --data-dir --image --ipfs-port --json --key --module --origin --payments --port --rpc --token --url",
   canteen: "--cluster --compose --contract --data-dir --interval --json --key --rpc --token --url",
   backup:
-    "--cacert --cert --check --cluster --compose --contract --data-dir --identity --json --key --last-signed --pin --roster --rpc --save-roster --token --url --user",
+    "--cacert --cert --check --cluster --compose --contract --data-dir --identity --json --key --last-signed --pin --root --roster --rpc --save-roster --token --url --user",
   restore:
     "--bump-revision --cacert --cert --cluster --compose --contract --data-dir --identity --json --key --lease-ttl --pin --roster --rpc --start-over --token --url --user --without-private",
   move: "--despite-unsettled --dry-run --from --from-token --identity --json --overwrite --rpc --to --to-rpc --to-token",
   "permit-cold-start":
     "--account --calldata --compose --contract --data-dir --json --keystore --ledger --password-file --rpc --trezor --unlocked --withdraw --yes",
-  app: "--data-dir --json --port --role",
+  app: "--data-dir --json --namespace --port --role",
   effects:
-    "--cacert --cert --cluster --compose --contract --data-dir --give-up --json --key --pin --rpc --token --url --user",
+    "--cacert --cert --cluster --compose --contract --data-dir --give-up --json --key --pin --release --rpc --token --url --user",
   guardian:
     "--account --calldata --compose --contract --data-dir --json --keystore --ledger --password-file --remove --rpc --trezor --unlocked --yes",
   "rotate-app-key":
     "--account --calldata --compose --contract --data-dir --dir --epoch --json --keystore --ledger --password-file --rpc --trezor --unlocked --yes",
+  "fault provider": "",
+  logs: "--compose --compose-hash --contract --data-dir --dir --follow --json --max-age --measurements --pccs --raw --root --rpc --tail --tcb-grace-days --tcb-policy --timeout",
+  shares:
+    "--cacert --cert --cluster --compose --contract --data-dir --drop --json --key --pin --rpc --set --token --url --user --yes",
+  "permit-drop":
+    "--account --calldata --compose --contract --data-dir --json --keystore --ledger --number --password-file --rpc --trezor --unlocked --withdraw --yes",
 } as const;
 
 export const routes = {
@@ -199,7 +206,7 @@ export const routes = {
   "GET /receipts/{index}": "index",
   "GET /proof": "key",
   "GET /health": "verbose",
-  "GET /attestation": "nonce",
+  "GET /attestation": "nonce sharedNonce",
   "POST /login": "address message signature",
   "POST /admission": "eventLog keyProof nonce publicKey quote signature user",
   "GET /metrics": "",
@@ -412,6 +419,15 @@ export const routes = {
   "GET /@cluster/private/keys": "",
   "GET /@cluster/effects": "",
   "POST /@cluster/effects/give-up": "id",
+  "POST /@cluster/admission/connections": "connections",
+  "POST /@cluster/backup/check": "",
+  "GET /@cluster/shares": "",
+  "PUT /@cluster/shares": "limit owner",
+  "POST /@cluster/shares/drop": "owner scope",
+  "GET /@cluster/private/grants": "",
+  "POST /@cluster/effects/release": "target",
+  "POST /@cluster/logs": "from password tail",
+  "GET /@cluster/logs/attestation": "",
 } as const;
 
 export const responseFields = {

@@ -6,6 +6,7 @@ import type { Configuration } from "../../scripts/contracts/membershipCreation.t
 import { membership as release030 } from "./builds/90b2704d.ts";
 import { membership as release040 } from "./builds/0082f1d0.ts";
 import { membership as release020 } from "./builds/4838b3b4.ts";
+import { membership as release050 } from "./builds/d88a4d09.ts";
 import { membership as d8055840 } from "./builds/d8055840.ts";
 import { membership as e48c7c7e } from "./builds/e48c7c7e.ts";
 
@@ -16,6 +17,7 @@ const builds = {
   "4838b3b4": release020,
   "90b2704d": release030,
   "0082f1d0": release040,
+  d88a4d09: release050,
 } as const;
 export type Release = keyof typeof builds;
 

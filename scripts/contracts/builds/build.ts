@@ -18,6 +18,7 @@ import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
 import { release as release030 } from "./90b2704d.ts";
 import { release as release040 } from "./0082f1d0.ts";
 import { release as release020 } from "./4838b3b4.ts";
+import { release as release050 } from "./d88a4d09.ts";
 import { release as release010 } from "./e48c7c7e.ts";
 
 type Contract =
@@ -84,7 +85,13 @@ export const currentBuild: Build = {
 /**
  * The builds of the releases, oldest first. Each file is named after the release's commit.
  */
-const released: readonly PackedBuild[] = [release010, release020, release030, release040];
+const released: readonly PackedBuild[] = [
+  release010,
+  release020,
+  release030,
+  release040,
+  release050,
+];
 
 /**
  * @param getCreation returns the contract's address and creation data for a given build
