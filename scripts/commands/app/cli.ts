@@ -15,9 +15,14 @@ export type AppOptions = {
   /** 0 for any free port. */
   readonly port: number;
   readonly dataDir: string;
+  readonly dataDirIsDefault: boolean;
+  /** The path of the app's Compose file. */
+  readonly compose?: string;
+  readonly osImage?: `0x${string}`;
+  readonly machine?: string;
 };
 
-type ParsedOptions = Pick<AppOptions, "port" | "dataDir"> & {
+type ParsedOptions = Pick<AppOptions, "port" | "dataDir" | "compose" | "osImage" | "machine"> & {
   readonly role: readonly string[];
   readonly namespace?: true;
 };
@@ -28,6 +33,10 @@ const defaultRole = "app";
 const notes = `
 It simulates the app's CVM, has the local contract's owner grant the roles, and runs \`connect --attest\`. The same name
 is always the same app, so run the command twice for two replicas. The cluster needs TLS: \`start --tls\`.
+
+In a rehearsal's workspace, the app runs beside the rehearsal's cluster, and has a contract of its own. Under a timelock
+it waits for its grant. There, --compose stands in for \`phala deploy\`: it measures your file, runs \`connect\` with the
+command of the service that has --attest, and grants nothing.
 
 The program gets these variables:
   ETCDCTL_ENDPOINTS, ETCD_ENDPOINT   http://127.0.0.1:PORT, where etcd's API needs no login
@@ -42,11 +51,12 @@ export function command(): Command {
   return newCommand({
     name: "app",
     description:
-      "Runs a program beside the local cluster, as an attested app with its own identity.",
+      "Runs a program beside the local cluster or a rehearsal, as an attested app with its own identity.",
     notes,
     examples: [
       ["app bot --namespace -- etcdctl put secret 42", "stores a key that only this app can read"],
       ["app shop --role shop --port 2380", "then: etcdctl --endpoints 127.0.0.1:2380 …"],
+      ["app shop --compose shop.yaml -- ./shop", "in a rehearsal: runs your file's sidecar"],
     ],
   })
     .usage("<name> [options] [-- <program...>]")
@@ -63,13 +73,25 @@ export function command(): Command {
         .default(0, "a free one")
         .argParser((text) => wholeNumber(text, 1, 65_535)),
     )
+    .addOption(
+      new Option(
+        "--compose <file>",
+        "in a rehearsal: the app's Compose file, with its sidecar",
+      ).conflicts(["role", "namespace"]),
+    )
+    .option("--os-image <hash>", "in a rehearsal: the OS image (default: a member's)", parseHash)
+    .option(
+      "--machine <name>",
+      "in a rehearsal: any machine, such as prod3 (default: a member's)",
+      parseName,
+    )
     .addOption(dataDirOption("the data directory of the cluster that `start` runs"));
 }
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseAppOptions(args: readonly string[]): AppOptions {
   const app = command().parse(args, { from: "user" });
-  const { role, namespace = false, port, dataDir } = app.opts<ParsedOptions>();
+  const { role, namespace = false, ...rest } = app.opts<ParsedOptions>();
   const [name = "", ...program] = app.args;
   const afterDashes = args.includes("--") ? args.slice(args.indexOf("--") + 1) : [];
   if (program.length !== afterDashes.length) {
@@ -78,7 +100,14 @@ export function parseAppOptions(args: readonly string[]): AppOptions {
   const named = [...new Set(namespace ? [...role, privateRole] : role)];
   for (const each of named) warnOfMistypedRole(each);
   const roles = named.length === 0 ? [defaultRole] : named;
-  return { name, program, roles, namespace, port, dataDir };
+  const dataDirIsDefault = app.getOptionValueSource("dataDir") === "default";
+  return { ...rest, name, program, roles, namespace, dataDirIsDefault };
+}
+
+function parseHash(text: string): string {
+  const digits = text.replace(/^0x/, "").toLowerCase();
+  if (/^[0-9a-f]{64}$/.test(digits)) return `0x${digits}`;
+  throw new InvalidArgumentError("Expected 64 hex digits.");
 }
 
 function parseName(text: string): string {

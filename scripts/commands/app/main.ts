@@ -1,6 +1,7 @@
-/** `app`: runs a program beside the local cluster, behind a sidecar with a simulated identity of its own. */
+/** `app`: runs a program beside the local cluster or a rehearsal, behind a sidecar with a simulated identity of its own. */
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
+import { listRpcUrls } from "../../clusterAccess/addresses.ts";
 import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import {
@@ -9,27 +10,53 @@ import {
   requireRunningRecord,
   stopCommand,
 } from "../../clusterAccess/runningCluster.ts";
-import { exitCodes, type Result } from "../../lib/command.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printError } from "../../lib/terminal.ts";
 import { type AppAgent, startAppAgent } from "../../local/app/agent.ts";
-import { grantRoles } from "../../local/app/grantRoles.ts";
+import { grantIfUnlocked, grantRoles, inTurn } from "../../local/app/grantRoles.ts";
 import { runProgram } from "../../local/app/runProgram.ts";
+import { bootAppCvm } from "../../local/rehearsal/appCvm.ts";
+import { readAppFile } from "../../local/rehearsal/appFile.ts";
+import { startFileSidecar } from "../../local/rehearsal/appSidecar.ts";
+import {
+  fetchCluster,
+  findRunningRehearsal,
+  openChain,
+  type RunningRehearsal,
+} from "../../local/rehearsal/running.ts";
 import { openSidecar } from "../../operations/connect/sidecar.ts";
 import { createMemberVerifier } from "../../operations/connect/verified.ts";
+import type { VerifyOptions } from "../../operations/verify/options.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { type AppOptions, parseAppOptions } from "./cli.ts";
+
+type RunningApp = {
+  readonly agent: AppAgent;
+  /** The sidecar's URL. */
+  readonly url: string;
+  /** Rejects if a sidecar in another process ends. */
+  readonly failure?: Promise<never>;
+};
+
+type Access = {
+  readonly cluster: Partial<VerifyOptions>;
+  /** The options with which the owner's commands reach the contract. */
+  readonly ownerOptions: string;
+  readonly isGranted: boolean;
+};
 
 /** Local nodes read the contract twice a second. */
 const retryMs = 500;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppOptions(args);
-  requireTls(createLayout(options.dataDir));
-  const agent = await startAppAgent(options.name);
-  const url = await Promise.race([signIn(options, agent), waitForInterrupt()]);
+  const rehearsal = options.dataDirIsDefault ? findRunningRehearsal() : null;
+  const starting =
+    rehearsal === null ? startLocally(options) : startInRehearsal(options, rehearsal);
+  const { agent, url, failure } = await Promise.race([starting, waitForInterrupt()]);
   const { user, appId, socket } = agent;
   const variables = {
     ETCDCTL_API: "3",
@@ -41,29 +68,73 @@ export async function main(args: readonly string[]): Promise<Result> {
   const document = { url, user, appId, agent: socket };
   printError(`${options.name} is signed in at ${url}, as the workload ${user}.`);
   if (options.program.length > 0) {
+    failure?.catch((error: unknown) => printError(`error: ${describeError(error)}`));
     return { exitCode: await runProgram(options.program, variables), document };
   }
   const lines = Object.entries(variables).map(
     ([name, value]) => `export ${name}=${shellWord(value)}`,
   );
   const text = [...lines, "# Press Ctrl-C to stop."].join("\n");
-  return { exitCode: exitCodes.success, document, text, ongoingWork: stopRequested() };
+  const ongoingWork = Promise.race([stopRequested(), ...(failure ? [failure] : [])]);
+  return { exitCode: exitCodes.success, document, text, ongoingWork };
+}
+
+async function startLocally(options: AppOptions): Promise<RunningApp> {
+  const { name, dataDir, roles, compose, osImage, machine } = options;
+  if ((compose ?? osImage ?? machine) !== undefined) {
+    throw new UsageError(
+      "--compose, --os-image and --machine need a rehearsal: run `npx dstack-cluster deploy --phala --rehearse --keep`, and use them in its workspace",
+    );
+  }
+  const layout = createLayout(dataDir);
+  requireTls(layout);
+  const agent = await startAppAgent(name);
+  await grantRoles(layout, agent.user, roles);
+  const url = await signIn(options, agent, {
+    cluster: { dataDir },
+    ownerOptions: formatDataDirOption(layout),
+    isGranted: true,
+  });
+  return { agent, url };
+}
+
+async function startInRehearsal(
+  options: AppOptions,
+  rehearsal: RunningRehearsal,
+): Promise<RunningApp> {
+  const { compose, roles, port } = options;
+  const { rpc, root, basePort, workspace } = rehearsal;
+  if (compose !== undefined) {
+    const file = readAppFile(compose, rehearsal, process.env);
+    const agent = await bootAppCvm(rehearsal, { ...options, composeFile: file.text });
+    return { agent, ...(await startFileSidecar(rehearsal, { file, agent, port })) };
+  }
+  const agent = await bootAppCvm(rehearsal, options);
+  const { contract } = await fetchCluster(rehearsal);
+  const missing = await inTurn(workspace, () =>
+    grantIfUnlocked(openChain(rehearsal), { contract, user: agent.user, roles }),
+  );
+  const url = await signIn(options, agent, {
+    cluster: { contract, root, rpc: listRpcUrls({ basePort, production: true }, "clients") },
+    ownerOptions: ` --contract ${contract} --rpc ${rpc} --account operator`,
+    isGranted: missing === null,
+  });
+  return { agent, url };
 }
 
 /** @returns the sidecar's URL */
 async function signIn(
-  { dataDir, roles, namespace, port }: AppOptions,
+  { roles, namespace, port }: AppOptions,
   agent: AppAgent,
+  { cluster, ownerOptions, isGranted }: Access,
 ): Promise<string> {
-  const layout = createLayout(dataDir);
-  await grantRoles(layout, agent.user, roles);
   const { server } = await openSidecar({
     port,
     agent: agent.socket,
-    verify: createMemberVerifier({ ...localVerifyOptions(), dataDir, quorum: true }),
-    formatOwnerOptions: () => formatDataDirOption(layout),
+    verify: createMemberVerifier({ ...localVerifyOptions(), ...cluster, quorum: true }),
+    formatOwnerOptions: () => ownerOptions,
     report: printError,
-    roles,
+    ...(isGranted && { roles }),
     namespace,
     times: { retryMs },
   });

@@ -43,6 +43,8 @@ export function adaptCommand(file: string, invocation: Invocation): readonly str
   printError("This is a rehearsal: its chain, its account and its quotes are simulated.");
   const signed = own.args.map((arg, at) => {
     if (arg === "--account") return "--unlocked";
+    // Only the chain's own endpoint signs for that account, and a sidecar's advice names a provider.
+    if (own.args[at - 1] === "--rpc" && own.args.includes("--account")) return rehearsal.rpc;
     return own.args[at - 1] === "--account" ? rehearsal.operator : arg;
   });
   return [...signed, ...listAdditions(rehearsal, own), ...args.slice(end)];

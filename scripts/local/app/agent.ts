@@ -1,4 +1,4 @@
-/** A simulated guest agent for an app of its own. It has the local cluster's KMS, machine and OS image. */
+/** A simulated guest agent for an app of its own. By default it has the local cluster's KMS, machine and OS image. */
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
@@ -15,10 +15,13 @@ export type AppAgent = {
   readonly socket: string;
 };
 
+const emptyComposeFile = "# dstack-cluster app\nservices: {}\n";
+
 /** The agent runs in this process, and ends with it. Each call is another instance of the app that `name` identifies. */
 export async function startAppAgent(
   name: string,
   simulatorArgs: readonly string[] = [],
+  appCompose = buildAppCompose(name),
 ): Promise<AppAgent> {
   const socketDir = await mkdtemp(join(tmpdir(), "dstack-app-"));
   process.once("exit", () => rmSync(socketDir, { recursive: true, force: true }));
@@ -30,19 +33,19 @@ export async function startAppAgent(
     instance,
     ...simulatorArgs,
   ]);
-  const settings = { ...defaults, appCompose: buildAppCompose(name) };
+  const settings = { ...defaults, appCompose };
   const { identity } = await startSimulator(settings, pino({ level: "silent" }));
   const { appId, composeHash } = identity;
   return { appId, user: `${appId}/${composeHash}`, socket: socketPaths(socketDir, instance).guest };
 }
 
 /** The app ID and the compose hash derive from these bytes. If they change, apps lose their private keys. */
-function buildAppCompose(name: string): Uint8Array {
+export function buildAppCompose(name: string, composeFile = emptyComposeFile): Buffer {
   const appCompose = {
     manifest_version: 2,
     name,
     runner: "docker-compose",
-    docker_compose_file: "# dstack-cluster app\nservices: {}\n",
+    docker_compose_file: composeFile,
     kms_enabled: true,
   };
   return Buffer.from(JSON.stringify(appCompose));

@@ -2,6 +2,7 @@
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { StorageError } from "../../../node/src/storage/faults.ts";
 import { type DirectoryLock, lockDirectory } from "../../../node/src/storage/lock.ts";
 import { findContract } from "../../clusterAccess/find.ts";
@@ -17,19 +18,28 @@ import { planRoleChange, readRoles } from "../../operations/deploy/workloadRoles
 const callTimeoutMs = 30_000;
 const lockRetryMs = 100;
 
+type Grant = {
+  readonly contract: Address;
+  readonly user: string;
+  readonly roles: readonly string[];
+};
+
 /** Sends nothing for the roles that the workload has. @throws Error if the owner cannot sign here */
 export async function grantRoles(
   layout: Layout,
   user: string,
   roles: readonly string[],
 ): Promise<void> {
-  const lock = await waitForTurn(layout);
-  try {
-    for (const role of roles) await grantRole(layout, user, role);
-  } finally {
-    lock.release();
-  }
   const { rpc, contract } = await findContract({ dataDir: layout.dataDir }, callTimeoutMs);
+  const missing = await inTurn(dirname(layout.chainState), () =>
+    grantIfUnlocked(rpc, { contract: contract as Address, user, roles }),
+  );
+  if (missing !== null) {
+    const command = formatCommand(`workload ${user} --role ${missing.role} --calldata`, layout);
+    throw new Error(
+      `the contract's owner ${missing.owner} is not an account of the local chain: have it send the calls that ${command} prints, and run this again`,
+    );
+  }
   const others = (await readRoles(rpc, contract, user)).filter((role) => !roles.includes(role));
   if (others.length === 0) return;
   const command = formatCommand(`workload ${user} --remove`, layout);
@@ -38,30 +48,35 @@ export async function grantRoles(
   );
 }
 
-async function grantRole(layout: Layout, user: string, role: string): Promise<void> {
-  const { rpc, ...found } = await findContract({ dataDir: layout.dataDir }, callTimeoutMs);
-  const contract = found.contract as Address;
+/** @returns the first role that is missing because the owner cannot sign here; null if the workload has all */
+export async function grantIfUnlocked(
+  rpc: Endpoint,
+  { contract, user, roles }: Grant,
+): Promise<{ readonly role: string; readonly owner: Address } | null> {
   const viem = createViemActions(rpc);
   const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
   const owner = (await viem.readContract(read)).toLowerCase() as Address;
-  const steps = await planRoleChange(rpc, { contract, owner, user, role });
-  if (steps.length === 0) return;
-  if (!(await isUnlocked(rpc, owner))) {
-    const command = formatCommand(`workload ${user} --role ${role} --calldata`, layout);
-    throw new Error(
-      `the contract's owner ${owner} is not an account of the local chain: have it send the calls that ${command} prints, and run this again`,
-    );
+  for (const role of roles) {
+    const steps = await planRoleChange(rpc, { contract, owner, user, role });
+    if (steps.length === 0) continue;
+    if (!(await isUnlocked(rpc, owner))) return { role, owner };
+    const account = { unlocked: owner, ledger: false, trezor: false, calldata: false };
+    const signer = await openSigner(account, { rpc, priceMax: 2n * (await viem.getGasPrice()) });
+    await sendSteps(rpc, steps, { signer, log: () => undefined });
   }
-  const account = { unlocked: owner, ledger: false, trezor: false, calldata: false };
-  const signer = await openSigner(account, { rpc, priceMax: 2n * (await viem.getGasPrice()) });
-  await sendSteps(rpc, steps, { signer, log: () => undefined });
+  return null;
 }
 
-/** Apps that start together would otherwise send different transactions with the same nonce. */
-async function waitForTurn(layout: Layout): Promise<DirectoryLock> {
+/** Locks the folder during `work`. Apps that start together would otherwise send different transactions with the same nonce. */
+export async function inTurn<Value>(folder: string, work: () => Promise<Value>): Promise<Value> {
+  const lock = await waitForLock(folder);
+  return await work().finally(() => lock.release());
+}
+
+async function waitForLock(folder: string): Promise<DirectoryLock> {
   for (; ; await pause(lockRetryMs)) {
     try {
-      return lockDirectory(dirname(layout.chainState));
+      return lockDirectory(folder);
     } catch (error) {
       if (!(error instanceof StorageError && error.fault.code === "storage.locked")) throw error;
     }

@@ -1,7 +1,9 @@
 /** How the commands in a workspace find the rehearsal that runs in another process. */
 import { z } from "zod";
+import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
+import { type Address, readDeployment } from "../../operations/deploy/deployment.ts";
 
 const hex = z.templateLiteral(["0x", z.string()]);
 
@@ -32,6 +34,13 @@ const cvmSchema = z.object({ id: z.string(), machine: z.string(), osImageHash: h
 export type RunningRehearsal = z.infer<typeof runningSchema>;
 export type ListedCvm = z.infer<typeof cvmSchema>;
 
+type RehearsedCluster = {
+  readonly contract: Address;
+  readonly members: readonly { readonly name: string; readonly cvm: ListedCvm | null }[];
+};
+
+const rpcTimeoutMs = 30_000;
+
 /** @returns null unless this terminal has entered a workspace */
 export function findRunningRehearsal(): RunningRehearsal | null {
   const { DSTACK_CLUSTER_REHEARSAL: file = "" } = process.env;
@@ -51,7 +60,23 @@ export function readRunningRehearsal(file: string): RunningRehearsal {
   }
 }
 
-export async function fetchCvms({ machinesUrl }: RunningRehearsal): Promise<readonly ListedCvm[]> {
+export function openChain({ rpc }: Pick<RunningRehearsal, "rpc">): Endpoint {
+  return createRpcEndpoint(rpc, 0, rpcTimeoutMs);
+}
+
+export async function fetchCluster(rehearsal: RunningRehearsal): Promise<RehearsedCluster> {
+  const deployment = await readDeployment(rehearsal.dir);
+  if (deployment?.contract == null)
+    throw new Error(`${rehearsal.dir} has lost its deployment: start a new rehearsal`);
+  const cvms = await fetchCvms(rehearsal);
+  const members = Object.keys(deployment.members).map((name) => {
+    const id = deployment.hosting?.members[name]?.cvm;
+    return { name, cvm: cvms.find((cvm) => cvm.id === id) ?? null };
+  });
+  return { contract: deployment.contract, members };
+}
+
+async function fetchCvms({ machinesUrl }: RunningRehearsal): Promise<readonly ListedCvm[]> {
   const response = await fetch(machinesUrl).catch((cause: unknown) => {
     throw new Error("this terminal's rehearsal does not respond: start a new one", { cause });
   });

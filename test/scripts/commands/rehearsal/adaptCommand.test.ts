@@ -50,6 +50,7 @@ test.each([
     "--phala --unlocked OPERATOR --dir next --root ROOT --kms 0xKMS --wait --share-machines PCCS_URL=PCCS",
   ],
   ["guardian --account=me", "--unlocked OPERATOR"],
+  ["workload --rpc http://127.0.0.1:466/1 --account me", `--rpc ${rpc} --unlocked OPERATOR`],
   ["verify --root mine", "--root mine --kms 0xKMS"],
   [`connect --rpc ${rpc}`, `--rpc ${rpc} --root ROOT`],
   ["connect --strict", "--strict --root ROOT --kms 0xKMS"],
