@@ -19,7 +19,7 @@ import type {
 } from "../verify/audit/facts.ts";
 import { readContractFacts } from "../verify/audit/readContractFacts.ts";
 import { describeController } from "../verify/audit/summary.ts";
-import { findWarnings } from "../verify/audit/warnings.ts";
+import { findWeaknesses } from "../verify/audit/warnings.ts";
 import { simulatedAudit, toMeasured } from "../verify/auditCluster.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { Report } from "../verify/report.ts";
@@ -91,7 +91,7 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
       readFacts(report, members, isRetry ? factsMsMax.retry : factsMsMax.regular),
     ]);
     const contract = { ...(hasPassed ? withoutRotation(facts) : facts), hasAllComposeHashes: true };
-    const warnings = findWarnings(
+    const warnings = findWeaknesses(
       { members, otherMembers: [], files, arePermissionsOn: null, contract, anchor: null },
       trusted,
     );

@@ -1,6 +1,7 @@
 /** Shows the weaknesses that `verify` warns of. Unlike `verify`, `doctor` does not check the signatures of the quotes. */
 import type { Bytes32 } from "../deploy/deployment.ts";
 import { type AuditOptions, audit } from "../verify/audit/audit.ts";
+import { describeSharedMachines } from "../verify/audit/summary.ts";
 import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
 
 /** @param ownHash the hash of the deployment's app-compose.json; null if there is none */
@@ -22,5 +23,8 @@ export async function checkWeaknesses(
       topic === "release" && isReleaseKnown ? healthy(topic, text) : [],
     ),
     ...warnings.map(({ topic, found, remedy }) => doubtful(topic, found, remedy)),
+    ...describeSharedMachines(options.members).map((found) =>
+      doubtful("machines", found, "keep backups, and spread the members if you get more machines"),
+    ),
   ];
 }

@@ -73,6 +73,7 @@ function summarizeContract(contract: ContractFacts, members: readonly MeasuredMe
       "machines",
       `${machineCount} for ${members.length} members; ${describePinning(!allowsAnyDevice)}`,
     ],
+    ...describeSharedMachines(members).map((text) => ["machines", text] as const),
     ...kmsRoots.map(
       ({ address, standing }) =>
         ["KMS root", `${address}, ${standings[standing]} ${kmsName}`] as const,
@@ -86,6 +87,15 @@ function summarizeContract(contract: ContractFacts, members: readonly MeasuredMe
       : []),
     ["guardian", guardian ?? "none"],
   ];
+}
+
+export function describeSharedMachines(members: readonly MeasuredMember[]): readonly string[] {
+  return [...Map.groupBy(members, ({ deviceId }) => deviceId)]
+    .filter(([, group]) => group.length > 1)
+    .map(
+      ([deviceId, group]) =>
+        `${listNames(group)} run on the same device, ${deviceId}, so they fail together`,
+    );
 }
 
 const standings: Readonly<Record<KmsRoot["standing"], string>> = {

@@ -28,10 +28,16 @@ export type Trusted = {
   readonly osImages?: readonly string[] | undefined;
 };
 
+/** The weaknesses, and advice about availability. */
 export function findWarnings(
   facts: Facts,
   trusted: Trusted = { standbyKeys: [], composeHashes: [] },
 ): readonly Warning[] {
+  return [...findWeaknesses(facts, trusted), ...checkCaKeys(facts)];
+}
+
+/** Only what may expose or change data belongs here, because `connect --strict` closes its connections for each. */
+export function findWeaknesses(facts: Facts, trusted: Trusted): readonly Warning[] {
   const { members, otherMembers, files, contract } = facts;
   const warnings = [
     ...warnIf(otherMembers.length > 0, "members", {
@@ -39,10 +45,8 @@ export function findWarnings(
       remedy: "fix or replace them",
     }),
     ...files.flatMap((file) => checkFile(file, trusted)),
-    ...checkCaKeys(facts),
     ...checkPermissions(facts),
     ...checkMemberImages(members, trusted),
-    ...checkSharedMachines(members),
     ...("unknown" in contract
       ? warnIf(true, "contract", {
           found: `its owner and its lists are unknown: ${contract.unknown}`,
@@ -169,15 +173,6 @@ function checkMemberImages(members: Members, { osImages = [] }: Trusted): readon
   });
 }
 
-function checkSharedMachines(members: Members): readonly Warning[] {
-  return [...Map.groupBy(members, ({ deviceId }) => deviceId)].flatMap(([deviceId, group]) =>
-    warnIf(group.length > 1, "machines", {
-      found: `${listNames(group)} run on the same device, ${deviceId}, so they fail together`,
-      remedy: "replace all but one by members on other machines",
-    }),
-  );
-}
-
 function checkContract(contract: ContractFacts, members: Members): readonly Warning[] {
   const { owner, pendingOwner, osImageCount, knownOsImages, kms, kmsRoots } = contract;
   const otherImageCount = osImageCount - knownOsImages.length;
@@ -192,7 +187,7 @@ function checkContract(contract: ContractFacts, members: Members): readonly Warn
     ...warnIf(otherImageCount > 0, "OS image", {
       found: `a host may boot ${otherImageCount} of the contract's images that no member runs, and that are not known production images${otherImages}`,
       remedy:
-        "the owner removes them with removeOsImageHash, or you check them and trust them with `verify --os-image`",
+        "the owner removes them with `deploy --remove-os-image`, or you check them and trust them with `verify --os-image`",
     }),
     ...warnIf(contract.allowsAnyDevice, "machines", {
       found:

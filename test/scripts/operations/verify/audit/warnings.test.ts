@@ -116,7 +116,6 @@ test.each<readonly [string, Changes]>([
   ["the image of node3 (not measured)", { lastMember: { osImageHash: null } }],
   ["pins no image", { contract: { osImageCount: 0, knownOsImages: [] } }],
   ["a host may boot 2 of the contract's images", { contract: { osImageCount: 3 } }],
-  ["node1, node3 run on the same device, 0xd1", { lastMember: { deviceId: "0xd1" } }],
   ["allows any device", { contract: { allowsAnyDevice: true } }],
   ["no member runs 0xc2", { contract: { composeHashes: ["0xc1", "0xc2"] } }],
   ["may allow further hashes", { contract: { hasAllComposeHashes: false } }],
@@ -140,6 +139,15 @@ test.each<readonly [string, Changes]>([
 ])("a weakness gives one warning: %s", (text, changes) => {
   const found = findWarnings(createFacts(changes)).map((warning) => warning.found);
   expect(found).toEqual([expect.stringContaining(text)]);
+});
+
+test("a shared machine is a fact, and not a weakness", () => {
+  const facts = createFacts({ lastMember: { deviceId: "0xd1" } });
+  expect(findWarnings(facts)).toEqual([]);
+  expect(summarizeFacts(facts)).toContainEqual([
+    "machines",
+    "node1, node3 run on the same device, 0xd1, so they fail together",
+  ]);
 });
 
 test("permissions that are off are reported even if the measured file is unknown", () => {
