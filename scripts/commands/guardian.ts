@@ -7,6 +7,7 @@ import { createViemActions } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import { planGuardian, readGuardian } from "../operations/deploy/guardian.ts";
+import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
 export function command(): Command {
@@ -43,5 +44,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const steps = await planGuardian(rpc, { contract, owner, guardian: named });
   if (named !== null && (await createViemActions(rpc).getBalance({ address: named })) === 0n)
     printError(`warning: ${named} has no ether, so it cannot pay for a permit: send it some`);
-  return confirmAndSend(rpc, steps, sendOptions, { contract, guardian: named });
+  const wanted = steps.map(({ data }) => data);
+  const goal = settingGoal(contract, ["setGuardian"], wanted);
+  return confirmAndSend(rpc, steps, sendOptions, { contract, guardian: named }, goal);
 }

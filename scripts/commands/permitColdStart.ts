@@ -5,6 +5,7 @@ import { printLine } from "../lib/terminal.ts";
 import { planColdStartPermit } from "../operations/deploy/coldStartPermit.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import { readGuardian } from "../operations/deploy/guardian.ts";
+import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
 const warning =
@@ -46,5 +47,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const sender = guardian !== null && sendOptions.signer?.address === guardian ? guardian : owner;
   const steps = await planColdStartPermit(rpc, { contract, sender, members });
   if (!withdraw && steps.length > 0) printLine(warning);
-  return confirmAndSend(rpc, steps, sendOptions, { contract, members });
+  const wanted = steps.map(({ data }) => data);
+  const goal = settingGoal(contract, ["permitColdStart", "permitColdStartWithout"], wanted);
+  return confirmAndSend(rpc, steps, sendOptions, { contract, members }, goal);
 }

@@ -10,6 +10,7 @@ import { isTenant, type Tenant } from "../../node/src/stateMachine/owners/rowKin
 import { wholeNumber } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { roleGoal } from "../operations/deploy/timelockConflicts.ts";
 import { planRoleChange } from "../operations/deploy/workloadRoles.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
@@ -67,7 +68,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
   const planned = await planRoleChange(rpc, { contract, owner, user: permitHolder, role });
   const steps = planned.map((step) => (step.by === "anyone" ? step : { ...step, what }));
-  return confirmAndSend(rpc, steps, sendOptions, { contract, permit: role });
+  const goal = roleGoal(contract, permitHolder, role);
+  return confirmAndSend(rpc, steps, sendOptions, { contract, permit: role }, goal);
 }
 
 function parseTenant(text: string): Tenant {

@@ -16,6 +16,7 @@ import {
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import { type Address, readDeployment } from "../operations/deploy/deployment.ts";
 import { newBackupAdvice } from "../operations/deploy/kmsRoots.ts";
+import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
 type Options = {
@@ -77,7 +78,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   }
   printLine(warnings[action]);
   const step = { ...plan.call, by: owner, to: contract, value: 0n };
-  return confirmAndSend(rpc, [step], sendOptions, document);
+  const goal = settingGoal(contract, ["setAppEpochs"], [step.data]);
+  return confirmAndSend(rpc, [step], sendOptions, document, goal);
 }
 
 async function findProviderProblem({ dir, contract }: Options): Promise<string | null> {

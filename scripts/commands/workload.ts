@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { checksumProblem, findMistypedAddress } from "../lib/checksum.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { roleGoal } from "../operations/deploy/timelockConflicts.ts";
 import { planRoleChange } from "../operations/deploy/workloadRoles.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 import { parseRole, warnOfMistypedRole } from "./shared/roleName.ts";
@@ -42,7 +43,13 @@ export async function main(args: readonly string[]): Promise<Result> {
   const user = parsed.processedArgs[0] as string;
   const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
   const steps = await planRoleChange(rpc, { contract, owner, user, role: role ?? null });
-  return confirmAndSend(rpc, steps, sendOptions, { user, contract });
+  return confirmAndSend(
+    rpc,
+    steps,
+    sendOptions,
+    { user, contract },
+    roleGoal(contract, user, role ?? null),
+  );
 }
 
 function parseWorkload(text: string): string {

@@ -29,3 +29,14 @@ export function signedDuration(ms: number): string {
   const unit = units.find((each) => ms % unitMs[each] === 0) ?? "s";
   return `${ms > 0 ? "+" : "-"}${Math.abs(ms) / unitMs[unit]}${unit}`;
 }
+
+/** Reads a timelock's delay. @returns seconds @throws InvalidArgumentError */
+export function parseDelay(text: string): number {
+  if (/^[1-9]\d{0,2}[smhd]$/.test(text)) return readDuration(text) / 1_000;
+  throw new InvalidArgumentError("Expected 1 to 999 and a unit (s, m, h or d), such as 36h or 2d.");
+}
+
+/** As `--timelock-delay` and `--min-delay` take it. */
+export function formatDelay(seconds: number): string {
+  return seconds === 0 ? "0s" : signedDuration(seconds * 1_000).slice(1);
+}

@@ -26,13 +26,18 @@ import { readChain } from "../../operations/deploy/readChain.ts";
 import { isUndeclared, planRecoverySteps } from "../../operations/deploy/recoverySteps.ts";
 import { recordOperation } from "../../operations/deploy/recoveryTerms.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
-import { findScheduledPrunings } from "../../operations/deploy/scheduledPruning.ts";
 import {
   isUnlocked,
   openSigner,
   type Signer,
   type SignerOptions,
 } from "../../operations/deploy/signer.ts";
+import {
+  deploymentGoal,
+  nothingToReview,
+  type PendingReview,
+  reviewPending,
+} from "../../operations/deploy/timelockConflicts.ts";
 import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
 import {
   formatOperation,
@@ -45,6 +50,7 @@ import { checkSettings } from "./checkSettings.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 export type ChainPlan = Plan &
+  Pick<PendingReview, "pendingOperations"> &
   ResolvedOptions & {
     readonly options: DeployOptions;
     /** null if the calls are only printed. */
@@ -101,9 +107,12 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     signer: signer?.address ?? null,
   });
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
-  const prunings = await findScheduledPrunings(rpc, desiredState, chainState.membership);
+  const goal = deploymentGoal(desiredState, chainState.membership);
+  const review = isDeployed
+    ? await reviewPending(rpc, goal, planned.operation?.id)
+    : nothingToReview;
   const checked = await checkSettings(rpc, options, resolved);
-  const refusals = [...rootRefusals, ...prunings, ...planned.refusals, ...checked.refusals];
+  const refusals = [...rootRefusals, ...review.conflicts, ...planned.refusals, ...checked.refusals];
   const steps = addDataFees(adjustGas(planned.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const problems = [...planned.problems, ...unreachable];
@@ -136,7 +145,9 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
       ...formatImageMove(options, deployment),
       ...formatWait({ deployment, operation: planned.operation }),
     ],
+    pendingOperations: review.pendingOperations,
     warnings: [
+      ...review.warnings,
       ...findForgottenProvider(options, deployment),
       ...checked.warnings,
       ...findSecrets(deployment.values),

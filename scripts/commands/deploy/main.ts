@@ -117,6 +117,7 @@ function planToJson(plan: ChainPlan): object {
     problems,
     warnings,
     later,
+    pendingOperations: plan.pendingOperations,
     ...(operation && { timelock: operation }),
   };
 }

@@ -6,11 +6,11 @@ import { parseVerifyOptions } from "./cli.ts";
 
 /**
  * The exit code is 0 if every member (with `--quorum`, a quorum of members) passes every check. It is 1 if verification
- * fails, `--strict` finds a warning, or the chain is unreachable, and 2 for wrong usage.
+ * fails, `--strict` finds a warning, `--min-delay` fails, or the chain is unreachable, and 2 for wrong usage.
  */
 export async function main(args: readonly string[]): Promise<Result> {
-  const { options, sources } = parseVerifyOptions(args);
-  const report = await auditCluster(options, sources);
+  const { options, sources, delayPolicy } = parseVerifyOptions(args);
+  const report = await auditCluster(options, sources, delayPolicy);
   const exitCode = isAccepted(report) ? exitCodes.success : exitCodes.failure;
   return { exitCode, document: reportToJson(report), text: formatReport(report) };
 }

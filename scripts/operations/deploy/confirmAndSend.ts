@@ -3,12 +3,13 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
 import { addDataFees, adjustGas, readStateCosts } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
 import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
+import { type Goal, nothingToReview, reviewPending } from "./timelockConflicts.ts";
 import { formatOperation, routeThroughTimelock } from "./timelockSteps.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
@@ -18,12 +19,18 @@ export type SendOptions = Pick<SendStepsOptions, "signer"> & {
   readonly yes: boolean;
 };
 
-/** @returns the result, with `about` in its document. @throws Error naming the step that was refused */
+/**
+ * @param goal for a call of the contract's owner. If a pending operation would undo it, the command fails. The steps are
+ * still sent, so that a revocation does not wait for a cancellation.
+ * @returns the result, with `about` in its document
+ * @throws Error naming the step that was refused
+ */
 export async function confirmAndSend(
   rpc: Endpoint,
   plannedSteps: readonly Step[],
   { signer, price, yes }: SendOptions,
   about: object,
+  goal?: Goal,
 ): Promise<Result> {
   const { operation, ...routed } = await routeThroughTimelock(
     rpc,
@@ -32,12 +39,18 @@ export async function confirmAndSend(
   );
   const adjusted = adjustGas(routed.steps, await readStateCosts(rpc));
   const steps = addDataFees(adjusted, await fetchDataFee(rpc));
+  const { pendingOperations, warnings, conflicts } =
+    goal === undefined ? nothingToReview : await reviewPending(rpc, goal, operation?.id);
+  for (const warning of warnings) printError(`warning: ${warning}`);
+  for (const conflict of conflicts) printError(`error: ${conflict}`);
   const document = {
     ...about,
     missing: stepsToJson(steps, price),
     ...(operation && { timelock: operation }),
+    ...(pendingOperations && { pendingOperations, conflicts }),
   };
-  if (steps.length > 0 || operation === null) printLine(formatPlan(steps, price, "To be sent"));
+  if (steps.length > 0 || (operation === null && conflicts.length === 0))
+    printLine(formatPlan(steps, price, "To be sent"));
   const sendableSteps = filterSendable(steps, signer);
   if (signer !== null && operation === null && steps.length > 0 && sendableSteps.length === 0)
     printLine(`The signer, ${signer.address}, is not the account that may send this.`);
@@ -49,7 +62,10 @@ export async function confirmAndSend(
     return { exitCode: exitCodes.failure, document, text: "Nothing was sent." };
   }
   const unsentSteps = await sendSteps(rpc, steps, { signer, log: printLine });
-  const waitLines = formatOperation(operation);
+  const waitLines = [
+    ...formatOperation(operation),
+    ...(conflicts.length === 0 ? [] : ["A pending operation can undo this until it is cancelled."]),
+  ];
   if (waitLines.length > 0)
     return { exitCode: exitCodes.failure, document, text: waitLines.join("\n") };
   return { exitCode: unsentSteps.length === 0 ? exitCodes.success : exitCodes.failure, document };

@@ -156,7 +156,7 @@ export function allowlistSteps(desired: DesiredState, { membership }: ChainState
     ...osImages
       .filter(isMissingFrom(membership.osImages))
       .map(addEntryStep("addOsImageHash", "the OS image")),
-    // In a fixed order, so that `findScheduledPrunings` can find these calls in a timelock.
+    // In a fixed order, so that `deploymentGoal` can predict the id of these calls in a timelock.
     ...membership.osImages
       .filter(isMissingFrom(applyToAllowlists(desired, membership).osImages))
       .toSorted()

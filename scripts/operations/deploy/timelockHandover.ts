@@ -4,11 +4,12 @@
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { formatDelay } from "../../lib/duration.ts";
 import type { Deployment } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
-import { formatDelay, type NewTimelock } from "./timelockSteps.ts";
+import type { NewTimelock } from "./timelockSteps.ts";
 
 const transferOwnership = AbiFunction.fromAbi(membershipAbi, "transferOwnership");
 const acceptOwnership = AbiFunction.fromAbi(membershipAbi, "acceptOwnership");

@@ -5,14 +5,15 @@
  * schedules it, and a run after the delay executes it.
  */
 import * as AbiFunction from "ox/AbiFunction";
-import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { isPlainTimelock, type TimelockTerms } from "../../contracts/plainTimelock.ts";
 import { timelockControllerAbi as abi } from "../../contracts/timelockController.ts";
-import { signedDuration } from "../../lib/duration.ts";
+import { formatDelay } from "../../lib/duration.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { findNextBatch } from "../verify/timelock/findOperations.ts";
+import { computeBatchId, doneMark, toBatch, zeroWord } from "../verify/timelock/operationId.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
@@ -44,10 +45,7 @@ type Status = Omit<TimelockOperation, "address" | "id" | "calls"> & {
 
 const schedule = AbiFunction.fromAbi(abi, "scheduleBatch");
 const execute = AbiFunction.fromAbi(abi, "executeBatch");
-const zeroWord = Hex.padLeft("0x", 32);
 const proposerRole = Hash.keccak256(Hex.fromString("PROPOSER_ROLE"));
-/** What `getTimestamp` returns in place of a time. */
-const [unscheduledMark, doneMark] = [0n, 1n];
 
 /** The operation comes last, because its calls may need a contract that another step creates. */
 export async function routeThroughTimelock(
@@ -71,7 +69,7 @@ export async function routeThroughTimelock(
     steps: [...otherSteps, ...planOperation(address, calls, status, signer)],
     operation: {
       address,
-      id: computeId(calls, salt),
+      id: computeBatchId(calls, salt),
       state,
       delaySeconds,
       readyAt,
@@ -107,11 +105,6 @@ export async function readReadySeconds(
   const read = { address, abi, functionName: "getTimestamp", args: [id] } as const;
   const seconds = await createViemActions(rpc).readContract(read);
   return seconds > doneMark ? Number(seconds) : null;
-}
-
-/** As `--timelock-delay` takes it. */
-export function formatDelay(seconds: number): string {
-  return signedDuration(seconds * 1_000).slice(1);
 }
 
 async function findTimelocks(
@@ -151,20 +144,11 @@ async function readStatus(
   const isProposer =
     signer !== null &&
     (await readContract({ ...timelock, functionName: "hasRole", args: [proposerRole, signer] }));
-  // An id can be used only once, so the salt counts how often the same calls were executed before.
-  for (let count = 0; ; count += 1) {
-    const salt = Hex.fromNumber(count, { size: 32 });
-    const readySeconds = await readContract({
-      ...timelock,
-      functionName: "getTimestamp",
-      args: [computeId(calls, salt)],
-    });
-    if (readySeconds === doneMark) continue;
-    const known = { delaySeconds, salt, isProposer };
-    if (readySeconds === unscheduledMark) return { ...known, state: "unscheduled", readyAt: null };
-    const state = (await getBlock()).timestamp < readySeconds ? "waiting" : "ready";
-    return { ...known, state, readyAt: new Date(Number(readySeconds) * 1_000).toISOString() };
-  }
+  const { salt, readySeconds } = await findNextBatch(rpc, address, calls);
+  const known = { delaySeconds, salt, isProposer };
+  if (readySeconds === 0n) return { ...known, state: "unscheduled", readyAt: null };
+  const state = (await getBlock()).timestamp < readySeconds ? "waiting" : "ready";
+  return { ...known, state, readyAt: new Date(Number(readySeconds) * 1_000).toISOString() };
 }
 
 function planOperation(
@@ -194,20 +178,4 @@ function planOperation(
   const data = AbiFunction.encodeData(schedule, [...batch, BigInt(delaySeconds)]);
   const by = isProposer && signer !== null ? signer : "the timelock's multisig";
   return [{ what: `schedule in the timelock: ${summary}`, by, to, data, value: 0n, gas }];
-}
-
-/** The same as `hashOperationBatch`, which cannot be called before the timelock exists. */
-function computeId(calls: readonly Step[], salt: Bytes32): Bytes32 {
-  return Hash.keccak256(AbiParameters.encode(execute.inputs, toBatch(calls, salt)));
-}
-
-/** The targets, values, payloads, predecessor and salt. */
-function toBatch(calls: readonly Step[], salt: Bytes32) {
-  return [
-    calls.map(({ to }) => to),
-    calls.map(({ value }) => value),
-    calls.map(({ data }) => data),
-    zeroWord,
-    salt,
-  ] as const;
 }

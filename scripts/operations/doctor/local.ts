@@ -27,6 +27,7 @@ import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 import { checkSuspensions } from "./suspensions.ts";
+import { checkTimelock } from "./timelock.ts";
 
 export async function checkLocalCluster(
   layout: Layout,
@@ -95,6 +96,7 @@ export async function checkLocalContract(
   );
   return [
     healthy("contract", `${contract} lists ${cluster.members.length} members, ${accounts}`),
+    ...(await checkTimelock(rpc, contract)),
     ...(await checkRecovery(rpc, contract, cluster, localRecoveryRemedy)),
     ...wallets.filter(({ result }) => result === "ill"),
     ...(await checkGrants({ endpoints: [rpc], cluster, members: cluster.members, timeoutMs })),

@@ -39,6 +39,7 @@ import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
 import { checkStandby } from "./standby.ts";
 import { checkSuspensions } from "./suspensions.ts";
+import { checkTimelock } from "./timelock.ts";
 
 const fundedDaysMin = 30;
 /** An older exit is no longer worth a warning. */
@@ -124,6 +125,7 @@ export async function checkMembers(
     composeHash,
   );
   return [
+    ...(await checkTimelock(rpc, contract)),
     ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),

@@ -1,5 +1,6 @@
 /** Verifies a cluster, and then audits it. */
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import type { Address } from "../deploy/deployment.ts";
 import { type AuditSources, audit } from "./audit/audit.ts";
 import type { Audit, MeasuredMember } from "./audit/facts.ts";
 import type { MemberVerdict } from "./examine.ts";
@@ -8,6 +9,8 @@ import { listPrivateGrants } from "./grants/listPrivateGrants.ts";
 import type { VerifyOptions } from "./options.ts";
 import { listRecoveries } from "./recoveries/listRecoveries.ts";
 import { isAccepted, memberName, type Report } from "./report.ts";
+import { checkMinDelay, type DelayPolicy } from "./timelock/checkMinDelay.ts";
+import { listPending, unreadOperations } from "./timelock/listPending.ts";
 import { examineCluster, withMemberNames } from "./verifyTarget.ts";
 
 export const simulatedAudit: Audit = {
@@ -23,17 +26,29 @@ export const simulatedAudit: Audit = {
 };
 
 /**
- * A cluster that fails verification is not audited, because the audit relies on the members' quotes.
+ * A cluster that fails verification is not audited, because the audit relies on the members' quotes. Its pending
+ * operations are listed all the same.
  *
  * @throws UsageError; Error if the chain cannot be read
  */
-export async function auditCluster(options: VerifyOptions, sources: AuditSources): Promise<Report> {
+export async function auditCluster(
+  options: VerifyOptions,
+  sources: AuditSources,
+  delayPolicy?: DelayPolicy,
+): Promise<Report> {
   const verified = await withMemberNames(await examineCluster(options));
   const { root, timeoutMs, strict: isStrict = false } = options;
   const { cluster, members } = verified.verdict;
   const endpoints = verified.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs));
-  const report = { ...verified, recoveries: await listRecoveries(endpoints, cluster) };
-  if (!isAccepted(report)) return report;
+  const contract = cluster.contract as Address;
+  const pending = await listPending(endpoints, { contract }).catch(() => unreadOperations);
+  const report = {
+    ...verified,
+    pendingOperations: pending,
+    recoveries: await listRecoveries(endpoints, cluster, pending),
+    ...(delayPolicy && { minDelay: checkMinDelay(pending, delayPolicy) }),
+  };
+  if (!isAccepted(verified)) return report;
   const passing = members.filter(({ passes }) => passes);
   const privateGrants = await listPrivateGrants({
     endpoints,

@@ -14,6 +14,9 @@ import { describeUnfinishedRecovery } from "./recoveries/completion.ts";
 import { formatRecoveries } from "./recoveries/describeRecoveries.ts";
 import type { Recoveries } from "./recoveries/recoveryTypes.ts";
 import { findSurvivorPin } from "./survivors.ts";
+import type { DelayCheck } from "./timelock/checkMinDelay.ts";
+import { formatPending } from "./timelock/describePending.ts";
+import type { PendingOperations } from "./timelock/pendingTypes.ts";
 
 export type Report = {
   readonly verdict: Verdict;
@@ -30,6 +33,10 @@ export type Report = {
   readonly privateGrants?: PrivateGrants;
   /** Absent if the cluster was only verified. */
   readonly recoveries?: Recoveries;
+  /** Present together with `recoveries`. */
+  readonly pendingOperations?: PendingOperations;
+  /** Absent without `--min-delay`. */
+  readonly minDelay?: DelayCheck;
   /** Whether the caller refuses a cluster with a warning. */
   readonly isStrict?: boolean;
 };
@@ -37,7 +44,8 @@ export type Report = {
 /** Whether the cluster passes verification, and is the cluster that the caller means. */
 export function isAccepted(report: Report): boolean {
   // The caller must name the contract, because any cluster would pass against a contract that it names itself.
-  return report.target.pinned && isSound(report) && countRefusedWarnings(report) === 0;
+  if (!report.target.pinned || !isSound(report)) return false;
+  return countRefusedWarnings(report) === 0 && (report.minDelay?.failures.length ?? 0) === 0;
 }
 
 function countRefusedWarnings({ audit, isStrict }: Report): number {
@@ -62,6 +70,7 @@ export function formatReport(report: Report): string {
     ...(given === null ? [] : formatGivenNode(given, report)),
     ...logs.forks.flatMap((fork) => ["", ...formatFork(fork)]),
     "",
+    ...(report.pendingOperations === undefined ? [] : formatPending(report.pendingOperations)),
     ...(report.recoveries === undefined ? [] : formatRecoveries(report.recoveries)),
     ...(report.privateGrants === undefined ? [] : [...formatGrants(report.privateGrants), ""]),
     ...(report.audit === undefined ? [] : [...formatAudit(report.audit), ""]),
@@ -263,8 +272,14 @@ function formatPinningHint(members: readonly MemberVerdict[]): readonly string[]
   ];
 }
 
-/** The verdict in one sentence. */
+/** The verdict on one line. A failing member must not hide the result of `--min-delay`. */
 export function formatSummary(report: Report): string {
+  const failures = report.minDelay?.failures ?? [];
+  const summary = summarizeMembers(report);
+  return failures.length === 0 ? summary : `${summary} --min-delay fails: ${failures.join("; ")}.`;
+}
+
+function summarizeMembers(report: Report): string {
   const { verdict } = report;
   const { members, given, logs, passing, cluster, quorum } = verdict;
   const unfinished = describeUnfinishedRecovery(verdict);
@@ -293,6 +308,7 @@ export function formatSummary(report: Report): string {
     if (warningCount > 0) {
       return `NOT verified: ${passText}, but --strict refuses ${warningCount} ${warningCount === 1 ? "warning" : "warnings"}.`;
     }
+    if (!isAccepted(report)) return `NOT verified: ${passText}.`;
     return passing === memberCount
       ? `Verified: ${passText}.`
       : `Verified by a quorum of ${quorum}: ${passText}.`;
@@ -352,6 +368,8 @@ export function reportToJson(report: Report): object {
     commonCheckpoint: logs.common,
     behind: logs.laggards,
     forks: logs.forks,
+    pendingOperations: report.pendingOperations ?? null,
+    minDelay: report.minDelay ?? null,
     recoveries: report.recoveries ?? null,
     privateGrants: report.privateGrants ?? null,
     facts: report.audit?.facts ?? null,

@@ -8,7 +8,7 @@ import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 
 export type BlockRange = { readonly fromBlock: bigint; readonly toBlock: bigint };
-export type Page<Item> = { readonly items: readonly Item[]; readonly hasCreation: boolean };
+export type Page<Item> = { readonly items: readonly Item[]; readonly isLast: boolean };
 
 export type Search<Item> = {
   readonly items: readonly Item[];
@@ -18,7 +18,7 @@ export type Search<Item> = {
 };
 
 /** Limits that providers commonly set on the number of blocks in one request, largest first. */
-const rangeSizes = [100_000n, 10_000n, 2_000n, 500n, 100n, 10n];
+const rangeSizes = [100_000n, 10_000n, 2_000n, 500n, 100n, 10n, 5n];
 const requestsMax = 50;
 
 export const oldEventsRemedy =
@@ -45,7 +45,7 @@ export async function searchBackwards<Item>(
     }
     items = items.concat(page.items);
     toBlock = fromBlock - 1n;
-    if (page.hasCreation) return { items, isComplete: true, nextBlock: toBlock };
+    if (page.isLast) return { items, isComplete: true, nextBlock: toBlock };
   }
   return { items, isComplete: oldestBlock > 0n && toBlock < oldestBlock, nextBlock: toBlock };
 }

@@ -33,7 +33,7 @@ export async function findAddedComposeHashes(
       items: logs.flatMap((log) =>
         log.eventName === "ComposeHashAdded" ? log.args.composeHash : [],
       ),
-      hasCreation: logs.some(
+      isLast: logs.some(
         (log) => log.eventName === "OwnershipTransferred" && BigInt(log.args.previousOwner) === 0n,
       ),
     };

@@ -74,5 +74,5 @@ async function fetchPage(
   const hasCreation = logs.some(
     ({ topics }) => topics[0] === ownerTopic && topics[1] === nobodyTopic,
   );
-  return { items, hasCreation };
+  return { items, isLast: hasCreation };
 }

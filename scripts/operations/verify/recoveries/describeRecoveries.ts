@@ -1,5 +1,6 @@
 /** Puts a contract's recoveries into words. */
 import { formatDuration } from "../audit/summary.ts";
+import { formatTime } from "../timelock/describePending.ts";
 import type { Declaration, Recoveries, Rollback } from "./recoveryTypes.ts";
 
 /** @returns a paragraph and an empty line, or nothing if there is nothing to report */
@@ -14,9 +15,6 @@ export function formatRecoveries(recoveries: Recoveries): readonly string[] {
       `  Its delay ends at ${formatTime(each.readyAtMs)}, and it expires at ${formatTime(each.expiryMs)}.`,
       describeRollback(each),
     ]),
-    ...(recoveries.hasAllScheduled
-      ? []
-      : ["No endpoint returns all events of the owner, so a scheduled recovery may be missing."]),
   ];
   return lines.length === 0 ? [] : [...lines, ""];
 }
@@ -40,10 +38,4 @@ function describeDistance({ behindAnchor }: Rollback): string {
     ...(durationMs === null ? [] : [formatDuration(durationMs / 1_000)]),
   ];
   return `${distances.join(" and ") || "an unknown distance"} behind ${anchor}`;
-}
-
-/** The owner can name a time that no `Date` holds. */
-function formatTime(timeMs: number): string {
-  const date = new Date(timeMs);
-  return Number.isNaN(date.getTime()) ? `${timeMs} ms after 1970` : date.toISOString();
 }

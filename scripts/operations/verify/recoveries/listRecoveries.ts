@@ -1,4 +1,6 @@
 /** Lists a contract's declared and scheduled recoveries. It needs no member, because all of them may be lost. */
+
+import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { readRecoveries } from "../../../../node/src/chain/contract/recoveries.ts";
 import { readWithQuorum } from "../../../../node/src/chain/endpoints/quorumRead.ts";
@@ -6,8 +8,8 @@ import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions } from "../../../lib/viem.ts";
 import type { Address } from "../../deploy/deployment.ts";
 import { type ClusterOnChain, openContract } from "../contract.ts";
-import { findScheduled } from "./findScheduled.ts";
-import type { Declaration, Recoveries, Rollback } from "./recoveryTypes.ts";
+import type { PendingOperations } from "../timelock/pendingTypes.ts";
+import type { Declaration, Recoveries, Rollback, ScheduledDeclaration } from "./recoveryTypes.ts";
 
 type Anchor = {
   readonly beginning: string;
@@ -15,10 +17,13 @@ type Anchor = {
   readonly blockNumber: number | bigint;
 };
 
+const declareRecovery = AbiFunction.fromAbi(membershipAbi, "declareRecovery");
+
 /** @throws ChainError if the contract has recoveries, and the endpoints do not agree on them */
 export async function listRecoveries(
   endpoints: readonly Endpoint[],
   cluster: ClusterOnChain,
+  pending: PendingOperations,
 ): Promise<Recoveries> {
   const { blockAt } = openContract(endpoints, cluster.contract);
 
@@ -37,19 +42,15 @@ export async function listRecoveries(
     return { ...rollback, behindAnchor };
   }
 
-  async function searchAt(rpc: Endpoint) {
-    const { items, isComplete } = await findScheduled(rpc, cluster);
-    const anchor = items.length === 0 ? null : await readAnchor(rpc, cluster);
-    const rollbacks = items.map(async (item) => ({ ...item, ...(await toRollback(item, anchor)) }));
-    return { items: await Promise.all(rollbacks), isComplete };
-  }
-
-  const searches = await Promise.all(endpoints.map((rpc) => searchAt(rpc).catch(() => null)));
-  // One endpoint is enough to report a declaration, so none can hide it.
-  const found = searches.flatMap((search) => search?.items ?? []);
-  const distinct = new Map(
-    found.map((item) => [JSON.stringify({ ...item, behindAnchor: null }), item]),
-  );
+  const declarations = findDeclarations(pending, cluster);
+  const anchor =
+    declarations.length === 0
+      ? null
+      : await Promise.any(endpoints.map((rpc) => readAnchor(rpc, cluster))).catch(() => null);
+  const scheduled = declarations.map(async (each) => ({
+    ...each,
+    ...(await toRollback(each, anchor)),
+  }));
   const declared = (await readDeclared(endpoints, cluster)).map(async (recovery) => ({
     ...(await toRollback(recovery, recovery.abandonedAnchor)),
     block: recovery.block,
@@ -57,9 +58,45 @@ export async function listRecoveries(
   }));
   return {
     declared: await Promise.all(declared),
-    scheduled: [...distinct.values()],
-    hasAllScheduled: searches.some((search) => search?.isComplete),
+    scheduled: await Promise.all(scheduled),
+    hasAllScheduled:
+      pending.owners.length > 0 &&
+      pending.owners.every(({ timelock }) => timelock?.coverage !== "partial") &&
+      pending.operations.every(({ calls }) => calls !== null),
   };
+}
+
+/** Leaves out those that the contract will refuse for their number or expiry. */
+function findDeclarations(
+  { operations }: PendingOperations,
+  { contract, block, recovery }: ClusterOnChain,
+): readonly ScheduledDeclaration[] {
+  return operations.flatMap(({ id, calls, readyAtMs }) =>
+    (calls ?? []).flatMap(({ to, data }) => {
+      const found = id !== null && to === contract ? decodeDeclaration(id, data) : null;
+      if (found === null || found.number <= (recovery?.number ?? 0)) return [];
+      return found.expiryMs < block.timestampMs ? [] : { ...found, readyAtMs };
+    }),
+  );
+}
+
+/** @returns null for another call, or one that the contract cannot decode either */
+function decodeDeclaration(operation: string, data: `0x${string}`) {
+  if (!data.startsWith(AbiFunction.getSelector(declareRecovery))) return null;
+  try {
+    const [request] = AbiFunction.decodeData(declareRecovery, data);
+    return {
+      operation,
+      number: Number(request.number),
+      checkpoint: { ...request.checkpoint, index: Number(request.checkpoint.index) },
+      revision: Number(request.revision),
+      backupTimeMs: Number(request.backupTimeMs),
+      lostKeys: Number(request.lostKeys),
+      expiryMs: Number(request.expiry) * 1_000,
+    };
+  } catch {
+    return null;
+  }
 }
 
 async function readDeclared(

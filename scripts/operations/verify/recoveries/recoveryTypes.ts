@@ -6,7 +6,7 @@ export type Recoveries = {
   readonly declared: readonly (Rollback & Pick<DeclaredRecovery, "block" | "timeMs">)[];
   /** They are compared with the present anchor. */
   readonly scheduled: readonly (Rollback & ScheduledDeclaration)[];
-  /** False if the owner is a timelock, and no endpoint has returned all of its events. */
+  /** False if the search for pending operations was cut short, or the calls of one are unknown. */
   readonly hasAllScheduled: boolean;
 };
 

@@ -10,6 +10,10 @@ import { timelockControllerAbi } from "../../../../scripts/contracts/timelockCon
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
 import { formatRecoveries } from "../../../../scripts/operations/verify/recoveries/describeRecoveries.ts";
 import { listRecoveries } from "../../../../scripts/operations/verify/recoveries/listRecoveries.ts";
+import {
+  listPending,
+  unreadOperations,
+} from "../../../../scripts/operations/verify/timelock/listPending.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -50,9 +54,13 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
     await send(AbiFunction.encodeData(timelockControllerAbi, "schedule", call));
   }
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const cluster = { ...(await openContract([rpc], contract).read()), owner: timelock.address };
+  const offer = AbiFunction.encodeData(membershipAbi, "transferOwnership", [timelock.address]);
+  await transact(anvil, { from, to: contract, data: offer });
+  const cluster = await openContract([rpc], contract).read();
+  const list = async () =>
+    listRecoveries([rpc], cluster, await listPending([rpc, rpc], { contract }));
 
-  const found = await listRecoveries([rpc, rpc], cluster);
+  const found = await list();
   expect(found).toMatchObject({ scheduled: [{ number: 1, revision: 17 }], hasAllScheduled: true });
   expect(formatRecoveries(found).join("\n")).toMatch(
     /^Recovery 1 waits in the timelock.*the backup of 1970-01-01T00:00:01.000Z \(revision 17\)/s,
@@ -60,8 +68,7 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
 
   const operation = found.scheduled[0]?.operation as Hex.Hex;
   await send(AbiFunction.encodeData(timelockControllerAbi, "cancel", [operation]));
-  expect(formatRecoveries(await listRecoveries([rpc], cluster))).toEqual([]);
+  expect(formatRecoveries(await list())).toEqual([]);
 
-  await anvil.stop();
-  expect((await listRecoveries([rpc], cluster)).hasAllScheduled).toBe(false);
+  expect((await listRecoveries([rpc], cluster, unreadOperations)).hasAllScheduled).toBe(false);
 });

@@ -1,0 +1,139 @@
+/**
+ * Reports a timelock's pending operations to the owner's commands, and finds those that would undo a command. Anyone can
+ * execute an operation once it is ready, however long ago the owner has changed their mind.
+ */
+import * as AbiFunction from "ox/AbiFunction";
+import type { Hex } from "ox/Hex";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
+import { workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { decodeCall } from "../verify/timelock/describeCall.ts";
+import { describeCancel, isGoverned, listNotices } from "../verify/timelock/describePending.ts";
+import { listPending } from "../verify/timelock/listPending.ts";
+import { computeSlotHash } from "../verify/timelock/operationId.ts";
+import type { Call, PendingCall, PendingOperations } from "../verify/timelock/pendingTypes.ts";
+import type { Address, Bytes32 } from "./deployment.ts";
+import type { Membership } from "./membership.ts";
+import type { DesiredState } from "./planTypes.ts";
+
+/** What a command is meant to achieve. */
+export type Goal = {
+  readonly contract: Address;
+  /** @returns how the call would undo it, such as "remove the guardian"; null if it would not */
+  readonly findUndoing?: (call: PendingCall) => string | null;
+  /** Operations that would undo it, and that are found even if the endpoint withholds their events. */
+  readonly likelyBatches?: readonly (readonly Call[])[];
+};
+
+export type PendingReview = {
+  /** null if no contract was examined. */
+  readonly pendingOperations: PendingOperations | null;
+  readonly warnings: readonly string[];
+  readonly conflicts: readonly string[];
+};
+
+export const nothingToReview: PendingReview = {
+  pendingOperations: null,
+  warnings: [],
+  conflicts: [],
+};
+
+/**
+ * @param ownId the command's own operation, which the command describes itself
+ * @throws ChainError, RpcRefusal
+ */
+export async function reviewPending(
+  rpc: Endpoint,
+  goal: Goal,
+  ownId?: Bytes32,
+): Promise<PendingReview> {
+  const pending = await listPending([rpc], goal);
+  const ownSlotHash = ownId && computeSlotHash(ownId);
+  const operations = pending.operations.filter(({ slotHash }) => slotHash !== ownSlotHash);
+  const conflicts = operations.flatMap((operation) => {
+    const [undoing] = (operation.calls ?? []).flatMap((call) => goal.findUndoing?.(call) ?? []);
+    if (undoing === undefined || operation.state === "expired") return [];
+    const remedy = isGoverned(operation, pending)
+      ? `to prevent that, ${describeCancel(operation, pending)}`
+      : `have the multisig call cancel(${operation.id}) first`;
+    return `the timelock ${operation.timelock} is scheduled to ${undoing}: ${remedy}`;
+  });
+  const notices = listNotices({ ...pending, operations });
+  const warnings = notices.map(({ found, remedy }) => `${found}; ${remedy}`);
+  return { pendingOperations: pending, warnings, conflicts };
+}
+
+/** @param role null if the workload is to have no role */
+export function roleGoal(contract: Address, user: string, role: string | null): Goal {
+  const workload = [contract, `0x${user.slice(0, 40)}`, `0x${user.slice(41)}`] as const;
+  const data =
+    role === null
+      ? AbiFunction.encodeData(workloadsAbi, "allow", [...workload, privateRole])
+      : AbiFunction.encodeData(workloadsAbi, "disallow", workload);
+  // The selector and the three words that name the workload, so that a grant of any role matches.
+  const start = data.slice(0, 10 + 3 * 64);
+  return {
+    contract,
+    findUndoing: (call) =>
+      call.to === workloadsContract && call.data.startsWith(start) ? call.what : null,
+    likelyBatches: [[{ to: workloadsContract, value: 0n, data }]],
+  };
+}
+
+/**
+ * For a setting of the membership contract that each call of `setters` overwrites.
+ *
+ * @param wanted the data of the calls that agree with the command
+ */
+export function settingGoal(
+  contract: Address,
+  setters: readonly AbiFunction.Name<typeof membershipAbi>[],
+  wanted: readonly Hex[],
+): Goal {
+  function findUndoing({ to, data, what }: PendingCall): string | null {
+    if (to !== contract || wanted.includes(data)) return null;
+    const name = decodeCall(membershipAbi, data)?.name;
+    return setters.some((setter) => setter === name) ? what : null;
+  }
+  return { contract, findUndoing };
+}
+
+/** After an upgrade, the removal of the old compose hash or OS image waits. It would lock out members that go back. */
+export function deploymentGoal(
+  { deployment: { contract, osImages }, composeHashes }: DesiredState,
+  allowed: Membership,
+): Goal {
+  const removeFile = (hash: Hex) =>
+    AbiFunction.encodeData(membershipAbi, "removeComposeHash", [hash]);
+  const removeImage = (hash: Hex) =>
+    AbiFunction.encodeData(membershipAbi, "removeOsImageHash", [hash]);
+
+  function findUndoing({ to, data }: Pick<Call, "to" | "data">): string | null {
+    if (to !== contract) return null;
+    if (composeHashes.some((hash) => data.startsWith(removeFile(hash))))
+      return "remove the compose hash that the members would run";
+    if (osImages.some((hash) => data.startsWith(removeImage(hash))))
+      return "remove the OS image that the members would run";
+    return null;
+  }
+
+  const prunings = listRemovals(allowed.composeHashes).flatMap((hashes) =>
+    listRemovals(allowed.osImages.toSorted()).map((images) =>
+      [...hashes.map(removeFile), ...images.map(removeImage)].map((data) => ({
+        to: contract,
+        value: 0n,
+        data,
+      })),
+    ),
+  );
+  const likelyBatches = prunings.filter((calls) => calls.some(findUndoing));
+  return { contract, findUndoing, likelyBatches };
+}
+
+/** What a pruning may remove from a list: nothing, or all entries but one. */
+function listRemovals(allowed: readonly Bytes32[]): readonly (readonly Bytes32[])[] {
+  if (allowed.length < 2) return [[]];
+  return [[], ...allowed.map((kept) => allowed.filter((hash) => hash !== kept))];
+}
