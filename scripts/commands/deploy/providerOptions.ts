@@ -17,7 +17,7 @@ export function withProviderOptions(deploy: Command): Command {
     .option("--no-full", "run its core image (default)")
     .option(
       "--share-machines",
-      "with --phala or --vmm: accept that one machine can stop the cluster",
+      "with --phala or --vmm: accept that one machine can stop the cluster, also in later runs",
     )
     .option(
       "--root <file>",

@@ -15,6 +15,7 @@ import {
   type Deployment,
   fileNames,
   type Hosting,
+  readDeployment,
 } from "../../operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
@@ -37,7 +38,11 @@ import {
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
-import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
+import {
+  claimCvms,
+  hasAcceptedSharing,
+  placeMembers,
+} from "../../operations/provision/placement.ts";
 import type { Image, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
@@ -118,6 +123,7 @@ export async function planProvision(
   const hosting: Hosting = {
     provider: given.vmm === undefined ? "phala" : "vmm",
     members: addPlacements(placed, placements),
+    ...(draftOptions.shareMachines && { sharesMachines: true }),
     ...(pin === undefined ? {} : { pin }),
     ...(form === undefined ? {} : { form }),
     kmsRoot:
@@ -241,7 +247,8 @@ async function draftPlan(
   const machines = listed ?? [];
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
   const placed = claimCvms(previous?.hosting?.members ?? {}, cvms, members);
-  const shareMachines = given.shareMachines === true;
+  // In a recovery, `previous` has the new members already.
+  const shareMachines = given.shareMachines ?? hasAcceptedSharing(await readDeployment(dir));
   const request = { members, placed, machines, osImages: draft.osImages, shareMachines };
   const placements =
     listed === null
@@ -259,7 +266,7 @@ async function draftPlan(
   const { contract, values } = deployment;
   return {
     previous,
-    draftOptions: { ...draftOptions, gateway },
+    draftOptions: { ...draftOptions, gateway, shareMachines },
     secrets,
     source: {
       unset: given.unset,

@@ -7,6 +7,7 @@ import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
+import { findCrowdedMachines } from "../../operations/provision/placement.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
@@ -22,12 +23,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
       `${deployment.contract} on chain ${deployment.chainId}, with the KMS ${deployment.kms}`,
     ],
     ["release", `${deployment.release}, with the compose hash ${rollout.composeHash}`],
-    [
-      "members",
-      rollout.members.length < 5
-        ? `${rollout.members.length} (use --members 5 in production)`
-        : `${rollout.members.length}`,
-    ],
+    ["members", describeSize(plan)],
     ["anchors", anchorMs === "" ? "off" : `every ${Number(anchorMs) / 60_000} minutes`],
     [
       "RPC calls",
@@ -59,6 +55,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
     ]),
     ...(options.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
     "Verify the cluster.",
+    ...describeCrowding(plan),
   ];
   return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
     "\n",
@@ -86,6 +83,7 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
       prune: formerHashes,
       pruneOsImages: plan.formerImages,
     },
+    crowdedMachines: findCrowdedMachines(rollout.members, plan.options.hosting.members),
     ...recoveryToJson(plan.options),
     warnings: chain.warnings,
   };
@@ -127,6 +125,27 @@ function formatRpc(rpc: string): string {
   if (ETH_RPC_URL === rpc) return '"$ETH_RPC_URL"';
   const { href, origin } = new URL(rpc);
   return href === `${origin}/` ? shellWord(origin) : "YOUR_RPC_URL";
+}
+
+/** On two machines, five members survive the loss of the fuller one no better than three. */
+function describeSize({ rollout: { members, machines } }: ProvisionPlan): string {
+  const advised = machines.length < 3 ? 3 : 5;
+  const advice = members.length < advised ? ` (use --members ${advised} in production)` : "";
+  return `${members.length}${advice}`;
+}
+
+function describeCrowding({ rollout, options }: ProvisionPlan): readonly string[] {
+  const crowded = findCrowdedMachines(rollout.members, options.hosting.members);
+  if (crowded.length === 0) return [];
+  return [
+    "",
+    ...crowded.map(
+      ({ machine, members }) =>
+        `${members.join(", ")} share the machine ${machine}, so the cluster stops while it restarts.`,
+    ),
+    "If that machine is lost, the cluster needs --recover, which waits for a timelock's delay.",
+    "Backups are the protection: see docs/backup.md.",
+  ];
 }
 
 function listChanges({

@@ -37,6 +37,8 @@ const hosting = z.strictObject({
       requestedMs: z.number().optional(),
     }),
   ),
+  /** Present once the operator has accepted that one machine's loss may stop the cluster. */
+  sharesMachines: z.literal(true).optional(),
   /** Present if the CVMs get the file in Phala Cloud's form, which pins the KMS's CA key. */
   pin: z
     .strictObject({

@@ -1,7 +1,7 @@
 /** Chooses a machine and an OS image for each member. This file does no I/O. */
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { Bytes32, Hosting } from "../deploy/deployment.ts";
+import type { Bytes32, Deployment, Hosting } from "../deploy/deployment.ts";
 import { findProductionImageName, productionImages } from "../release/osImages.ts";
 import type { Cvm, Image, Machine, Placement } from "./provider.ts";
 
@@ -70,6 +70,33 @@ export function placeMembers(request: PlacementRequest): readonly Placement[] {
 /** Whether the cluster would stop with a machine that has `count` of its members. One member on each is the best there is. */
 export function isCrowded(count: number, memberCount: number): boolean {
   return count > Math.max(1, memberCount - quorumSize(memberCount));
+}
+
+/** The machines whose loss would stop the cluster, each with its members. */
+export function findCrowdedMachines(
+  members: readonly string[],
+  placed: Hosting["members"],
+): readonly { readonly machine: string; readonly members: readonly string[] }[] {
+  return [...Map.groupBy(members, (member) => placed[member]?.machine)].flatMap(
+    ([machine, group]) =>
+      machine !== undefined && isCrowded(group.length, members.length)
+        ? { machine, members: group }
+        : [],
+  );
+}
+
+/**
+ * Whether an earlier run had `--share-machines`. Releases before 0.6.0 did not record that, but a crowded machine shows
+ * it, unless removals may have crowded a cluster that was spread over more machines.
+ */
+export function hasAcceptedSharing(saved: Pick<Deployment, "members" | "hosting"> | null): boolean {
+  if (saved?.hosting === undefined) return false;
+  const { members: placed, sharesMachines } = saved.hosting;
+  if (sharesMachines) return true;
+  const members = Object.keys(saved.members);
+  const machines = new Set(Object.values(placed).map(({ machine }) => machine));
+  const hasRemovals = Object.keys(placed).some((name) => !members.includes(name));
+  return findCrowdedMachines(members, placed).length > 0 && (machines.size < 3 || !hasRemovals);
 }
 
 /** A VMM does not report the hashes of its images. If a name leads to another image, the contract refuses the boot. */

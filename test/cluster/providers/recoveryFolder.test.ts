@@ -52,13 +52,12 @@ test(
   "an old copy of the folder recovers the cluster, and is the only one that works afterwards",
   async () => {
     const operator = await createOperator(1);
-    const { cvms, dir, deployUntil, readGreeting, environment, record } = operator;
+    const { cvms, dir, deploy, deployUntil, readGreeting, environment, record } = operator;
     // The new members need this secret, which only the old members' files have.
     Object.assign(operator.values, { RPC_URLS: `${operator.rpc}/?key={key}` });
     vi.stubEnv("RPC_KEYS", "an-api-key");
-    expectExit(await operator.deploy("--members", "1"), 0);
+    expectExit(await deploy("--members", "1", "--share-machines"), 0);
     vi.unstubAllEnvs();
-    const deploy = (...more: readonly string[]) => operator.deploy("--share-machines", ...more);
     const owner = await createOwner(operator);
     const [earlier, newer] = [await owner.takeBackup(), owner.copyFolder()];
     await expectRefusals(operator, earlier);

@@ -1,6 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { claimCvms, placeMembers } from "../../../../scripts/operations/provision/placement.ts";
+import type { Hosting } from "../../../../scripts/operations/deploy/deployment.ts";
+import {
+  claimCvms,
+  hasAcceptedSharing,
+  placeMembers,
+} from "../../../../scripts/operations/provision/placement.ts";
 import type { Cvm, Machine } from "../../../../scripts/operations/provision/provider.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 
@@ -92,6 +97,32 @@ test("a replacement avoids the machine of the removed member, unless it would ha
 test("--share-machines puts all members on one machine", () => {
   expect(place([makeMachine("m0")], 3, { shareMachines: true })).toHaveLength(3);
 });
+
+test.each([
+  // Each letter is a member's machine.
+  { present: "aba", former: "", isAccepted: true },
+  { present: "abca", former: "", isAccepted: true },
+  { present: "aaa", former: "aba", isAccepted: true },
+  { present: "a", former: "a", isAccepted: false },
+  { present: "abcab", former: "", isAccepted: false },
+  { present: "abca", former: "b", isAccepted: false },
+])(
+  "members on $present, after others on $former, imply --share-machines: $isAccepted",
+  ({ present, former, isAccepted }) => {
+    const placed = [...present, ...former].map((machine, at) => [at, { machine, cvm: `${at}` }]);
+    const members = Object.fromEntries([...present].map((_, at) => [at, null]));
+    const hosting: Hosting = {
+      provider: "vmm",
+      members: Object.fromEntries(placed),
+      kmsRoot: "0xa1",
+      hasServed: true,
+    };
+    expect(hasAcceptedSharing({ members, hosting })).toBe(isAccepted);
+    expect(hasAcceptedSharing({ members, hosting: { ...hosting, sharesMachines: true } })).toBe(
+      true,
+    );
+  },
+);
 
 test("an image with a known name and another hash is used only if the operator names that hash", () => {
   const machines = [

@@ -1,0 +1,25 @@
+/**
+ * `deploy --phala` of 0.5.0 wrote `released/d88a4d09`, on two simulated machines. The cluster was recovered with
+ * `--share-machines` and handed to a timelock, for which a move to another OS image is waiting.
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { fileNames, readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
+import { readSharedRecord } from "../../../../scripts/operations/provision/bootRecords.ts";
+import { listMemberAddresses } from "../../../../scripts/operations/provision/memberAddresses.ts";
+import { hasAcceptedSharing } from "../../../../scripts/operations/provision/placement.ts";
+
+const dir = join(import.meta.dirname, "released/d88a4d09");
+
+test("a folder of 0.5.0 is read completely", async () => {
+  const deployment = (await readDeployment(dir)) ?? expect.fail();
+  const stored = JSON.parse(readFileSync(join(dir, fileNames.deployment), "utf8"));
+  expect(deployment).toMatchObject(stored);
+  expect([...listMemberAddresses(dir, deployment).keys()]).toEqual(["node2", "node3", "node4"]);
+  expect(readSharedRecord(dir, "node2")?.composeHash).toBe(stored.composeHashes[0]);
+});
+
+test("a folder that 0.5.0 deployed with --share-machines does not need the option again", async () => {
+  expect(hasAcceptedSharing(await readDeployment(dir))).toBe(true);
+});
