@@ -22,6 +22,7 @@ const notes = `
 A target is leader, follower, a node such as node2 or 2, or all; some commands take several.
 Each command waits until the cluster has reacted, and prints its state and any election that took place.
 If no cluster is running in .cluster, it uses the one that \`docker compose up\` runs from here.
+In a rehearsal's workspace it acts on the rehearsal, which has all faults except clock, clone and agent.
 `;
 
 const examples = [

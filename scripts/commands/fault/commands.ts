@@ -203,7 +203,9 @@ export function addOtherCommands(command: Command, onAction: OnAction): void {
     .action(() => onAction({ kind: "start-agents" }));
   command
     .command("provider")
-    .description("make one RPC provider of `start --production` fail, for nodes and clients alike")
+    .description(
+      "make one RPC provider of `start --production` or a rehearsal fail, for nodes and clients alike",
+    )
     .argument("<number>", `the provider, 1 to ${providerCount}`, (text) =>
       wholeNumber(text.replace(/^provider/, ""), 1, providerCount),
     )

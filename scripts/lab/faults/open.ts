@@ -4,19 +4,23 @@ import { findLocalCluster } from "../../clusterAccess/find.ts";
 import { fetchFaultLabels, requestChange } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
 import { prepareCopy } from "../../local/programCopies/nodeCommands.ts";
+import { findRunningRehearsal } from "../../local/rehearsal/running.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import { openProcesses } from "../processes/processes.ts";
+import { openRehearsal } from "../processes/rehearsal.ts";
 import type { FaultOptions } from "./action.ts";
 
 type ClusterSelection = Pick<FaultOptions, "dataDir" | "dataDirIsDefault" | "project"> &
   Partial<Pick<FaultOptions, "action">>;
 
-/** Opens the named Compose project, or else the local cluster. Rejects if none runs, or several do. */
+/** Opens the named Compose project, this terminal's rehearsal, or else the local cluster. Rejects if none runs, or several do. */
 export async function openCluster(
   { dataDir, dataDirIsDefault, project, action }: ClusterSelection,
   log: (line: string) => void,
 ): Promise<FaultInjector> {
   if (project !== null) return loadAndOpenCompose(project, log);
+  const rehearsal = dataDirIsDefault ? findRunningRehearsal() : null;
+  if (rehearsal !== null) return openRehearsal(rehearsal, log);
   const cluster = await findLocalCluster({ dataDir, allowsCompose: dataDirIsDefault });
   if (cluster.kind === "compose") return loadAndOpenCompose(cluster.project, log);
   const { layout } = cluster;

@@ -112,7 +112,10 @@ function localClones(layout: Layout, { execute }: SupervisorClient): CloneFaults
 }
 
 /** Disk faults for local nodes, whose disks are folders. */
-export function localDisks(layout: Layout, log: (line: string) => void): DiskFaults {
+export function localDisks(
+  layout: Pick<Layout, "nodeDir" | "savedDir">,
+  log: (line: string) => void,
+): DiskFaults {
   const diskPath = (number: number) => layout.nodeDir(nodeName(number));
   const savedPath = (number: number) => join(layout.savedDir, nodeName(number));
   return {

@@ -34,7 +34,7 @@ export const rpcBehaviours = [
 ] as const;
 
 /** How one of the production shape's RPC providers behaves, for all its callers. */
-export const providerBehaviours = ["healthy", "503", "hangs"] as const;
+export const providerBehaviours = ["healthy", "503", "hangs", "lies"] as const;
 
 /** Faults of a node's network, RPC endpoint or clock. They need a cluster that was started with `--faults`. */
 const environmentFaultSchemas = [
@@ -104,7 +104,7 @@ const faultSchemas = [
   }),
   ...environmentFaultSchemas,
 ] as const;
-const faultSchema = z.discriminatedUnion("kind", faultSchemas);
+export const faultSchema = z.discriminatedUnion("kind", faultSchemas);
 
 export const requestSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("join"), timeoutMs }),

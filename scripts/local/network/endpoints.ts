@@ -78,19 +78,20 @@ export async function openEndpoints(
     heal() {
       for (const number of behaviours.keys()) set(number, "true");
     },
-    listLabels(number) {
-      const behaviour = behaviours.get(number) ?? "true";
-      if (behaviour === "true") return [];
-      const hampers = behaviour !== "slow" && behaviour !== "late-logs";
-      return [{ text: `RPC ${rpcDescriptions[behaviour]}`, hampers }];
-    },
+    listLabels: (number) => listRpcLabels(behaviours.get(number) ?? "true"),
     async close() {
       await Promise.all(proxies.map((proxy) => proxy.close()));
     },
   };
 }
 
-function toRpcMode(behaviour: RpcBehaviour, nth: number): RpcMode {
+export function listRpcLabels(behaviour: RpcBehaviour): readonly FaultLabel[] {
+  if (behaviour === "true") return [];
+  const hampers = behaviour !== "slow" && behaviour !== "late-logs";
+  return [{ text: `RPC ${rpcDescriptions[behaviour]}`, hampers }];
+}
+
+export function toRpcMode(behaviour: RpcBehaviour, nth: number): RpcMode {
   switch (behaviour) {
     case "true":
     case "away":

@@ -80,9 +80,14 @@ export async function openFaultInjection(
   };
 }
 
-type Injectors = { readonly links: Links; readonly endpoints: Endpoints; readonly clocks: Clocks };
+type Injectors = {
+  readonly links: Pick<Links, "change" | "reset">;
+  readonly endpoints: Pick<Endpoints, "set">;
+  readonly clocks: Pick<Clocks, "set">;
+};
 
-async function applyFault(
+/** @returns a description of what was done */
+export async function applyFault(
   request: EnvironmentFaultRequest,
   { links, endpoints, clocks }: Injectors,
 ): Promise<string> {

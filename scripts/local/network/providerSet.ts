@@ -7,8 +7,9 @@ import { localRpcUrl, providerAccounts, providerName } from "../../clusterAccess
 import { getProviderPorts, host } from "../../clusterAccess/ports.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import type { ProviderBehaviour } from "../control/messages.ts";
+import { createLie } from "./lies.ts";
 import { type Plan, withinPlan } from "./providers.ts";
-import { type RpcMode, type RpcProxy, startRpcProxy } from "./rpcProxy.ts";
+import { type FindCallerMode, type RpcMode, type RpcProxy, startRpcProxy } from "./rpcProxy.ts";
 
 export type ProviderSet = {
   /**
@@ -34,27 +35,33 @@ const descriptions: Readonly<Record<ProviderBehaviour, string>> = {
   healthy: "is healthy",
   "503": "responds to every call with status 503",
   hangs: "accepts calls but never responds",
+  lies: "lies about the leader",
 };
 
 const unavailable = { status: 503, text: "Service Unavailable" };
-const failedModes: Readonly<Record<Exclude<ProviderBehaviour, "healthy">, RpcMode>> = {
-  "503": { kind: "provider", tamper: async () => unavailable },
-  hangs: { kind: "hangs" },
+const failedModes: Readonly<Record<Exclude<ProviderBehaviour, "healthy">, () => RpcMode>> = {
+  "503": () => ({ kind: "provider", tamper: async () => unavailable }),
+  hangs: () => ({ kind: "hangs" }),
+  lies: () => ({ kind: "lies", lie: createLie("successor", 0) }),
 };
 
 export async function startProviderSet(
   basePort: number,
   onCall?: OnProviderCall,
+  findCallerMode?: FindCallerMode,
 ): Promise<ProviderSet> {
   const upstream = localRpcUrl(basePort);
   const chain = createRpcEndpoint(upstream, 0, chainTimeoutMs);
   const readHead = async () => Number(await chain.call("eth_blockNumber", []));
   const proxies: RpcProxy[] = [];
+  const failed = new Set<number>();
 
   function set(number: number, behaviour: ProviderBehaviour): string {
     const [proxy, plan] = [proxies[number - 1], plans[number - 1]];
     if (proxy === undefined || plan === undefined)
       throw new ChangeError(`${providerName(number)} is unknown; expected 1 to ${plans.length}`);
+    if (behaviour === "healthy") failed.delete(number);
+    else failed.add(number);
     for (const account of Object.values(providerAccounts)) {
       const gate = withinPlan(plan, readHead);
       const limited: RpcMode = {
@@ -64,7 +71,7 @@ export async function startProviderSet(
           return gate(call, forward);
         },
       };
-      proxy.set(account, behaviour === "healthy" ? limited : failedModes[behaviour]);
+      proxy.set(account, behaviour === "healthy" ? limited : failedModes[behaviour]());
     }
     return `${providerName(number)} ${descriptions[behaviour]}`;
   }
@@ -74,9 +81,17 @@ export async function startProviderSet(
   }
 
   try {
-    for (const port of getProviderPorts(basePort)) {
-      proxies.push(await startRpcProxy({ host, port, upstream }));
-      set(proxies.length, "healthy");
+    for (const [index, port] of getProviderPorts(basePort).entries()) {
+      proxies.push(
+        await startRpcProxy({
+          host,
+          port,
+          upstream,
+          findCallerMode: (socket) =>
+            failed.has(index + 1) ? null : (findCallerMode?.(socket) ?? null),
+        }),
+      );
+      set(index + 1, "healthy");
     }
   } catch (error) {
     await close();

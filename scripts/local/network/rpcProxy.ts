@@ -3,6 +3,7 @@
  * slowly, or return false responses.
  */
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { z } from "zod";
 import { listen } from "./peerProxy.ts";
 
@@ -27,6 +28,9 @@ export type RpcMode =
   | { readonly kind: "provider"; readonly tamper: Gate }
   | { readonly kind: "lies"; readonly lie: Lie };
 
+/** For callers that share a URL: the mode for this connection, or null for that of the URL. */
+export type FindCallerMode = (socket: Socket) => RpcMode | null;
+
 export type RpcProxy = {
   nodeUrl(node: number): string;
   /** Applies from now on. */
@@ -43,6 +47,7 @@ export async function startRpcProxy(options: {
   readonly port?: number;
   /** Read at each call, because the chain's URL need not be known yet. */
   readonly upstream: string;
+  readonly findCallerMode?: FindCallerMode | undefined;
 }): Promise<RpcProxy> {
   const { host } = options;
   const modes = new Map<number, RpcMode>();
@@ -52,7 +57,8 @@ export async function startRpcProxy(options: {
   const server = createServer((incoming, response) => {
     // Any other path, such as one with an API key, counts as 0.
     const node = Number(incoming.url?.slice(1)) || 0;
-    serve(incoming, response, modes.get(node) ?? passThrough).catch(() => response.destroy());
+    const mode = options.findCallerMode?.(incoming.socket) ?? modes.get(node) ?? passThrough;
+    serve(incoming, response, mode).catch(() => response.destroy());
   });
 
   async function serve(incoming: IncomingMessage, response: ServerResponse, mode: RpcMode) {

@@ -47,6 +47,18 @@ export type Cvms = {
   lose(cvm: SimulatedCvm): Promise<void>;
 };
 
+/** What a CVM's host knows, and a provider's API does not show. */
+export type HostedCvm = SimulatedCvm & {
+  /** The name of its node's process. */
+  readonly processName: string;
+  readonly dataDir: string;
+  readonly peerPort: number;
+  /** Resolves once the starts and stops so far are done. */
+  settle(): Promise<void>;
+};
+
+export type HostedCvms = Omit<Cvms, "all"> & { readonly all: readonly HostedCvm[] };
+
 export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
   readonly processes: Processes;
   readonly gateway: Gateway;
@@ -55,8 +67,8 @@ export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
   readonly basePort: number;
 };
 
-export function createCvms(options: CvmsOptions): Cvms {
-  const all: SimulatedCvm[] = [];
+export function createCvms(options: CvmsOptions): HostedCvms {
+  const all: HostedCvm[] = [];
   const erasers = new Map<SimulatedCvm, () => Promise<void>>();
   let count = 0;
   return {
@@ -71,7 +83,8 @@ export function createCvms(options: CvmsOptions): Cvms {
       return cvm;
     },
     async lose(cvm) {
-      if (all.includes(cvm)) all.splice(all.indexOf(cvm), 1);
+      const at = all.findIndex(({ id }) => id === cvm.id);
+      if (at >= 0) all.splice(at, 1);
       await erasers.get(cvm)?.();
     },
   };
@@ -81,7 +94,7 @@ async function createCvm(
   options: CvmsOptions,
   settings: CvmSettings,
   number: number,
-): Promise<{ readonly cvm: SimulatedCvm; readonly erase: () => Promise<void> }> {
+): Promise<{ readonly cvm: HostedCvm; readonly erase: () => Promise<void> }> {
   const { processes, gateway, basePort } = options;
   const { appId, machine: device, image, domain } = settings;
   const identity = {
@@ -125,13 +138,17 @@ async function createCvm(
     return "running";
   }
 
-  const cvm: SimulatedCvm = {
+  const cvm: HostedCvm = {
     ...settings,
     id: randomUUID(),
     status: "stopped",
     instanceId: null,
     bootError: "",
     bootCount: 0,
+    processName: machine.name,
+    dataDir: machine.dataDir,
+    peerPort: peer,
+    settle: () => queue,
     start() {
       cvm.bootError = "";
       cvm.bootCount += 1;

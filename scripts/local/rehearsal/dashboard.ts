@@ -1,16 +1,26 @@
-/** Lists and deletes the simulated CVMs, as a user would in a provider's dashboard. */
+/** Lists and deletes the simulated CVMs, as a provider's dashboard does, and takes the requests of `fault`. */
 import { Hono } from "hono";
-import type { Cvms } from "./cvms.ts";
-import type { ListedCvm } from "./running.ts";
+import { describeError } from "../../lib/failure.ts";
+import type { HostedCvm } from "./cvms.ts";
+import { injectFault, type Simulation } from "./faults.ts";
+import { faultOrderSchema, type ListedCvm } from "./running.ts";
 
-export function createDashboard(cvms: Pick<Cvms, "all" | "lose">): Hono {
+export function createDashboard(simulation: Simulation, gatewayPort: number): Hono {
+  const { cvms, processes, network } = simulation;
+  const describeCvm = (cvm: HostedCvm): ListedCvm => ({
+    id: cvm.id,
+    machine: cvm.machine,
+    osImageHash: cvm.image.hash,
+    url: `https://${cvm.instanceId}-8080s.${cvm.domain}:${gatewayPort}`,
+    pid: processes.findPid(cvm.processName),
+    dataDir: cvm.dataDir,
+    marks: network.listLabels(cvm),
+  });
   return new Hono()
-    .get("/", ({ json }) =>
-      json(
-        cvms.all.map(
-          ({ id, machine, image }): ListedCvm => ({ id, machine, osImageHash: image.hash }),
-        ),
-      ),
+    .onError((error, { text }) => text(describeError(error), 400))
+    .get("/", ({ json }) => json(cvms.all.map(describeCvm)))
+    .put("/fault", async ({ req, text }) =>
+      text(await injectFault(simulation, faultOrderSchema.parse(await req.json()))),
     )
     .delete("/", async ({ text }) => {
       const lost = [...cvms.all];

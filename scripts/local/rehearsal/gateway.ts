@@ -2,6 +2,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { host } from "../../clusterAccess/ports.ts";
+import type { Link } from "../network/link.ts";
+import { pipe } from "../network/pipe.ts";
 
 export type Gateway = {
   readonly port: number;
@@ -10,7 +12,10 @@ export type Gateway = {
   close(): void;
 };
 
-export async function startGateway(): Promise<Gateway> {
+/** @returns the links to and from the CVM's port, or null if no fault can affect this connection */
+export type FindLinks = (client: Socket, port: number) => readonly [Link, Link] | null;
+
+export async function startGateway(findLinks: FindLinks): Promise<Gateway> {
   const routes = new Map<string, number>();
   const sockets = new Set<Socket>();
   const track = (socket: Socket) => {
@@ -25,6 +30,13 @@ export async function startGateway(): Promise<Gateway> {
       const port = routes.get(name);
       if (port === undefined) return client.destroy();
       const cvm = track(connect({ host, port }));
+      const links = findLinks(client, port);
+      if (links !== null) {
+        client.pause().unshift(hello);
+        pipe(client, cvm, links[0]);
+        pipe(cvm, client, links[1]);
+        return client.resume();
+      }
       cvm.once("close", () => client.end()).write(hello);
       return client
         .once("close", () => cvm.destroy())

@@ -28,7 +28,9 @@ export type MachineOptions = Boot & {
 };
 
 export type Machine = {
+  /** Its node's process has this name too. */
   readonly name: string;
+  readonly dataDir: string;
   /** Its addresses on this machine, as the variables of a member without a gateway. */
   readonly addresses: { readonly ENDPOINT: string; readonly PEER_ENDPOINT: string };
   /** Boots the file without starting a container. @returns the instance id. @throws Error if the KMS refuses the boot */
@@ -107,6 +109,7 @@ export async function createMachine(
 
   return {
     name,
+    dataDir: ownVariables.DATA_DIR,
     startNode,
     startGuest,
     addresses: { ENDPOINT: url, PEER_ENDPOINT: `${host}:${peer}` },

@@ -33,6 +33,10 @@ export type Processes = {
   /** Polls until `findProblem` returns null. @throws Error if the process exits, or the problem lasts */
   waitFor(name: string, findProblem: () => Promise<string | null>): Promise<void>;
   stop(name: string): Promise<void>;
+  /** @returns null if it does not run */
+  findPid(name: string): number | null;
+  /** After SIGKILL it is not restarted. @throws StartError if it does not run */
+  signal(name: string, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
   /** Kills all processes, and refuses to start more. */
   close(): Promise<void>;
 };
@@ -85,6 +89,8 @@ export function createProcesses(programs: Programs, logDir: string): Processes {
       );
     },
     stop: (name) => supervisor.stop([name], stopGraceMs),
+    findPid: (name) => supervisor.processes().find((each) => each.name === name)?.pid ?? null,
+    signal: supervisor.signal,
     async close() {
       closed.abort();
       supervisor.close();

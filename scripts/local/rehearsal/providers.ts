@@ -25,11 +25,12 @@ import { startProviderSet } from "../network/providerSet.ts";
 import { findPrograms } from "../programs.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
 import { startRehearsalChain } from "./chain.ts";
-import { type Cvms, createCvms } from "./cvms.ts";
+import { type Cvms, createCvms, type HostedCvms } from "./cvms.ts";
 import { createDashboard } from "./dashboard.ts";
 import { startGateway } from "./gateway.ts";
 import { localhostNamesModule, resolveLocalhostNames } from "./localhostNames.ts";
 import { startPccs } from "./machine.ts";
+import { createMemberNetwork } from "./memberNetwork.ts";
 import { createPhalaConditions, type Dishonesty, type PhalaConditions } from "./phalaCatalog.ts";
 import { createProcesses } from "./processes.ts";
 import { newerImage, simulatedImages } from "./simulatedImages.ts";
@@ -99,18 +100,19 @@ export async function startSimulatedProviders(
     const basePort = await findBasePort(nodeCountMax);
     const chain = await startRehearsalChain(basePort);
     cleanups.push(chain.close);
-    const rpcProviders = await startProviderSet(basePort);
-    cleanups.push(rpcProviders.close);
     const rpc = localRpcUrl(basePort);
     const endpoint = createRpcEndpoint(rpc, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(endpoint, [
       ...new Set([...[...simulatedImages, newerImage].map(({ hash }) => hash), ...furtherImages]),
     ]);
-    const gateway = await startGateway();
     const processes = createProcesses(await findPrograms(undefined), logDir);
+    const network = createMemberNetwork(() => cvms.all, processes);
+    const rpcProviders = await startProviderSet(basePort, undefined, network.findCallerMode);
+    cleanups.push(rpcProviders.close);
+    const gateway = await startGateway(network.findLinks);
     cleanups.push(gateway.close, processes.close);
     await startPccs(processes, scratch, getPccsPort(basePort));
-    const cvms = createCvms({
+    const cvms: HostedCvms = createCvms({
       processes,
       gateway,
       scratch,
@@ -159,7 +161,9 @@ export async function startSimulatedProviders(
       },
       environment,
       cvms,
-      machinesUrl: await listen(createDashboard(cvms)),
+      machinesUrl: await listen(
+        createDashboard({ cvms, processes, network, chain, rpcProviders }, gateway.port),
+      ),
       dishonesty,
       conditions,
       // No sidecar of a rehearsal uses this port.

@@ -3,7 +3,9 @@ import { z } from "zod";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
+import { ChangeError } from "../../lib/failure.ts";
 import { type Address, readDeployment } from "../../operations/deploy/deployment.ts";
+import { faultSchema } from "../control/messages.ts";
 
 const hex = z.templateLiteral(["0x", z.string()]);
 
@@ -29,14 +31,30 @@ const runningSchema = z.object({
   environment: z.record(z.string(), z.string()),
 });
 
-const cvmSchema = z.object({ id: z.string(), machine: z.string(), osImageHash: hex });
+const cvmSchema = z.object({
+  id: z.string(),
+  machine: z.string(),
+  osImageHash: hex,
+  url: z.string(),
+  /** Its node's process; null while that does not run. */
+  pid: z.int().nullable(),
+  dataDir: z.string(),
+  marks: z.array(z.object({ text: z.string(), hampers: z.boolean() })).readonly(),
+});
+
+export const faultOrderSchema = z.object({
+  request: faultSchema,
+  /** The members' numbers, by the ids of their CVMs. */
+  members: z.record(z.string(), z.int()),
+});
 
 export type RunningRehearsal = z.infer<typeof runningSchema>;
+export type FaultOrder = z.infer<typeof faultOrderSchema>;
 export type ListedCvm = z.infer<typeof cvmSchema>;
 
 type RehearsedCluster = {
   readonly contract: Address;
-  readonly members: readonly { readonly name: string; readonly cvm: ListedCvm | null }[];
+  readonly members: readonly { readonly number: number; readonly cvm: ListedCvm | null }[];
 };
 
 const rpcTimeoutMs = 30_000;
@@ -71,9 +89,15 @@ export async function fetchCluster(rehearsal: RunningRehearsal): Promise<Rehears
   const cvms = await fetchCvms(rehearsal);
   const members = Object.keys(deployment.members).map((name) => {
     const id = deployment.hosting?.members[name]?.cvm;
-    return { name, cvm: cvms.find((cvm) => cvm.id === id) ?? null };
+    return {
+      number: Number(name.replace(/^node/, "")),
+      cvm: cvms.find((cvm) => cvm.id === id) ?? null,
+    };
   });
-  return { contract: deployment.contract, members };
+  return {
+    contract: deployment.contract,
+    members: members.toSorted((a, b) => a.number - b.number),
+  };
 }
 
 async function fetchCvms({ machinesUrl }: RunningRehearsal): Promise<readonly ListedCvm[]> {
@@ -81,4 +105,24 @@ async function fetchCvms({ machinesUrl }: RunningRehearsal): Promise<readonly Li
     throw new Error("this terminal's rehearsal does not respond: start a new one", { cause });
   });
   return z.array(cvmSchema).parse(await response.json());
+}
+
+/** @returns a description of what was done. @throws ChangeError */
+export async function orderFault(
+  { machinesUrl }: RunningRehearsal,
+  order: FaultOrder,
+): Promise<string> {
+  const response = await fetch(`${machinesUrl}/fault`, {
+    method: "PUT",
+    body: JSON.stringify(order),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new ChangeError(text);
+  return text;
+}
+
+export function refuseFault(action: string): never {
+  throw new ChangeError(
+    `a rehearsal cannot ${action}: for that, run \`npx dstack-cluster start --production --faults\` in a new terminal`,
+  );
 }
