@@ -44,9 +44,9 @@ contract, for up to an hour.
 It checks the health of each member every second. An unhealthy member is left out and loses its connections, so that their
 clients reconnect. If no member is healthy, connections go to any that accepts them.
 
-With --attest it is an app's sidecar. It signs in with a quote as the workload APP_ID/COMPOSE_HASH, keeps the key in
+With --attest it is an app's sidecar. It signs in with a quote of its app ID and compose hash, keeps the key in
 memory, and renews the certificate. It waits until the cluster passes verification and the contract's owner has given
-the workload a role. Write its options into the measured Compose file, and never take them from variables.
+the app a role. Write its options into the measured Compose file, and never take them from variables.
 
 With --namespace too, all keys of etcd's API are the app's private ones, so the program needs no prefix and no login.
 It takes no value: the members add the app's prefix, and remove it again.
