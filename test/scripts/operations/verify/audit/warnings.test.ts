@@ -1,78 +1,7 @@
 import { expect, test } from "vitest";
-import { productionImages } from "../../../../../scripts/operations/release/osImages.ts";
-import type {
-  ContractFacts,
-  Facts,
-  FileFacts,
-  MeasuredMember,
-  Settings,
-} from "../../../../../scripts/operations/verify/audit/facts.ts";
 import { summarizeFacts } from "../../../../../scripts/operations/verify/audit/summary.ts";
 import { findWarnings } from "../../../../../scripts/operations/verify/audit/warnings.ts";
-
-const [{ hash: osImageHash }] = productionImages;
-const timelock = { kind: "timelock", address: "0x71", delaySeconds: 172_800 } as const;
-const currentRoot = { address: "0xa1", standing: "current" } as const;
-
-type Changes = Partial<Pick<Facts, "arePermissionsOn" | "otherMembers" | "files">> & {
-  readonly contract?: Partial<ContractFacts>;
-  readonly file?: Partial<FileFacts>;
-  readonly settings?: Partial<Settings>;
-  readonly lastMember?: Partial<MeasuredMember>;
-};
-
-/** A cluster without a weakness, apart from the changes. */
-function createFacts({ contract, file, settings, lastMember, ...rest }: Changes): Facts {
-  const members = [1, 2, 3].map(
-    (number): MeasuredMember => ({
-      name: `node${number}`,
-      endpoint: `https://node${number}.example`,
-      composeHash: "0xc1",
-      osImageHash,
-      deviceId: `0xd${number}`,
-      kmsRoot: currentRoot.address,
-      ...(number === 3 ? lastMember : {}),
-    }),
-  );
-  const content: FileFacts = {
-    release: { version: "1.0.0", changedFields: [] },
-    services: [],
-    settings: {
-      hasRootPassword: true,
-      hasClientAuthority: false,
-      hasPublicLogs: false,
-      backupRecipients: ["age1a", "age1b"],
-      hasAnchors: true,
-      rpcHosts: ["a.example", "b.example", "c.example"],
-      rpcQuorum: 2,
-      weakValues: {},
-      ...settings,
-    },
-    ...file,
-  };
-  return {
-    members,
-    otherMembers: [],
-    files: [{ composeHash: "0xc1", members: members.map(({ name }) => name), content }],
-    arePermissionsOn: null,
-    contract: {
-      owner: timelock,
-      pendingOwner: null,
-      guardian: "0x6a",
-      allowsAnyDevice: false,
-      osImageCount: 1,
-      knownOsImages: [osImageHash],
-      otherOsImages: [],
-      kms: { address: "0x4b" },
-      kmsRoots: [currentRoot],
-      composeHashes: ["0xc1"],
-      hasAllComposeHashes: true,
-      ...contract,
-    },
-    anchor: { index: 45, ageMs: 600_000 },
-    ...rest,
-  };
-}
+import { type Changes, createFacts, currentRoot, timelock } from "./facts.ts";
 
 test("a cluster without a weakness has its facts listed, and no warning", () => {
   const facts = createFacts({});
