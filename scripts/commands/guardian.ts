@@ -4,9 +4,9 @@ import { address } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { printError } from "../lib/terminal.ts";
 import { createViemActions } from "../lib/viem.ts";
-import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { confirmAndSend, printPending } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
-import { planGuardian, readGuardian } from "../operations/deploy/guardian.ts";
+import { encodeSetGuardian, planGuardian, readGuardian } from "../operations/deploy/guardian.ts";
 import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
@@ -38,13 +38,13 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
   if (named === null && !remove) {
     const guardian = await readGuardian(rpc, contract);
+    await printPending(rpc, { contract });
     const text = `owner     ${owner}\nguardian  ${guardian ?? "none"}`;
     return { exitCode: exitCodes.success, document: { contract, owner, guardian }, text };
   }
   const steps = await planGuardian(rpc, { contract, owner, guardian: named });
   if (named !== null && (await createViemActions(rpc).getBalance({ address: named })) === 0n)
     printError(`warning: ${named} has no ether, so it cannot pay for a permit: send it some`);
-  const wanted = steps.map(({ data }) => data);
-  const goal = settingGoal(contract, ["setGuardian"], wanted);
+  const goal = settingGoal(contract, ["setGuardian"], [encodeSetGuardian(named)]);
   return confirmAndSend(rpc, steps, sendOptions, { contract, guardian: named }, goal);
 }

@@ -13,7 +13,7 @@ import {
   readRotation,
   rotationActions,
 } from "../operations/deploy/appKeyRotation.ts";
-import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { confirmAndSend, printPending } from "../operations/deploy/confirmAndSend.ts";
 import { type Address, readDeployment } from "../operations/deploy/deployment.ts";
 import { newBackupAdvice } from "../operations/deploy/kmsRoots.ts";
 import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
@@ -65,8 +65,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
   const rotation = await readRotation(rpc, contract);
   const document = { contract, ...rotation };
-  if (action === undefined)
+  if (action === undefined) {
+    await printPending(rpc, { contract });
     return { exitCode: exitCodes.success, document, text: describeRotation(rotation) };
+  }
   const options = parsed.opts<Options>();
   const problem =
     (action === "start" ? await findProviderProblem(options) : null) ??

@@ -5,11 +5,17 @@ import { fetchDataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
+import type { Bytes32 } from "./deployment.ts";
 import { addDataFees, adjustGas, readStateCosts } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
 import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
-import { type Goal, nothingToReview, reviewPending } from "./timelockConflicts.ts";
+import {
+  type Goal,
+  nothingToReview,
+  type PendingReview,
+  reviewPending,
+} from "./timelockConflicts.ts";
 import { formatOperation, routeThroughTimelock } from "./timelockSteps.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
@@ -39,10 +45,8 @@ export async function confirmAndSend(
   );
   const adjusted = adjustGas(routed.steps, await readStateCosts(rpc));
   const steps = addDataFees(adjusted, await fetchDataFee(rpc));
-  const { pendingOperations, warnings, conflicts } =
-    goal === undefined ? nothingToReview : await reviewPending(rpc, goal, operation?.id);
-  for (const warning of warnings) printError(`warning: ${warning}`);
-  for (const conflict of conflicts) printError(`error: ${conflict}`);
+  const { pendingOperations, conflicts } =
+    goal === undefined ? nothingToReview : await printPending(rpc, goal, operation?.id);
   const document = {
     ...about,
     missing: stepsToJson(steps, price),
@@ -69,4 +73,16 @@ export async function confirmAndSend(
   if (waitLines.length > 0)
     return { exitCode: exitCodes.failure, document, text: waitLines.join("\n") };
   return { exitCode: unsentSteps.length === 0 ? exitCodes.success : exitCodes.failure, document };
+}
+
+/** Prints the result of `reviewPending`, and returns it. */
+export async function printPending(
+  rpc: Endpoint,
+  goal: Goal,
+  ownId?: Bytes32,
+): Promise<PendingReview> {
+  const review = await reviewPending(rpc, goal, ownId);
+  for (const warning of review.warnings) printError(`warning: ${warning}`);
+  for (const conflict of review.conflicts) printError(`error: ${conflict}`);
+  return review;
 }

@@ -44,8 +44,11 @@ export async function planGuardian(
       `${contract} was deployed before contracts had a guardian: deploy a new one, and copy the data with \`dstack-cluster move\``,
     );
   }
-  const setGuardian = AbiFunction.fromAbi(membershipAbi, "setGuardian");
-  const data = AbiFunction.encodeData(setGuardian, [guardian ?? nobody]);
+  const data = encodeSetGuardian(guardian);
   const what = guardian === null ? "remove the guardian" : `make ${guardian} the guardian`;
   return [{ what, by: owner, to: contract, data, value: 0n, gas: gasLimits.setGuardian }];
+}
+
+export function encodeSetGuardian(guardian: Address | null): `0x${string}` {
+  return AbiFunction.encodeData(membershipAbi, "setGuardian", [guardian ?? nobody]);
 }

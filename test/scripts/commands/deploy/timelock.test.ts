@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main as deployCommand } from "../../../../scripts/commands/deploy/main.ts";
@@ -19,6 +19,7 @@ import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
+import { startRpcProxy } from "../../../support/rpcProxy.ts";
 
 type Document = {
   readonly contract: Address;
@@ -70,6 +71,7 @@ async function deployCluster(...more: string[]) {
   const files = ["--dir", dir, "--record", join(dir, "releases.json")];
   return {
     first,
+    files,
     contract,
     timelock,
     deploy: (...args: string[]) => deployCommand([...files, ...signAs(operator), ...args]),
@@ -143,6 +145,35 @@ test("the same grant can be cancelled, made, removed and made again", async () =
   }
 });
 
+test("a command fails while a pending operation would undo it, and only then", async () => {
+  const { contract, deploy } = await deployAndHandOver();
+  const target = ["--contract", contract, ...signAs(multisig)];
+  const workload = (...args: string[]) => workloadCommand([...args, ...target]);
+  const { address, id } = ((await workload(user, "--role", "shop")).document as Document).timelock;
+  const naming = expect.stringContaining(`cancel(${id})`);
+  expect(await workload(user, "--remove")).toMatchObject({
+    exitCode: 1,
+    document: { conflicts: [naming] },
+  });
+  expect(await workload(user.replace("c0", "c1"), "--remove")).toMatchObject({
+    exitCode: 0,
+    document: { pendingOperations: { operations: [{ id }] } },
+  });
+  expect(await deploy()).toMatchObject({
+    exitCode: 0,
+    document: { warnings: expect.arrayContaining([naming]) },
+  });
+
+  await guardianCommand([operator, ...target]);
+  expect(await guardianCommand(["--remove", ...target])).toMatchObject({
+    exitCode: 1,
+    document: { conflicts: [expect.stringContaining(`make ${operator} the guardian`)] },
+  });
+  const data = AbiFunction.encodeData(timelockControllerAbi, "cancel", [id]);
+  await transact(anvil, { from: multisig, to: address, data });
+  expect(await workload(user, "--remove")).toMatchObject({ exitCode: 0 });
+});
+
 test("the multisig can also send the execution, from --calldata", async () => {
   const { contract } = await deployAndHandOver();
   const run = () =>
@@ -185,7 +216,7 @@ test("another delay means another timelock, and the handover waits for both", as
 });
 
 test("a way back to the old compose hash is refused until its removal is cancelled", async () => {
-  const { deploy } = await deployAndHandOver();
+  const { deploy, files } = await deployAndHandOver();
   for (const value of ["CHAIN_POLL_MS=800", "CHAIN_POLL_MS=900"]) {
     await paste(await deploy(value));
     await passDays(2);
@@ -197,6 +228,25 @@ test("a way back to the old compose hash is refused until its removal is cancell
   expect(await deploy("CHAIN_POLL_MS=800")).toMatchObject({
     exitCode: 1,
     document: { refusals: [expect.stringContaining(`cancel(${id})`)] },
+  });
+  const limited = await startRpcProxy(anvil.url);
+  onTestFinished(limited.stop);
+  const error = { code: -32_601, message: "unsupported method" };
+  limited.tamper(async ({ method }, forward) =>
+    ["eth_getLogs", "eth_getProof"].includes(method)
+      ? JSON.stringify({ jsonrpc: "2.0", id: 1, error })
+      : await forward(),
+  );
+  const blind = await deployCommand([
+    ...files,
+    "--rpc",
+    limited.url,
+    "--calldata",
+    "CHAIN_POLL_MS=800",
+  ]);
+  expect(blind.document).toMatchObject({
+    refusals: [expect.stringContaining(`cancel(${id})`)],
+    pendingOperations: { isComplete: false },
   });
   const data = AbiFunction.encodeData(timelockControllerAbi, "cancel", [id]);
   await transact(anvil, { from: multisig, to: address, data });
