@@ -34,23 +34,31 @@ const proofsSchema = z.object({
 });
 
 /**
+ * @param fetchUsedSlots is called if a path is long, because a slot that is known to be in use may save the search for one
  * @returns null if the trie is empty, too large or too deep, or if the proofs do not match its root
  * @throws ChainError, RpcRefusal; Error if a node is malformed
  */
-export async function listStorage(rpc: Endpoint, address: Hex.Hex): Promise<Storage | null> {
+export async function listStorage(
+  rpc: Endpoint,
+  address: Hex.Hex,
+  fetchUsedSlots: () => Promise<readonly Hex.Hex[]> = async () => [],
+): Promise<Storage | null> {
   const nodes = new Map<Hex.Hex, Hex.Hex>();
+  let usedSlots: readonly Hex.Hex[] | undefined;
   let paths = Array.from({ length: branchWidth }, (_, digit) => digit.toString(16));
   for (let requests = 0; requests < requestsMax; requests += 1) {
+    if (paths.some(({ length }) => length >= pathLengthMax)) usedSlots ??= await fetchUsedSlots();
+    const slots = await findSlots(paths, usedSlots ?? []);
+    if (slots === null) return null;
     // Some endpoints prove only the newest block. If the root changes meanwhile, the unchanged nodes still count.
-    const response = await rpc.call("eth_getProof", [address, await findSlots(paths), "latest"]);
+    const response = await rpc.call("eth_getProof", [address, slots, "latest"]);
     const { storageHash, storageProof } = parseResult(proofsSchema, response, "eth_getProof");
     const knownCount = nodes.size;
     for (const node of storageProof.flatMap(({ proof }) => proof))
       nodes.set(Hash.keccak256(node), node);
     const { values, missingPaths } = walkTrie(nodes, storageHash);
     if (missingPaths.length === 0) return values.size === 0 ? null : values;
-    if (nodes.size === knownCount || missingPaths.some(({ length }) => length > pathLengthMax))
-      return null;
+    if (nodes.size === knownCount) return null;
     paths = missingPaths.slice(0, slotsPerRequest);
   }
   return null;
@@ -96,19 +104,29 @@ function decodeValue(content: RlpItem): bigint {
   return BigInt(Hex.padLeft(hexSchema.parse(Rlp.toHex(hexSchema.parse(content))), 32));
 }
 
-/** @returns for each path, a slot whose hash starts with it */
-async function findSlots(paths: readonly string[]): Promise<readonly Hex.Hex[]> {
+/** @returns for each path, a slot whose hash starts with it; null if the search would take too long */
+async function findSlots(
+  paths: readonly string[],
+  usedSlots: readonly Hex.Hex[],
+): Promise<readonly Hex.Hex[] | null> {
   const wanted = new Set(paths);
   const slots: Hex.Hex[] = [];
-  const slot = Buffer.alloc(32);
-  for (let number = 1; wanted.size > 0; number += 1) {
-    slot.writeUInt32BE(number, 28);
-    const start = bytesToHex(keccak_256(slot).subarray(0, pathLengthMax));
+
+  function trySlot(slot: Uint8Array): void {
+    const hash = bytesToHex(keccak_256(slot));
     for (const path of wanted) {
-      if (!start.startsWith(path)) continue;
+      if (!hash.startsWith(path)) continue;
       wanted.delete(path);
       slots.push(Hex.fromBytes(slot));
     }
+  }
+
+  for (const used of usedSlots) trySlot(Hex.toBytes(used));
+  if ([...wanted].some(({ length }) => length > pathLengthMax)) return null;
+  const candidate = Buffer.alloc(32);
+  for (let number = 1; wanted.size > 0; number += 1) {
+    candidate.writeUInt32BE(number, 28);
+    trySlot(candidate);
     if (number % hashesPerTurn === 0) await nextTurn();
   }
   return slots;

@@ -1,14 +1,10 @@
 /**
- * Searches a chain's events back to the creation of a membership contract.
- *
- * Many endpoints limit the range of blocks in a request, and some drop old events without saying so. The search
- * therefore goes backwards, and is complete only once it has seen the event of the contract's creation.
+ * How commands use `searchLogs`. Some endpoints drop old events without saying so. A search that reaches the first block
+ * is therefore not complete, unless it has seen its last page, which usually has the creation of a contract.
  */
 import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { ChainError } from "../../../node/src/chain/errors.ts";
-
-export type BlockRange = { readonly fromBlock: bigint; readonly toBlock: bigint };
-export type Page<Item> = { readonly items: readonly Item[]; readonly isLast: boolean };
+import { type LogQuery, searchLogs } from "../../../node/src/runtime/contract/logRanges.ts";
 
 export type Search<Item> = {
   readonly items: readonly Item[];
@@ -17,8 +13,6 @@ export type Search<Item> = {
   readonly nextBlock: bigint;
 };
 
-/** Limits that providers commonly set on the number of blocks in one request, largest first. */
-const rangeSizes = [100_000n, 10_000n, 2_000n, 500n, 100n, 10n, 5n];
 const requestsMax = 50;
 
 export const oldEventsRemedy =
@@ -26,32 +20,18 @@ export const oldEventsRemedy =
 
 /** @param oldestBlock where an earlier search has ended */
 export async function searchBackwards<Item>(
-  fetchPage: (range: BlockRange) => Promise<Page<Item>>,
+  read: LogQuery<Item>["read"],
   newestBlock: bigint,
   oldestBlock = 0n,
 ): Promise<Search<Item>> {
-  let items: readonly Item[] = [];
-  const span = newestBlock - oldestBlock;
-  const sizes = [span + 1n, ...rangeSizes.filter((size) => size <= span)];
-  let toBlock = newestBlock;
-  for (let requests = 0; requests < requestsMax && toBlock >= oldestBlock; requests += 1) {
-    const [size] = sizes;
-    if (size === undefined) break;
-    const fromBlock = toBlock - oldestBlock < size ? oldestBlock : toBlock - size + 1n;
-    const page = await fetchPage({ fromBlock, toBlock }).catch(nullIfRefused);
-    if (page === null) {
-      sizes.shift();
-      continue;
-    }
-    items = items.concat(page.items);
-    toBlock = fromBlock - 1n;
-    if (page.isLast) return { items, isComplete: true, nextBlock: toBlock };
-  }
-  return { items, isComplete: oldestBlock > 0n && toBlock < oldestBlock, nextBlock: toBlock };
-}
-
-/** Endpoints refuse a range that is too large in many ways, including timeouts. */
-function nullIfRefused(error: unknown): null {
-  if (error instanceof RpcRefusal || error instanceof ChainError) return null;
-  throw error;
+  const { items, end, nextBlock } = await searchLogs({
+    fromBlock: oldestBlock,
+    toBlock: newestBlock,
+    read,
+    requestsMax,
+    // Endpoints refuse a range that is too large in many ways, including timeouts.
+    isRefusal: (error) => error instanceof RpcRefusal || error instanceof ChainError,
+  });
+  const isComplete = end === "lastPage" || (end === "wholeSpan" && oldestBlock > 0n);
+  return { items, isComplete, nextBlock };
 }

@@ -15,7 +15,7 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
-import { isTooLarge } from "../../runtime/contract/logRanges.ts";
+import { isTooLarge, searchLogs } from "../../runtime/contract/logRanges.ts";
 import type { FindTokenNames, TokenNameSearch } from "../../runtime/contract/nameLookup.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
@@ -33,8 +33,8 @@ export type SearchLimits = {
 };
 
 const defaultLimits: SearchLimits = { pauseMs: 250, scanRequestsMax: 500 };
-/** Limits that providers commonly set on the number of blocks in one request, largest first. */
-const rangeSizes = [10_000n, 2_000n, 500n, 100n, 10n, 5n];
+/** The most blocks that step 3 reads. */
+const newestBlocksMax = 10_000n;
 /** The contract's `NODE_NAME_BYTES_MAX`. */
 const nameLengthMax = 64;
 
@@ -111,20 +111,22 @@ async function readMints(search: Search, from: bigint, to: bigint): Promise<void
 
 /** @returns the largest size of a range that the endpoint accepts */
 async function readNewestMints(search: Search): Promise<bigint> {
-  let refusal: unknown;
-  for (const size of rangeSizes) {
-    search.signal.throwIfAborted();
-    try {
-      await readMints(search, search.newestBlock - size + 1n, search.newestBlock);
-      return size;
-    } catch (error) {
-      // Commands pass a single endpoint, whose refusals are not converted.
-      const isRefused = error instanceof RpcRefusal && error.kind === "tooLarge";
-      if (!isRefused && !isTooLarge(error)) throw error;
-      refusal = error;
-    }
-  }
-  throw refusal;
+  const result = await searchLogs({
+    fromBlock: 0n,
+    toBlock: search.newestBlock,
+    rangeBlocks: newestBlocksMax,
+    requestsMax: Number.POSITIVE_INFINITY,
+    // Commands pass a single endpoint, whose refusals are not converted.
+    isRefusal: (error) =>
+      isTooLarge(error) || (error instanceof RpcRefusal && error.kind === "tooLarge"),
+    async read({ fromBlock, toBlock }) {
+      search.signal.throwIfAborted();
+      await readMints(search, fromBlock, toBlock);
+      return { items: [], isLast: true };
+    },
+  });
+  if (result.end === "refused") throw result.refusal;
+  return result.rangeBlocks;
 }
 
 /** @returns the last block of a range that holds the mint; null if the endpoint lacks the state of old blocks */
@@ -159,12 +161,21 @@ async function scanBackwards(
   rangeSize: bigint,
   budget: { requests: number },
 ): Promise<void> {
-  let last = search.newestBlock - rangeSize;
-  while (search.missing.size > 0 && last >= 0n && budget.requests > 0) {
-    budget.requests -= 1;
-    await pause(search.pauseMs, undefined, { signal: search.signal });
-    if (await succeeds(readMints(search, last - rangeSize + 1n, last))) last -= rangeSize;
-  }
+  await searchLogs({
+    fromBlock: 0n,
+    toBlock: search.newestBlock - rangeSize,
+    rangeBlocks: rangeSize,
+    requestsMax: budget.requests,
+    async read({ fromBlock, toBlock }) {
+      // The endpoint has accepted this size, so a failed request is repeated.
+      while (budget.requests > 0) {
+        budget.requests -= 1;
+        await pause(search.pauseMs, undefined, { signal: search.signal });
+        if (await succeeds(readMints(search, fromBlock, toBlock))) break;
+      }
+      return { items: [], isLast: search.missing.size === 0 || budget.requests === 0 };
+    },
+  });
 }
 
 function succeeds(request: Promise<void>): Promise<boolean> {

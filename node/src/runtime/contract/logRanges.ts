@@ -1,44 +1,66 @@
-/** Searches a span of blocks for logs, in ranges as large as the endpoint allows. Free plans allow only 5 to 10 blocks. */
+/**
+ * The search for past events, for nodes and commands. It goes backwards through a span of blocks, in ranges as large as
+ * the endpoint allows. Free plans allow only 5 to 10 blocks, so a search has a budget, and reports how it has ended.
+ */
 import { ClusterError } from "../../errors.ts";
-import { createRangeSize } from "../../lib/rangeSize.ts";
 
-export type BlockRange = { readonly from: bigint; readonly to: bigint };
+/** Both blocks are included. */
+export type BlockRange = { readonly fromBlock: bigint; readonly toBlock: bigint };
 
-export type LogRanges = {
-  /**
-   * Calls `read` for one range after the other, newest first, and yields its results.
-   *
-   * @param read throws ChainError chain.tooLarge if the endpoint refuses the size of the range
-   * @throws anything else that `read` throws; chain.tooLarge if even one block is refused
-   */
-  read<Result>(
-    span: BlockRange,
-    read: (from: bigint, to: bigint) => Promise<Result>,
-  ): AsyncGenerator<BlockRange & { readonly result: Result }>;
+export type Page<Item> = {
+  readonly items: readonly Item[];
+  /** Whether older blocks are of no interest. */
+  readonly isLast: boolean;
 };
 
-const rangeBlocksMax = 100_000;
+export type LogQuery<Item> = BlockRange & {
+  readonly read: (range: BlockRange) => Promise<Page<Item>>;
+  /** Refused requests count too. */
+  readonly requestsMax: number;
+  /** The size of the first range. By default, that is the whole span. */
+  readonly rangeBlocks?: bigint;
+  /** Whether a smaller range may avoid this error of `read`. By default, only for chain.tooLarge. */
+  readonly isRefusal?: (error: unknown) => boolean;
+};
 
-/** The result remembers the endpoint's limit, so keep it for as long as the endpoint. */
-export function createLogRanges(): LogRanges {
-  const size = createRangeSize(rangeBlocksMax);
-  return {
-    async *read(span, read) {
-      for (let { to } = span; to >= span.from; ) {
-        const blocks = Math.min(size.blocks(), Number(to - span.from) + 1);
-        const from = to - BigInt(blocks - 1);
-        try {
-          const result = await read(from, to);
-          size.recordAccepted(blocks);
-          yield { from, to, result };
-          to = from - 1n;
-        } catch (error) {
-          if (!isTooLarge(error) || blocks === 1) throw error;
-          size.recordRefused(blocks);
-        }
-      }
-    },
-  };
+export type LogSearch<Item> = {
+  /** Those of the oldest range come first. */
+  readonly items: readonly Item[];
+  /** The newest block that the search has not reached. */
+  readonly nextBlock: bigint;
+  /** The size of range that the search has arrived at. */
+  readonly rangeBlocks: bigint;
+} & (
+  | { readonly end: "lastPage" | "wholeSpan" | "outOfRequests" }
+  /** The endpoint refuses even the smallest range. */
+  | { readonly end: "refused"; readonly refusal: unknown }
+);
+
+/** Limits that providers commonly set on the number of blocks in one request, largest first. */
+const rangeSizes = [100_000n, 10_000n, 2_000n, 500n, 100n, 10n, 5n];
+
+/** @throws whatever `read` throws, except a refusal */
+export async function searchLogs<Item>(query: LogQuery<Item>): Promise<LogSearch<Item>> {
+  const { fromBlock, toBlock, read, requestsMax, isRefusal = isTooLarge } = query;
+  let items: readonly Item[] = [];
+  let nextBlock = toBlock;
+  let rangeBlocks = query.rangeBlocks ?? toBlock - fromBlock + 1n;
+  for (let requests = 0; nextBlock >= fromBlock; requests += 1) {
+    if (requests >= requestsMax) return { end: "outOfRequests", items, nextBlock, rangeBlocks };
+    const first = nextBlock - fromBlock < rangeBlocks ? fromBlock : nextBlock - rangeBlocks + 1n;
+    try {
+      const page = await read({ fromBlock: first, toBlock: nextBlock });
+      items = page.items.concat(items);
+      nextBlock = first - 1n;
+      if (page.isLast) return { end: "lastPage", items, nextBlock, rangeBlocks };
+    } catch (refusal) {
+      if (!isRefusal(refusal)) throw refusal;
+      const smaller = rangeSizes.find((size) => size < rangeBlocks);
+      if (smaller === undefined) return { end: "refused", refusal, items, nextBlock, rangeBlocks };
+      rangeBlocks = smaller;
+    }
+  }
+  return { end: "wholeSpan", items, nextBlock, rangeBlocks };
 }
 
 export function isTooLarge(error: unknown): boolean {

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { findBlockByAge } from "../../lib/blockSearch.ts";
 import type { Block, ChainView, Log } from "../ports.ts";
-import { createLogRanges } from "./logRanges.ts";
+import { searchLogs } from "./logRanges.ts";
 import type { MemberNames } from "./memberNames.ts";
 
 export type MandateStart = {
@@ -56,9 +56,9 @@ const mandatesMax = 12;
 const history = { ms: 3_600_000, blocksMin: 2_000n } as const;
 /**
  * Limits the requests to an endpoint that allows only small ranges. A change is in the blocks since the previous view:
- * with a minute between views, and five blocks a second, those are 60 ranges of five blocks.
+ * with a minute between views, and five blocks a second, those are 60 ranges of five blocks, after three refused ones.
  */
-const requestsMax = { history: 10, change: 64 } as const;
+const requestsMax = { history: 16, change: 68 } as const;
 /** The event of a new mandate is searched again for this long, by the chain's clock. */
 const logsLateMsMax = 20_000;
 /** An RPC endpoint may report a block a moment before it has the block's logs. */
@@ -78,7 +78,6 @@ export function trackMandates(
   let newest: ChainView | null = null;
   /** `block` is the newest block that is known to have this mandate and leader. */
   let lastRead = { mandate: 0, leader: "", block: -1n };
-  const ranges = createLogRanges();
   let missingSinceMs: number | null = null;
   let reading: Promise<void> | null = null;
 
@@ -109,11 +108,21 @@ export function trackMandates(
     const isContinuation =
       lastRead.block >= 0n && view.mandate > lastRead.mandate && lastRead.block <= block.number;
     const from = isContinuation ? lastRead.block : await findHistoryStart(block, blockAt);
-    const events = await searchBackwards(
-      ranges.read({ from, to: block.number }, read),
-      Math.max(isContinuation ? lastRead.mandate + 1 : 1, view.mandate - mandatesMax + 1),
-      isContinuation ? requestsMax.change : requestsMax.history,
+    const oldestMandate = Math.max(
+      isContinuation ? lastRead.mandate + 1 : 1,
+      view.mandate - mandatesMax + 1,
     );
+    const search = await searchLogs({
+      fromBlock: from,
+      toBlock: block.number,
+      requestsMax: isContinuation ? requestsMax.change : requestsMax.history,
+      async read({ fromBlock, toBlock }) {
+        const items = await read(fromBlock, toBlock);
+        return { items, isLast: items.some(({ mandate }) => mandate <= oldestMandate) };
+      },
+    });
+    if (search.end === "refused") throw search.refusal;
+    const events = search.items;
     if (isContinuation && !events.some(({ mandate }) => mandate === view.mandate)) {
       missingSinceMs ??= block.timestampMs;
       if (block.timestampMs - missingSinceMs < logsLateMsMax)
@@ -162,25 +171,6 @@ async function findHistoryStart(newest: Block, blockAt: BlockAt): Promise<bigint
     () => byCount,
   );
   return byAge < byCount ? byAge : byCount;
-}
-
-/**
- * Reads ranges until it has found `oldestMandate`, or has made `requests` requests.
- * @returns the events, oldest first
- */
-async function searchBackwards(
-  ranges: AsyncIterable<{ readonly result: readonly MandateEvent[] }>,
-  oldestMandate: number,
-  requests: number,
-): Promise<readonly MandateEvent[]> {
-  const events: MandateEvent[] = [];
-  let requestsLeft = requests;
-  for await (const { result } of ranges) {
-    events.unshift(...result);
-    requestsLeft -= 1;
-    if (requestsLeft === 0 || result.some(({ mandate }) => mandate <= oldestMandate)) break;
-  }
-  return events;
 }
 
 /**

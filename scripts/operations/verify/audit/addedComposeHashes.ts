@@ -1,9 +1,10 @@
 /** Finds the compose hashes that were ever allowed. A contract before revision 3 has them only in its events. */
 import * as Abi from "ox/Abi";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import type { BlockRange, Page } from "../../../../node/src/runtime/contract/logRanges.ts";
 import { createViemActions } from "../../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../deploy/deployment.ts";
-import { type BlockRange, type Page, searchBackwards } from "../searchBackwards.ts";
+import { searchBackwards } from "../searchBackwards.ts";
 
 export type AddedComposeHashes = {
   readonly hashes: readonly Bytes32[];

@@ -12,8 +12,9 @@ import {
   hexText,
   parseResult,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import type { BlockRange, Page } from "../../../../node/src/runtime/contract/logRanges.ts";
 import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
-import { type BlockRange, type Page, searchBackwards } from "../searchBackwards.ts";
+import { searchBackwards } from "../searchBackwards.ts";
 
 type GrantEvent = { readonly appId: string; readonly composeHash: string; readonly block: number };
 export type GrantEvents = { readonly items: readonly GrantEvent[]; readonly isComplete: boolean };

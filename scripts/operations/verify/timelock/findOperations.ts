@@ -9,14 +9,21 @@
 import * as Hex from "ox/Hex";
 import { readBlock, readNewestBlock } from "../../../../node/src/chain/contract/contractReader.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import type { BlockRange } from "../../../../node/src/runtime/contract/logRanges.ts";
 import type { Block } from "../../../../node/src/runtime/ports.ts";
 import { type TimelockTerms, timelockCreation } from "../../../contracts/plainTimelock.ts";
 import { timelockControllerAbi as abi } from "../../../contracts/timelockController.ts";
 import { listStorage, type Storage } from "../../../lib/listStorage.ts";
 import { createViemActions } from "../../../lib/viem.ts";
-import { type BlockRange, searchBackwards } from "../searchBackwards.ts";
+import { searchBackwards } from "../searchBackwards.ts";
 import { describeCall } from "./describeCall.ts";
-import { computeBatchId, computeSlotHash, delaySlotHash, doneMark } from "./operationId.ts";
+import {
+  computeBatchId,
+  computeSlot,
+  computeSlotHash,
+  delaySlotHash,
+  doneMark,
+} from "./operationId.ts";
 import type { Call, Coverage, PendingOperation, Timelock } from "./pendingTypes.ts";
 import { type Announcement, readTimelockEvents } from "./timelockEvents.ts";
 
@@ -44,7 +51,7 @@ type Findings = { readonly found: readonly Found[]; readonly coverage: Coverage 
 const proposalExpiryMs = 14 * 86_400_000;
 /** Blocks share a timestamp if there are several in a second. */
 const blocksPerSecondMax = 10n;
-/** Finding a block by its time takes about 30 requests. The calls of further operations stay unknown. */
+/** Finding a block by its time takes about 30 requests. The calls of further operations may stay unknown. */
 const blockSearchesMax = 16;
 
 /** An operation may be listed twice, once without its calls. @throws ChainError, RpcRefusal */
@@ -53,8 +60,7 @@ export async function findOperations(
   timelock: Timelock,
   query: OperationQuery,
 ): Promise<OperationSearch> {
-  const storage =
-    timelock.code === "unknown" ? null : await listStorage(rpc, timelock.address).catch(() => null);
+  const storage = timelock.code === "unknown" ? null : await readStorage(rpc, timelock);
   const search = { ...query, rpc, timelock, head: await readNewestBlock(rpc) };
   const { found, coverage } = await (storage === null
     ? findInEvents(search)
@@ -63,6 +69,16 @@ export async function findOperations(
   const isAllKnown = storage !== null && found.every(({ calls }) => calls != null);
   const likely = isAllKnown || timelock.code !== "plain" ? [] : await findLikely(search);
   return { operations: [...found, ...likely].map((each) => toOperation(search, each)), coverage };
+}
+
+/** @returns null if it cannot be listed, as when the endpoint serves no proofs */
+function readStorage(rpc: Endpoint, timelock: Timelock): Promise<Storage | null> {
+  async function fetchUsedSlots() {
+    const range = { fromBlock: 0n, toBlock: (await readNewestBlock(rpc)).number };
+    const events = await readTimelockEvents(rpc, timelock, range).catch(() => null);
+    return events?.announcements.map(({ id }) => computeSlot(id)) ?? [];
+  }
+  return listStorage(rpc, timelock.address, fetchUsedSlots).catch(() => null);
 }
 
 async function findInStorage(search: Search, storage: Storage): Promise<Findings> {
@@ -80,7 +96,7 @@ async function findInStorage(search: Search, storage: Storage): Promise<Findings
     return pending.some(([slotHash]) => !announced.has(slotHash));
   }
 
-  if (isAnyUnknown()) await searchBackwards(readRange, head.number);
+  if (isAnyUnknown()) await readRange({ fromBlock: 0n, toBlock: head.number }).catch(() => null);
   for (const [slotHash, readySeconds] of pending.slice(0, blockSearchesMax)) {
     if (announced.has(slotHash)) continue;
     const block = await findLastBlockAt(search, Number(readySeconds) - timelock.delaySeconds);
@@ -88,6 +104,8 @@ async function findInStorage(search: Search, storage: Storage): Promise<Findings
     const oldestBlock = block < blocksPerSecondMax ? 0n : block - blocksPerSecondMax + 1n;
     await searchBackwards(readRange, block, oldestBlock);
   }
+  // An operation may have been scheduled with another delay than the present minimum.
+  if (isAnyUnknown()) await searchBackwards(readRange, head.number);
   const found = pending.map(([slotHash, readySeconds]) => ({
     ...announced.get(slotHash),
     slotHash,
@@ -102,11 +120,8 @@ async function findLastBlockAt({ rpc, head }: Search, seconds: number): Promise<
   if (timeMs >= head.timestampMs) return head.number;
   let earlier = -1n;
   let later = head.number;
-  for (
-    let step = BigInt(Math.ceil(head.timestampMs / 1_000) - seconds);
-    later - earlier > 1n;
-    step *= 2n
-  ) {
+  let step = BigInt(Math.ceil(head.timestampMs / 1_000) - seconds);
+  for (; later - earlier > 1n; step *= 2n) {
     const middle = (earlier + later) / 2n;
     const number = later - step > middle ? later - step : middle;
     const block = await readBlock(rpc, number).catch(() => null);

@@ -15,7 +15,11 @@ const singleTypes = AbiParameters.from("address, uint256, bytes, bytes32, bytes3
 const batchTypes = AbiParameters.from("address[], uint256[], bytes[], bytes32, bytes32");
 
 export function computeSlotHash(id: Hex.Hex): Hex.Hex {
-  return Hash.keccak256(Hash.keccak256(Hex.concat(id, timesSlot)));
+  return Hash.keccak256(computeSlot(id));
+}
+
+export function computeSlot(id: Hex.Hex): Hex.Hex {
+  return Hash.keccak256(Hex.concat(id, timesSlot));
 }
 
 /** The same as `hashOperationBatch`, which cannot be called before the timelock exists. */

@@ -2,10 +2,10 @@
 import * as AbiEvent from "ox/AbiEvent";
 import type { Hex } from "ox/Hex";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import type { BlockRange } from "../../../../node/src/runtime/contract/logRanges.ts";
 import type { TimelockTerms } from "../../../contracts/plainTimelock.ts";
 import { timelockControllerAbi } from "../../../contracts/timelockController.ts";
 import { createViemActions } from "../../../lib/viem.ts";
-import type { BlockRange } from "../searchBackwards.ts";
 import { computeBatchId, computeSingleId, zeroWord } from "./operationId.ts";
 import type { Call, Timelock } from "./pendingTypes.ts";
 

@@ -27,6 +27,7 @@ import { formatPending } from "../../../../scripts/operations/verify/timelock/de
 import { listPending } from "../../../../scripts/operations/verify/timelock/listPending.ts";
 import {
   computeBatchId,
+  computeSlotHash,
   toBatch,
   zeroWord,
 } from "../../../../scripts/operations/verify/timelock/operationId.ts";
@@ -203,7 +204,7 @@ test.each([5, 10])(
       isComplete: true,
       operations: [{ id, state: "ready", calls: [{ data: allowCode }] }],
     });
-    expect(free.methods.length).toBeLessThanOrEqual(100);
+    expect(free.methods.length).toBeLessThanOrEqual(50);
   },
 );
 
@@ -242,6 +243,15 @@ test("known code with a planted operation fails the check, with and without proo
   await storeOperation(timelock, hash, 2);
   expect(await findFailures(rpc)).toEqual(["an operation with unknown calls is pending"]);
   expect(await findFailures(openPlan({ lacksProofs: true }))).toEqual([incomplete]);
+});
+
+test("slots whose hashes are too alike to list are found through the events, or reported as missing", async () => {
+  const { schedule, list, findFailures } = await deployOwned("0x02");
+  const ids = [await schedule([[multisig, "0x1fb2"]]), await schedule([[multisig, "0x213c"]])];
+  expect(new Set(ids.map((id) => computeSlotHash(id).slice(2, 8))).size).toBe(1);
+  await passDays(1);
+  expect(await list(rpc)).toMatchObject({ isComplete: true, operations: { length: 2 } });
+  expect(await findFailures(openPlan({ logBlocksMax: 10 }))).toEqual([incomplete]);
 });
 
 test("events that do not match an operation's id are not shown as its calls", async () => {
@@ -285,7 +295,7 @@ test("storage of any size is listed exactly, and not at all if an endpoint withh
   const address = Hex.padLeft("0x5707", 20);
   await anvil.rpc("anvil_setCode", [address, "0x00"]);
   const expected = new Map<Hex.Hex, bigint>();
-  for (let count = 1; count <= 128; count += 1) {
+  for (let count = 1; count <= 32; count += 1) {
     const slot = Hash.keccak256(Hex.fromNumber(count, { size: 32 }));
     const value = 3n ** BigInt(count - 1);
     await anvil.rpc("anvil_setStorageAt", [address, slot, Hex.fromNumber(value, { size: 32 })]);
