@@ -138,6 +138,7 @@ function formatScript(
     NEW_HASH: newerImage.hash,
     DELAY: "10s",
     ...providers.accounts,
+    APP_KEY: providers.appOwnerKey,
     ...(bucket && { S3_URL: bucket.url, S3_ENDPOINT: bucket.endpoint, S3_REGION: bucket.region }),
   };
   return [

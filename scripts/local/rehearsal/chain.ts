@@ -1,4 +1,5 @@
 /** The chain of a rehearsal with a provider. anvil has its state only in memory, so a proxy in front of it makes the outages. */
+import * as Mnemonic from "ox/Mnemonic";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { getChainPort, host } from "../../clusterAccess/ports.ts";
 import { startChain } from "../../operations/deploy/rehearse.ts";
@@ -41,4 +42,10 @@ export async function startRehearsalChain(basePort: number): Promise<RehearsalCh
     },
     close: () => proxy.close().finally(anvil.stop),
   };
+}
+
+/** anvil derives its unlocked accounts from a well-known phrase. */
+export function deriveAccountKey(index: number): string {
+  const phrase = `${"test ".repeat(11)}junk`;
+  return Mnemonic.toPrivateKey(phrase, { path: Mnemonic.path({ index }), as: "Hex" });
 }

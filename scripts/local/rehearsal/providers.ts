@@ -24,7 +24,7 @@ import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { startProviderSet } from "../network/providerSet.ts";
 import { findPrograms } from "../programs.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
-import { startRehearsalChain } from "./chain.ts";
+import { deriveAccountKey, startRehearsalChain } from "./chain.ts";
 import { type Cvms, createCvms, type HostedCvms } from "./cvms.ts";
 import { createDashboard } from "./dashboard.ts";
 import { startGateway } from "./gateway.ts";
@@ -45,6 +45,7 @@ export type SimulatedProviders = {
   readonly operator: Address;
   /** Further such accounts, by their variables in the guides. */
   readonly accounts: Readonly<Record<"MULTISIG" | "GUARDIAN" | "APP_OWNER", Address>>;
+  readonly appOwnerKey: string;
   /** The file with the root certificate of the machines' quotes. */
   readonly root: string;
   readonly vmmUrls: readonly string[];
@@ -152,6 +153,7 @@ export async function startSimulatedProviders(
       kms,
       operator: getAccount(1),
       accounts: { MULTISIG: getAccount(2), GUARDIAN: getAccount(3), APP_OWNER: getAccount(4) },
+      appOwnerKey: deriveAccountKey(4),
       root: attestationRoot(scratch),
       gatewayPort: gateway.port,
       vmmUrls: await Promise.all(vmms.map(listen)),
