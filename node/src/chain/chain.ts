@@ -8,13 +8,14 @@
 
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
 import type { CallContract } from "../lib/walletSignature.ts";
-import type { KeyProof, ReadAdmission, Wallet } from "../runtime/attestation.ts";
+import type { KeyProof, ReadAdmission, ReadVersionStatus, Wallet } from "../runtime/attestation.ts";
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
 import type { Chain, ChainView, Count, Log, RegistrationStatus } from "../runtime/ports.ts";
 import { createAdmissionReader } from "./contract/admission.ts";
 import { createContractCaller } from "./contract/anyContract.ts";
+import { createVersionStatusReader } from "./contract/appContract.ts";
 import { createContractCalls } from "./contract/calls.ts";
 import { createPermitReader, type PermitReader } from "./contract/coldStartPermit.ts";
 import {
@@ -82,6 +83,7 @@ export type ClusterChain = Chain &
     readonly call: Endpoints["call"];
     /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
     readonly callContract: CallContract;
+    readonly readVersionStatus: ReadVersionStatus;
     readonly readMandates: ReadMandates;
     readonly findTokenNames: FindTokenNames;
     /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
@@ -203,6 +205,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     funds,
     call: failover(plainEndpoints).call,
     callContract,
+    readVersionStatus: createVersionStatusReader({ ...identification, newestBlockNumber }),
     openSharedWallet: createSharedWallets(
       {
         endpoints: plainEndpoints,

@@ -66,7 +66,16 @@ export type WorkloadProof = Pick<BootProof, "quote" | "eventLog" | "keyProof"> &
   readonly user?: string | undefined;
 };
 
-/** A user of the store that is identified by its code: `appId/composeHash` in hex, or the members' own app. */
+/** Lower-case hex without 0x. */
+export type AppVersion = { readonly appId: string; readonly composeHash: string };
+
+/** `noContract`: there is no code at the app id, or the code reverts, runs out of gas, or returns no boolean. */
+export type VersionStatus = "allowed" | "notAllowed" | "noContract";
+
+/** Asks the app's own contract. Throws ChainError when it cannot be read. */
+export type ReadVersionStatus = (version: AppVersion) => Promise<VersionStatus>;
+
+/** A user of the store that is identified by its code: `appId/composeHash` in hex, `appId/00…0`, or the members' own app. */
 export type AdmittedWorkload = { readonly user: string; readonly publicKey: string };
 
 /**

@@ -1,4 +1,5 @@
 import type { ClusterChain } from "../chain/chain.ts";
+import { ChainError } from "../chain/errors.ts";
 import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import type { Member } from "../runtime/memberTypes.ts";
@@ -74,7 +75,7 @@ export async function getAttestation(
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 
-/** @throws CallError command.denied; node.unavailable while the node cannot verify yet */
+/** @throws CallError command.denied; node.unavailable while the node cannot verify yet, or cannot read the chain */
 export async function admitWorkload(
   { parts, waitingFor }: NodeState,
   ...args: Parameters<VerifyWorkload>
@@ -82,6 +83,10 @@ export async function admitWorkload(
   try {
     if (parts !== null) return await parts.attestation.verifyWorkload(...args);
   } catch (error) {
+    if (error instanceof ChainError) {
+      const reason = `it cannot judge the workload now: ${error.message}`;
+      throw new CallError({ code: "node.unavailable", reason }, reason, { cause: error });
+    }
     if (!(error instanceof QuoteError)) throw error;
     const reason = error.message;
     throw new CallError({ code: "command.denied", reason }, reason, { cause: error });

@@ -1,27 +1,48 @@
 /**
  * Decides whether a quote is valid for a workload's key. The rules are the same as for members, except that the store's
  * list of users determines which code may run. The members' own app has to run code that the contract allows for
- * members.
+ * members. An app that is granted by its id has to run code that its own contract allows. The KMS's signature does not
+ * show that, because a removed version keeps the app's key.
  *
  * Machines, OS images and the KMS must be those that the membership contract admits for members. Its app epochs do not
  * apply to other apps, whose keys must be of epoch 0.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
-import type { VerifyWorkload, WorkloadProof } from "../runtime/attestation.ts";
+import type {
+  AppVersion,
+  ReadVersionStatus,
+  VerifyWorkload,
+  VersionStatus,
+  WorkloadProof,
+} from "../runtime/attestation.ts";
+import type { WorkloadRole } from "../runtime/ports.ts";
+import {
+  anyVersionHash,
+  chooseWorkloadUser,
+  isAnyVersionUser,
+} from "../stateMachine/etcd/anyVersion.ts";
 import { check, requireAllPassed } from "./check.ts";
 import { readEventLog } from "./eventLog.ts";
+import type { Freshness } from "./freshness.ts";
 import { keyChecks } from "./keyProof.ts";
 import type { Enclave } from "./own/enclave.ts";
 import { personalHash, publicKeyToAddress, recoverPublicKey } from "./own/wallet.ts";
 import { readPck } from "./quote/pck.ts";
-import { parseQuote, rejected } from "./quote/quote.ts";
+import { parseQuote, rejected, unverifiable } from "./quote/quote.ts";
 import { type EvidenceVerifier, verifyEvidence } from "./verifyEvidence.ts";
 import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.ts";
+
+export type GrantReader = {
+  /** The grants in this node's view, even those that give no role at the moment; null while it has no view. */
+  readonly listGrants: () => readonly WorkloadRole[] | null;
+  readonly readVersionStatus: ReadVersionStatus;
+};
 
 /** The returned function throws QuoteError, or ChainError when the contract cannot be read. */
 export function createWorkloadVerification(
   verifier: EvidenceVerifier & { readonly cluster: Cluster },
   ownIdentity: Pick<Enclave, "appId" | "kmsRoot" | "agentKmsRoot">,
+  { listGrants, readVersionStatus }: GrantReader,
 ): VerifyWorkload {
   return async (received, isUser) => {
     const proof = readWorkloadProof(received);
@@ -30,7 +51,8 @@ export function createWorkloadVerification(
     requireAllPassed([check("report data", bytesToHex(reportData), quote.reportData)]);
     const log = readEventLog(proof.eventLog);
     const { appId, composeHash, instanceId } = log.facts;
-    const user = proof.user ?? `${appId}/${composeHash}`;
+    const version = { appId: appId ?? "none", composeHash: composeHash ?? "none" };
+    const user = proof.user ?? chooseUser(listGrants(), version);
     // Do the expensive checks only for workloads that would be admitted.
     if (!(await isUser(user))) throw rejected("app and compose hash", notAllowed(user));
     const presented = { ...proof, wallet: recoverSigner(proof, reportData) };
@@ -51,15 +73,40 @@ export function createWorkloadVerification(
       ]);
     }
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };
-    await verifyEvidence(verifier, evidence, (admission) => ({
+    const isGrantedById = isAnyVersionUser(user);
+    const freshness = isGrantedById ? ignoreComposeHash(verifier.freshness) : verifier.freshness;
+    await verifyEvidence({ ...verifier, freshness }, evidence, (admission) => ({
       admission: isOwnApp
         ? { ...admission, laterKmsRoots: [...admission.laterKmsRoots, ...laterKmsRoots] }
         : { ...admission, appId: appId ?? "", appEpochs: undefined, composeHashAllowed: true },
       record: { instanceId: instanceId ?? "" },
       kind: "workload",
     }));
+    if (isGrantedById) requireAllowed(version, await readVersionStatus(version));
     return { user, publicKey: proof.publicKey };
   };
+}
+
+function chooseUser(grants: readonly WorkloadRole[] | null, version: AppVersion): string {
+  if (version.composeHash === anyVersionHash)
+    throw rejected("compose hash", { expected: "the hash of a file", actual: anyVersionHash });
+  if (grants === null) throw unverifiable("this node has not read the contract's grants yet");
+  return chooseWorkloadUser(grants, version);
+}
+
+/** All versions on a machine share one admission. Otherwise an app's releases would fill the node's list of admissions. */
+function ignoreComposeHash(freshness: Freshness): Freshness {
+  return {
+    ...freshness,
+    admission: (machine) => freshness.admission({ ...machine, composeHash: anyVersionHash }),
+  };
+}
+
+function requireAllowed({ appId, composeHash }: AppVersion, status: VersionStatus): void {
+  if (status === "allowed") return;
+  const problem = status === "noContract" ? ", but no such contract responds on this chain" : "";
+  const expected = `one that the app's contract 0x${appId} allows${problem}`;
+  throw rejected("compose hash", { expected, actual: composeHash });
 }
 
 function notAllowed(actual: string) {

@@ -30,7 +30,7 @@ export type RpcErrorDetails = {
 /** The first matching row decides. The order matters, because some messages match several rows. */
 const patterns: readonly (readonly [RefusalKind, RegExp])[] = [
   ["known", /already ?(known|imported)|\bknown transaction|existing tx with same hash/i],
-  ["answer", /revert|vm (execution|exception)|invalid (opcode|jump)|out of gas/i],
+  ["answer", /revert|vm (execution|exception)|invalid ?(fe)?(opcode|jump)|out ?of ?gas/i],
   ["answer", /nonce|underpriced|replace existing tx|replacement ?not ?allowed/i],
   ["answer", /fee ?too ?low|gas price (is )?(below|too low)|per gas (less|exceeds|higher)/i],
   [

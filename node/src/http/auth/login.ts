@@ -21,6 +21,7 @@ import {
 } from "../../lib/walletSignature.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
+import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { issuePasswordlessToken } from "../etcd/tokens.ts";
@@ -114,10 +115,13 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
     return (await verifyContractSignature({ address, hash, signature }, callContract)) !== null;
   }
 
-  function issueToken(user: string, endsMs?: number): Promise<string> {
+  async function issueToken(user: string, endsMs?: number): Promise<string> {
+    // A watch outlives its token, and the name stays granted. So a removed version could go on reading.
+    if (isAnyVersionUser(user))
+      throw loginRefused("an app that is granted by its id gets no token: use its certificate");
     const signal = AbortSignal.timeout(callMsMax);
     const call = { service, caller: null, address: "", signal };
-    return issuePasswordlessToken(call, user, endsMs).catch((error: unknown) => {
+    return await issuePasswordlessToken(call, user, endsMs).catch((error: unknown) => {
       if (error instanceof EtcdError) throw loginRefused(`${user}: ${error.message}`);
       throw error;
     });

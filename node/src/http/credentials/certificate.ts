@@ -12,10 +12,12 @@ import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
+import { isOutdatedName } from "../../stateMachine/etcd/anyVersion.ts";
 import {
   isEnabled,
   isSelfAuthenticating,
   isWorkload,
+  type Lookup,
   secretKey,
 } from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
@@ -44,7 +46,7 @@ export async function findCertificateUser(
   const isCurrent = isUnexpired(peer.endsMs, nowMs);
   const check = (consistency: Consistency) =>
     service.store.read(consistency, (_store, _revisions, lookup) => {
-      const user = isCurrent ? verifyWorkload(peer, lookup(secretKey)) : null;
+      const user = isCurrent ? verifyWorkload(peer, lookup) : null;
       // Entries that are not committed may be dropped, so they decide nothing about the connection.
       return {
         user: consistency === "uncommitted" ? user : settle(socket, user),
@@ -77,7 +79,8 @@ function settle(socket: TLSSocket, user: string | null): string | null {
   return user;
 }
 
-function verifyWorkload(peer: WorkloadIdentity, secret: Bytes | null): string | null {
+function verifyWorkload(peer: WorkloadIdentity, lookup: Lookup): string | null {
+  const secret = lookup(secretKey);
   if (secret === null) return null;
   if (peer.cachedVerification?.secret !== secret) {
     peer.cachedVerification = {
@@ -85,7 +88,8 @@ function verifyWorkload(peer: WorkloadIdentity, secret: Bytes | null): string | 
       user: verifyWorkloadCertificate(peer.certificate, peer.subject, secret),
     };
   }
-  return peer.cachedVerification.user;
+  const { user } = peer.cachedVerification;
+  return user === null || isOutdatedName(lookup, user) ? null : user;
 }
 
 /**

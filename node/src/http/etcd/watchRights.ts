@@ -2,6 +2,7 @@
  * The rights of a watch stream's caller, cached with the auth records that they were derived from. So a few lookups
  * show whether the rights are still current, however many watches the stream has and whatever else is written.
  */
+import { isOutdatedName } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { toInterval } from "../../stateMachine/etcd/range.ts";
 import { type Lookup, type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
@@ -24,6 +25,8 @@ export function readRights({ caller, token }: Call, lookup: Lookup): WatchRights
     return value;
   };
   if (!isCredentialValid(recordingLookup, token)) throw new EtcdError("tokenEnded");
+  // The workload may get another name. Its client reopens a stream that has ended, but not a watch that was cancelled.
+  if (isOutdatedName(recordingLookup, caller ?? "")) throw new EtcdError("tokenEnded");
   return { rights: resolveRights(recordingLookup, caller), records };
 }
 

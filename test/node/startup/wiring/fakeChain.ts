@@ -38,6 +38,7 @@ const unusedParts = {
   reportEquivocation: notModelled,
   call: notModelled,
   callContract: notModelled,
+  readVersionStatus: notModelled,
   openSharedWallet: notModelled,
   readMandates: notModelled,
   findTokenNames: notModelled,
