@@ -2,6 +2,7 @@
 import {
   describeCoverage,
   describeGrant,
+  describeTrust,
   findGrantWarnings,
 } from "../verify/grants/describeGrants.ts";
 import { type GrantSources, listPrivateGrants } from "../verify/grants/listPrivateGrants.ts";
@@ -14,7 +15,12 @@ export async function checkGrants(sources: GrantSources): Promise<readonly Diagn
   const [warning] = findGrantWarnings(list);
   return [
     ...list.apps.flatMap(({ appId, grants }) =>
-      grants.map((grant) => healthy(check, `app ${appId}, ${describeGrant(grant)}`)),
+      grants.map((grant) =>
+        healthy(
+          check,
+          [`app ${appId}, ${describeGrant(grant)}`, ...describeTrust(grant)].join("; "),
+        ),
+      ),
     ),
     warning === undefined
       ? healthy(check, describeCoverage(list))

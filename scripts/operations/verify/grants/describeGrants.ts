@@ -1,5 +1,7 @@
 /** Puts the list of grants into words. */
+import { anyVersionHash } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
 import type { Warning } from "../audit/facts.ts";
+import { describeController } from "../audit/summary.ts";
 import { oldEventsRemedy } from "../searchBackwards.ts";
 import type { Grant, PrivateGrants } from "./listPrivateGrants.ts";
 
@@ -8,7 +10,10 @@ export function formatGrants(list: PrivateGrants): readonly string[] {
     "Grants of the role private:",
     ...list.apps.flatMap(({ appId, grants }) => [
       `  app ${appId}`,
-      ...grants.map((grant) => `    ${describeGrant(grant)}`),
+      ...grants.flatMap((grant) => [
+        `    ${describeGrant(grant)}`,
+        ...describeTrust(grant).map((line) => `      ${line}`),
+      ]),
     ]),
     `  ${describeCoverage(list)}`,
     ...list.dropPermits.map((permit) => `Permit for root to drop data once: ${permit}`),
@@ -17,7 +22,30 @@ export function formatGrants(list: PrivateGrants): readonly string[] {
 
 export function describeGrant({ composeHash, standing, contract, block }: Grant): string {
   const state = standing === "restored" ? `under the earlier contract ${contract}` : standing;
-  return `compose hash ${composeHash}: ${state}, first seen at block ${block}`;
+  const code =
+    composeHash === anyVersionHash
+      ? "any version that the app's contract allows"
+      : `compose hash ${composeHash}`;
+  return `${code}: ${state}, first seen at block ${block}`;
+}
+
+/** Whom a grant by app id makes the app trust; no lines for any other grant. */
+export function describeTrust({ appOwner }: Grant): readonly string[] {
+  if (appOwner === undefined) return [];
+  const powers =
+    "allow code that reads the app's keys, and upgrade that contract unless its upgrades are disabled";
+  if ("unknown" in appOwner)
+    return [
+      `the app trusts that contract's owner, who is not known: ${appOwner.unknown}`,
+      `that owner can ${powers}`,
+    ];
+  if (appOwner.kind === "nobody")
+    return ["that contract reports that it has no owner; its code is not checked"];
+  const when = appOwner.kind === "timelock" ? "after that delay" : "without a delay";
+  return [
+    `the app trusts that contract's owner: ${describeController(appOwner)}`,
+    `${when}, that owner can ${powers}`,
+  ];
 }
 
 export function describeCoverage({

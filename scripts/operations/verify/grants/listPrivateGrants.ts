@@ -6,12 +6,14 @@
  */
 
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { anyVersionHash } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
 import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
-import type { Unknown } from "../audit/facts.ts";
+import type { Controller, Unknown } from "../audit/facts.ts";
 import type { ClusterOnChain } from "../contract.ts";
 import { type FetchedRecord, fetchGrantRecord, type RecordSource } from "./fetchGrantRecord.ts";
 import { findGrantEvents, type GrantEvents } from "./grantEvents.ts";
+import { readAppOwner } from "./readAppOwner.ts";
 import { readPublishedGrants } from "./readPublishedGrants.ts";
 
 /** `verify --json` prints this type. */
@@ -30,12 +32,15 @@ export type PrivateGrants = {
 };
 
 export type Grant = {
+  /** All zeros for a grant by app id. */
   readonly composeHash: string;
   /** `restored`: it was made under another contract, and came with a backup. */
   readonly standing: "present" | "removed" | "restored";
   readonly contract: string;
   /** The earliest block in which it is known to have existed. */
   readonly block: number;
+  /** For a present grant by app id: the owner of the app's contract. */
+  readonly appOwner?: Controller | Unknown;
 };
 
 export type GrantSources = {
@@ -86,13 +91,31 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
     .filter(({ user, role }) => user === permitHolder && /^drop:[a-z0-9:/-]+$/.test(role))
     .map(({ role }) => role);
   return {
-    apps,
+    apps: await addAppOwners(apps, endpoints),
     isComplete: gaps.length === 0,
     hasAllEvents,
     ...(hasAllEvents && eventSources.length < endpoints.length && { eventSources }),
     gaps,
     dropPermits,
   };
+}
+
+/** Reads one app at a time, to stay within the endpoints' rate limits. */
+async function addAppOwners(
+  apps: PrivateGrants["apps"],
+  endpoints: readonly Endpoint[],
+): Promise<PrivateGrants["apps"]> {
+  const isById = ({ composeHash, standing }: Grant) =>
+    composeHash === anyVersionHash && standing === "present";
+  const result = [];
+  for (const { appId, grants } of apps) {
+    const owned = grants.some(isById) && { appOwner: await readAppOwner(endpoints, appId) };
+    result.push({
+      appId,
+      grants: grants.map((grant) => (isById(grant) ? { ...grant, ...owned } : grant)),
+    });
+  }
+  return result;
 }
 
 function findRecordGaps(
