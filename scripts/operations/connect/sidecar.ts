@@ -24,7 +24,9 @@ import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { computeSpreadMs } from "./crowd.ts";
+import { createExplainer, waitingForMembers } from "./explainRefusal.ts";
 import { createMemberHealth } from "./memberHealth.ts";
+import { createStandingReader, type Standing } from "./obstacles.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
 import { shareChecks } from "./sharedChecks.ts";
 import { type Member, openTunnel, type Reverify } from "./tunnel.ts";
@@ -37,6 +39,8 @@ export type SidecarOptions = {
   /** The guest agent's endpoint; undefined for dstack's default. */
   readonly agent: string | undefined;
   readonly verify: () => Promise<VerifiedCluster>;
+  /** Without it, the sidecar reports only a member's reason for a refusal. @see createStandingReader */
+  readonly readStanding?: () => Promise<Standing>;
   /** Formats the options with which `workload` reaches this contract. */
   readonly formatOwnerOptions: (contract: string) => string;
   readonly report: (message: string) => void;
@@ -61,6 +65,8 @@ const defaultTimes = {
 /** An accepted certificate is checked only in one of this many rounds, because each check wakes a member. */
 const calmRounds = 6;
 const backOffMsMax = 120_000;
+/** Somebody waits for a sidecar that starts, whereas a removed version may be left running for months. */
+const standingPauseMsMax = { starting: 30_000, open: 300_000 };
 
 /** @returns the workload's name, once the port is open */
 export async function connectAsWorkload(
@@ -72,6 +78,7 @@ export async function connectAsWorkload(
     agent,
     namespace,
     verify: createMemberVerifier(options, { needsPinnedContract: true }),
+    readStanding: createStandingReader(options, agent),
     formatOwnerOptions: (contract) => formatOwnerOptions(options, contract),
     report: printError,
   });
@@ -104,24 +111,7 @@ export async function openSidecar(
     lastProblem = problem;
   }
 
-  /** @returns what `attempt` returns, as soon as it succeeds */
-  async function retry<Value>(
-    attempt: () => Promise<Value>,
-    describe: (error: unknown) => string,
-    chooseSpreadMs: typeof chooseBackOffMs = signInSpreadMs,
-  ) {
-    for (const sinceMs = performance.now(); ; ) {
-      try {
-        return await attempt();
-      } catch (error) {
-        if (error instanceof UsageError) throw error;
-        reportOnce(describe(error));
-        const spreadMs = chooseSpreadMs(error, performance.now() - sinceMs);
-        await pause(times.retryMs + Math.random() * spreadMs);
-      }
-    }
-  }
-
+  const retry = createRetry(times.retryMs, reportOnce, signInSpreadMs);
   const cluster = await retry(
     options.verify,
     (error) => `Waiting for a cluster that passes verification: ${describeError(error)}`,
@@ -143,6 +133,15 @@ export async function openSidecar(
   let verifiedMs = performance.now();
   let firstAcceptedMs: number | null = null;
   let isOpen = false;
+  const explainer = createExplainer({
+    readStanding: options.readStanding,
+    hasNamespace,
+    ownerOptions: options.formatOwnerOptions(cluster.contract),
+    pauseMsMin: times.retryMs,
+    getPauseMsMax: () =>
+      standingPauseMsMax[isOpen ? "open" : "starting"] +
+      computeSpreadMs("routine", memberHealth.crowdSize()),
+  });
 
   async function reverify(...args: Parameters<Reverify>) {
     trusted = await cluster.reverify(...args);
@@ -150,18 +149,20 @@ export async function openSidecar(
     return trusted;
   }
 
-  function describeProblem(error: unknown): string {
-    if (!(error instanceof NotAllowedError)) return `Waiting to sign in: ${describeError(error)}`;
-    const isGranted = firstAcceptedMs !== null || options.roles !== undefined;
-    if (isGranted && !isOpen) return "Waiting for the members to read the workload's roles.";
-    return describeMissingGrant(user, options.formatOwnerOptions(cluster.contract), hasNamespace);
+  async function describeProblem(error: unknown): Promise<string> {
+    const isJustGranted = options.roles !== undefined && !isOpen;
+    if (isJustGranted && error instanceof NotAllowedError) return waitingForMembers;
+    return await explainer.explain(error);
   }
 
   /** The leader checks each write against its own view of the contract, so one member's consent is not enough. */
   async function signIn(): Promise<void> {
     if (performance.now() - verifiedMs > trusted.reverifyAfterMs) await reverify(trusted.members);
     const { isAccepted, errors } = await confirmAtAll(login, trusted.members, options.roles);
-    if (isAccepted) firstAcceptedMs ??= performance.now();
+    if (isAccepted && firstAcceptedMs === null) {
+      firstAcceptedMs = performance.now();
+      explainer.reset();
+    }
     const isOverdue = performance.now() - (firstAcceptedMs ?? 0) > times.agreementMs;
     const isUnanimous = !errors.some((error) => error instanceof NotAllowedError);
     if (isAccepted && (isUnanimous || isOverdue)) return;
@@ -184,10 +185,11 @@ export async function openSidecar(
       const earlyMs = place * computeSpreadMs("routine", memberHealth.crowdSize());
       const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs - earlyMs);
       if (errors !== null) {
-        reportOnce(describeProblem(selectError(errors)));
+        reportOnce(await describeProblem(selectError(errors)));
         await pause(Math.random() * signInSpreadMs(), undefined, { ref: false });
       } else if (lastProblem !== null) {
         report("The workload is signed in again.");
+        explainer.reset();
         lastProblem = null;
       }
     }
@@ -202,19 +204,34 @@ export async function openSidecar(
     isSignedIn: () => !login.hasFailed(),
   });
   isOpen = true;
+  explainer.reset();
   lastProblem = null;
   void keepSignedIn(server);
   return { server, user };
 }
 
-function describeMissingGrant(user: string, ownerOptions: string, hasNamespace: boolean): string {
-  return [
-    `Waiting for the contract's owner to allow the workload ${user}:`,
-    `  dstack-cluster workload ${user} --role private${ownerOptions}`,
-    hasNamespace
-      ? "With --namespace it needs the role `private`, which gives it keys that nobody else can read."
-      : "The role `private` gives it keys that nobody else can read. Any other role of the store lets it sign in too.",
-  ].join("\n");
+/** @returns a function that returns what `attempt` returns, as soon as it succeeds */
+function createRetry(
+  retryMs: number,
+  report: SidecarOptions["report"],
+  chooseUsualSpreadMs: () => number,
+) {
+  return async <Value>(
+    attempt: () => Promise<Value>,
+    describe: (error: unknown) => string | Promise<string>,
+    chooseSpreadMs: typeof chooseBackOffMs = chooseUsualSpreadMs,
+  ): Promise<Value> => {
+    for (const sinceMs = performance.now(); ; ) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (error instanceof UsageError) throw error;
+        report(await describe(error));
+        const spreadMs = chooseSpreadMs(error, performance.now() - sinceMs);
+        await pause(retryMs + Math.random() * spreadMs);
+      }
+    }
+  };
 }
 
 /** Sidecars that start together can exceed an RPC plan, and do not know of one another before they have verified a member. */

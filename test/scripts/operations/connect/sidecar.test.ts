@@ -18,6 +18,7 @@ import type { Member } from "../../../../scripts/operations/connect/tunnel.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { client, patience } from "../../../node/http/etcd/client.ts";
 import { host, start } from "../../../node/http/wire.ts";
+import { permissiveAdmission } from "../../../node/tee/support.ts";
 import { loneCluster, loneStore } from "../../../support/loneStore.ts";
 import { portOf } from "../../../support/servers.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
@@ -69,6 +70,12 @@ function startSidecar(
       const { contract } = loneCluster;
       return { summary: "", contract, trusted: trust(), reverify };
     },
+    readStanding: async () => ({
+      workload: { ...simulator, osImageHash: null, kmsRoot: simulator.kmsRoot.toLowerCase() },
+      grants: [],
+      admission: permissiveAdmission(simulator),
+      versionStatus: "noContract",
+    }),
     formatOwnerOptions: (contract) => ` --contract ${contract}`,
     report: (message) => reports.push(message),
     times: { retryMs: 10, checkEveryMs: never, ...times },
