@@ -27,6 +27,7 @@ import {
   openChain,
   type RunningRehearsal,
 } from "../../local/rehearsal/running.ts";
+import { createStandingReader } from "../../operations/connect/obstacles.ts";
 import { openSidecar } from "../../operations/connect/sidecar.ts";
 import { createMemberVerifier } from "../../operations/connect/verified.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
@@ -128,10 +129,12 @@ async function signIn(
   agent: AppAgent,
   { cluster, ownerOptions, isGranted }: Access,
 ): Promise<string> {
+  const verifyOptions = { ...localVerifyOptions(), ...cluster, quorum: true };
   const { server } = await openSidecar({
     port,
     agent: agent.socket,
-    verify: createMemberVerifier({ ...localVerifyOptions(), ...cluster, quorum: true }),
+    verify: createMemberVerifier(verifyOptions),
+    readStanding: createStandingReader(verifyOptions, agent.socket),
     formatOwnerOptions: () => ownerOptions,
     report: printError,
     ...(isGranted && { roles }),
