@@ -26,6 +26,7 @@ const slotsPerRequest = 32;
 const requestsMax = 64;
 /** Finding a slot for a path of five hex digits takes a million hashes. Each further digit takes 16 times as many. */
 const pathLengthMax = 5;
+const quickPathLengthMax = 3;
 const hashesPerTurn = 4_096;
 const branchWidth = 16;
 const proofsSchema = z.object({
@@ -47,7 +48,8 @@ export async function listStorage(
   let usedSlots: readonly Hex.Hex[] | undefined;
   let paths = Array.from({ length: branchWidth }, (_, digit) => digit.toString(16));
   for (let requests = 0; requests < requestsMax; requests += 1) {
-    if (paths.some(({ length }) => length >= pathLengthMax)) usedSlots ??= await fetchUsedSlots();
+    if (paths.some(({ length }) => length > quickPathLengthMax))
+      usedSlots ??= await fetchUsedSlots();
     const slots = await findSlots(paths, usedSlots ?? []);
     if (slots === null) return null;
     // Some endpoints prove only the newest block. If the root changes meanwhile, the unchanged nodes still count.

@@ -24,6 +24,7 @@ import { startAnvil } from "../support/anvil.ts";
 import { tryCli } from "../support/commandLine.ts";
 import { startConnect } from "../support/connect.ts";
 import { temporaryFolder } from "../support/folders.ts";
+import { startFreeProvider } from "../support/freeProvider.ts";
 import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
 import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
@@ -108,7 +109,7 @@ async function deployContract(release: string, furtherValues = {}) {
 }
 
 test("a cluster with every protection has one warning, about its owner", async () => {
-  const { rpc, deploy, startMembers } = await deployContract("1.0.0+core");
+  const { rpc, rpcUrl, contract, deploy, startMembers } = await deployContract("1.0.0+core");
   const names = ["node1", "node2", "node3"];
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
@@ -135,6 +136,35 @@ test("a cluster with every protection has one warning, about its owner", async (
     code: 0,
     stdout: expect.stringMatching(/\nNo warnings\.\n.*\nVerified: all 3 members pass\.\n$/s),
   });
+
+  const free = await startFreeProvider(rpcUrl);
+  const watch = (...args: string[]) =>
+    verify("--rpc", free.url, "--strict", "--min-delay", "1s", ...args);
+  expect(await watch()).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("a delay, but its code is unknown"),
+  });
+  await rpc.call("anvil_setCode", [owner, "0x"]);
+  await deploy("--timelock", owner, "--timelock-delay", "1s");
+  await rpc.call("evm_increaseTime", [1]);
+  await rpc.call("evm_mine", []);
+  await deploy();
+  await tryCli([
+    "guardian",
+    owner,
+    "--contract",
+    contract,
+    "--rpc",
+    rpcUrl,
+    "--unlocked",
+    owner,
+    "--yes",
+  ]);
+  const alarm = await watch();
+  const [, id = ""] =
+    /\nNOT verified: all 3 members pass\. .*--acknowledge (\w+)/.exec(alarm.stdout) ?? [];
+  expect(alarm).toMatchObject({ code: 1, stdout: expect.stringContaining(`cancel(${id})`) });
+  expect(await watch("--acknowledge", id)).toMatchObject({ code: 0 });
 }, 600_000);
 
 test("verify and doctor report no permissions, another OS image, root scripts and a foreign KMS root", async () => {

@@ -196,7 +196,7 @@ test.each([5, 10])(
       await storeOperation(timelock, Hex.fromNumber(count, { size: 32 }), 1);
     const free = openPlan({ logBlocksMax });
     expect(await findFailures(free)).toEqual([]);
-    expect(free.methods.splice(0).length).toBeLessThanOrEqual(12);
+    expect(free.methods.splice(0).length).toBeLessThanOrEqual(14);
 
     const id = await schedule([[contract, allowCode]]);
     await passDays(365);
@@ -266,7 +266,7 @@ test("events that do not match an operation's id are not shown as its calls", as
 });
 
 test("a pending owner must be a known timelock too, such as any release's governance", async () => {
-  const { contract, offerTo, findFailures } = await deployOwned();
+  const { contract, offerTo, list, findFailures } = await deployOwned();
   await offerTo(multisig);
   expect(await findFailures(rpc)).toEqual([`the pending owner ${multisig} is not a timelock`]);
 
@@ -289,6 +289,7 @@ test("a pending owner must be a known timelock too, such as any release's govern
     expect(await findFailures(rpc)).toHaveLength(1);
     expect(await findFailures(rpc, hash)).toEqual([]);
   }
+  expect(formatPending(await list(rpc)).join()).toMatch(/has expired.*the proposal guardian/);
 });
 
 test("storage of any size is listed exactly, and not at all if an endpoint withholds a node", async () => {
