@@ -48,7 +48,7 @@ async function startWriting({ rpc, root, dir, environment }: Operator, contract:
 }
 
 test("after its image is delisted, a lost member is replaced, and all move to the new image without a failed write", async () => {
-  const operator = await createOperator();
+  const operator = await createOperator(0, {}, 6);
   const { deploy, deployUntil, conditions, cvms, dir, rpc, countTransactions } = operator;
   const created = await deploy("--json");
   expect(created.code, created.stderr).toBe(0);

@@ -74,7 +74,7 @@ async function setUpService({ cvms, call }: Operator, { rpc, send }: Owner) {
 test.runIf(hasVault)(
   "one command and a backup bring back Vault's secrets, a private table and a wallet",
   async () => {
-    const operator = await createOperator();
+    const operator = await createOperator(0, {}, 6);
     const { deploy, deployUntil, deployWithKills, cvms, dir, call, listTransactions } = operator;
     await operator.recordRelease("1.0.0");
     const services = `SERVICES=${resolve("test/support/services/treasury.ts")}`;

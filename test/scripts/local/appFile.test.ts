@@ -1,0 +1,45 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { readAppFile } from "../../../scripts/local/rehearsal/appFile.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+
+function read(services: string) {
+  const path = join(temporaryFolder(), "app.yaml");
+  writeFileSync(path, `services: { shop: { image: shop }, ${services} }`);
+  return readAppFile(path, { rpc: "http://127.0.0.1:464", basePort: 0 }, { RPC_KEYS: "mine" });
+}
+
+test.each(["[--attest, --rpc=http://127.0.0.1:466/1]", "--attest  --rpc=http://127.0.0.1:466/1"])(
+  "the sidecar gets the command %s unchanged",
+  (command) => {
+    expect(read(`store: { command: ${command} }`).command).toEqual([
+      "--attest",
+      "--rpc=http://127.0.0.1:466/1",
+    ]);
+  },
+);
+
+test.each([
+  ["{}", ""],
+  [`{ RPC_KEYS: "\${RPC_KEYS}" }`, "mine"],
+  [`{ RPC_KEYS: "\${OTHER:-spare},$RPC_KEYS" }`, "spare,mine"],
+  ["[RPC_KEYS]", "mine"],
+  ["[RPC_KEYS=fixed]", "fixed"],
+])("the environment %s gives the sidecar the keys '%s'", (environment, keys) => {
+  expect(read(`store: { command: [--attest], environment: ${environment} }`).rpcKeys).toBe(keys);
+});
+
+test.each([
+  ["a: { command: [--attested] }", "found 0"],
+  ["a: { command: [--attest] }, b: { command: [--attest] }", "found 2"],
+  ["a: 1", "expected a Compose file"],
+  ["a: [", "app.yaml"],
+  ["a: { command: [--attest, --contract, 0x12] }", "list of strings"],
+  ["a: { command: [--attest, --contract=$CONTRACT] }", "does not cover the variable"],
+  ["a: { command: [--attest, --rpc=https://eth.example] }", "its own chain"],
+  ["a: { command: [--attest, --rpc, http://127.0.0.1:1] }", "its own chain"],
+  ["a: { command: [--attest, --pccs=https://pccs.example] }", "does not contact pccs.example"],
+])("the file with %s is refused", (services, message) => {
+  expect(() => read(services)).toThrow(message);
+});
