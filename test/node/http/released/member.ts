@@ -1,4 +1,5 @@
 /** Today's routes and services in this process, on the rows that a release stored. */
+import { expect } from "vitest";
 import {
   createHandlers,
   toCallCommand,
@@ -12,7 +13,7 @@ import { summaries } from "../../../../node/src/services/load.ts";
 import { aliases, services } from "../../../../node/src/services/registry.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { loneHost, loneStore } from "../../../support/loneStore.ts";
-import { fixture } from "../fixture.ts";
+import { fixture, proof } from "../fixture.ts";
 import { nodeSamples } from "./nodeSamples.ts";
 import type { Recording } from "./recording.ts";
 
@@ -31,12 +32,12 @@ export async function createMember({ setup, rows }: Recording) {
   const handlers = createHandlers([...services, loader], { ...loneHost, cluster }, aliases);
   // Some statistics are null until time has passed.
   let timeMs = nowMs;
-  const store = loneStore({ handlers, nowMs: () => timeMs });
+  const store = loneStore({ handlers, quotaBytes: 2 ** 28, nowMs: () => timeMs });
   store.subscribe(() => {
     timeMs += 10;
   });
   const command = toCallCommand("POST /rows", { params: {}, query: null, body: rows });
-  const request = toRequest(loader, command, { caller: null, idempotencyKey: null });
+  const request = toRequest(loader, command, { caller: null, idempotencyKey: "rows" });
   await store.executeRequest(request, { aborted: false });
 
   // Raw routes, such as uploads, get their own members and tables.
@@ -49,5 +50,13 @@ export async function createMember({ setup, rows }: Recording) {
     former: async () => [],
   };
   const privateSeal = createPrivateSeal({ secrets, recipients: [], signers: [] });
-  return createApp({ ...options, summaries, privateSeal, listCertificates: () => [] });
+  const unused = () => expect.unreachable("the scenario does not need this");
+  return createApp({
+    ...options,
+    summaries,
+    privateSeal,
+    listCertificates: () => [],
+    backups: { canRecover: async () => true, open: unused, record: unused, checkSeal: unused },
+    memberLog: { prove: async () => proof, findRootHash: unused, read: unused },
+  });
 }

@@ -60,6 +60,7 @@ const fullStatus: NodeStatus = {
   ...status,
   node: { ...status.node, appEpoch: 0 },
   anchor: { index: 1 },
+  overridden: ["SUSPECT_AFTER_MS"],
   backup: { ...status.backup, incomplete: null, pruneFailure: null },
 };
 /** The node passes this file on as it is. */
@@ -147,6 +148,7 @@ export const nodeSamples: Partial<NodeApi> = {
     checkedAgoMs: 1,
     repairedValues: 0,
   }),
+  channelsHealth: () => ({ ok: true, missing: [] }),
   failingEffects: () => [],
   effects: async () => ({
     effects: [],

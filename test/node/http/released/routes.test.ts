@@ -21,6 +21,7 @@ const exceptions: Readonly<Record<string, Record<"requests" | "responses", reado
   "0.2.0": { requests: [], responses: [] },
   "0.3.0": { requests: [], responses: [] },
   "0.4.0": { requests: [], responses: [] },
+  "0.5.0": { requests: [], responses: [] },
 };
 
 /**

@@ -26,6 +26,8 @@ type Request = {
   readonly body?: object;
   /** The key that signs the body. */
   readonly by?: string;
+  /** It only prepares later requests, so its response is not recorded. */
+  readonly isSetup?: true;
 };
 type Result = { readonly [name in "id" | "fence" | "block" | "transaction"]?: unknown } & {
   readonly 0?: Result;
@@ -46,7 +48,7 @@ export async function runScenario(
 ): Promise<Readonly<Record<string, Observed>>> {
   const observed: Record<string, Observed> = {};
   let nonce = 0;
-  const send: Send = async (route, { params = [], query, body, by } = {}) => {
+  const send: Send = async (route, { params = [], query, body, by, isSetup } = {}) => {
     if (!routes.includes(route)) return {};
     const values = params.values();
     const filled = route.replace(/\{\w+\}/g, () => String(values.next().value));
@@ -59,6 +61,7 @@ export async function runScenario(
     });
     const text = await response.text();
     const result = text === "" ? undefined : JSON.parse(text);
+    if (isSetup) return result ?? {};
     observed[route] ??= { statuses: [], shape: {} };
     observed[route].statuses.push(response.status);
     if (result !== undefined) addToShape(observed[route].shape, result);
@@ -97,6 +100,9 @@ export const uncompared: Readonly<Record<string, string>> = {
   "POST /api/v1/jobs/{id}/description": "needs a chain",
   "GET /@cluster/tokens/{id}": "needs a chain",
   "POST /@cluster/admission/secret": "needs a workload's certificate",
+  "POST /@cluster/admission/connections": "needs a workload's certificate",
+  "POST /@cluster/logs": "needs root's password",
+  "POST /@cluster/backup/check": "needs a backup",
   "POST /@cluster/backup": "not JSON",
   "PUT /@cluster/backup/last": "needs a backup",
   "POST /@cluster/restore": "needs a backup",
@@ -110,6 +116,8 @@ export const uncompared: Readonly<Record<string, string>> = {
   "POST /@cluster/backup/last-signed": "not JSON",
   "POST /@cluster/reclaim": "needs a leader that has raised the cluster version",
   "PUT /@cluster/private/limit": "needs a leader that has raised the cluster version",
+  "PUT /@cluster/shares": "needs a leader that has raised the cluster version",
+  "POST /@cluster/shares/drop": "needs a leader that has raised the cluster version",
   "POST /@cluster/effects/give-up": "needs an effect that waits for a transaction",
   "POST /@cluster/effects/release": "needs a recovery",
   "POST /api/v1/jobs/{id}/env": "needs variables that are sealed to the cluster's key",
@@ -243,6 +251,19 @@ async function useJobs(send: Send, { nowMs, cid }: Setup): Promise<void> {
     const { fence } = await act(id, "claim", worker);
     return { id, fence };
   }
+
+  // The claim of an assigned job gives the worker a latency. In a real cluster, the scheduler may assign any job first.
+  const offer = await send("POST /api/v1/jobs", { by: creator, body, isSetup: true });
+  const prepare = (action: string, by: string, fields = {}) =>
+    send(`POST /api/v1/jobs/{id}/${action}`, {
+      params: [offer.id],
+      by,
+      body: fields,
+      isSetup: true,
+    });
+  await prepare("assign", creator, { worker: signerAddress(worker) });
+  await prepare("release", worker, { fence: (await prepare("claim", worker)).fence });
+  await prepare("cancel", creator);
 
   const { id, fence } = await claim();
   await act(id, "heartbeat", worker, { fence, state: "running", progress: 50 });
