@@ -4,9 +4,12 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
 import { UsageError } from "../../lib/command.ts";
+import { type Allowlists, chooseRemovedImages } from "../../operations/deploy/allowlists.ts";
+import { type Apps, noApps, readApps } from "../../operations/deploy/apps.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
+import { routeAroundPrunings } from "../../operations/deploy/earlierPrunings.ts";
 import {
   addDataFees,
   adjustGas,
@@ -39,11 +42,7 @@ import {
   reviewPending,
 } from "../../operations/deploy/timelockConflicts.ts";
 import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
-import {
-  formatOperation,
-  routeThroughTimelock,
-  type TimelockOperation,
-} from "../../operations/deploy/timelockSteps.ts";
+import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { checkSettings } from "./checkSettings.ts";
@@ -59,6 +58,9 @@ export type ChainPlan = Plan &
     readonly price: bigint;
     readonly dataFee: DataFee;
     readonly desiredState: DesiredState;
+    /** The contract's lists before any step is sent. */
+    readonly allowed: Allowlists;
+    readonly apps: Apps;
     /** The contract's owner before any step is sent. */
     readonly owner: Address;
     /** The steps that a timelock delays; null if there are none. */
@@ -89,7 +91,9 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
   requireAffordable(price, deployment.values, costs);
   const { funds, fundWarnings } = chooseFunds(options, deployment.values, prices, costs);
   const composeHashes = [appCompose.hash, ...options.composeHash];
-  const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
+  const apps = isDeployed ? await readApps(rpc, deployment) : noApps;
+  const removedImages = chooseRemovedImages(options, deployment, apps);
+  const desiredState = { deployment, composeHashes, prune, removedImages, despiteSilence, funds };
   const chainState = await readChain(rpc, desiredState, {
     isDeployed,
     owner: deployment.creation?.owner,
@@ -132,6 +136,8 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     price,
     dataFee,
     desiredState,
+    allowed: chainState.membership,
+    apps,
     owner,
     steps,
     admissions,
@@ -185,7 +191,7 @@ async function planSteps(
       ? planDeployment(desired, chainState)
       : planRecoverySteps(desired, chainState, { ...recovery, signer });
   const newTimelock = findNewTimelock(deployment, planned.steps);
-  const routed = await routeThroughTimelock(rpc, planned.steps, signer, newTimelock);
+  const routed = await routeAroundPrunings(rpc, planned.steps, signer, newTimelock);
   if (!isUndeclared(deployment, chainState.membership))
     return { ...planned, ...routed, deployment };
   const recorded = await recordOperation(rpc, deployment, routed.operation);
@@ -207,10 +213,11 @@ async function findKmsCaKey(rpc: Endpoint, { composeHash }: DeployOptions, { kms
 
 /** Without a provider, the operator restarts the CVMs. */
 function formatImageMove(
-  { hosting, prune }: DeployOptions,
+  { hosting, prune, removeOsImage }: DeployOptions,
   { formerOsImages, osImages }: Deployment,
 ): readonly string[] {
-  if (hosting !== undefined || prune || formerOsImages === undefined) return [];
+  if (hosting !== undefined || prune || removeOsImage?.length || formerOsImages === undefined)
+    return [];
   return [
     `Give each CVM the OS image ${osImages.at(-1)}, one at a time. Then run this again with --prune.`,
   ];

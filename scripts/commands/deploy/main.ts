@@ -19,6 +19,7 @@ import {
 import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { filterSendable } from "../../operations/deploy/sendSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
+import { findAppEffects, formatAppEffects } from "./appsReport.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import { parseDeployOptions } from "./cli.ts";
 import { withFolderLock } from "./folderLock.ts";
@@ -64,10 +65,12 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
   const exitCode = problems.length === 0 ? exitCodes.success : exitCodes.failure;
   const { proposal } = splitStepsBySender(voter, steps);
   const calls = `RPC calls: ${formatMonthlyCalls(estimateDeploymentCalls(deployment))}.`;
-  const summary =
+  const transactions =
     steps.length === 0 && plan.operation !== null
       ? "Nothing can be sent yet."
       : [formatPlan(steps, price), ...(steps.length === 0 ? [] : [calls])].join("\n");
+  const appLines = options.isQuiet === true ? [] : formatAppEffects(findAppEffects(plan));
+  const summary = [transactions, ...appLines].join("\n");
   if (options.dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];
     return { exitCode, document, text: [summary, ...later, ...extraLines].join("\n") };
@@ -113,6 +116,7 @@ function planToJson(plan: ChainPlan): object {
     ...recoveryToJson(plan.options),
     missing: stepsToJson(steps, price),
     monthlyRpcCalls: estimateDeploymentCalls(deployment),
+    apps: findAppEffects(plan),
     refusals,
     problems,
     warnings,

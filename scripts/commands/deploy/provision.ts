@@ -10,6 +10,7 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
+import { finishImageMove } from "../../operations/deploy/apps.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import {
   type Bytes32,
@@ -100,7 +101,9 @@ async function planAndExecute(
     return await execute(rpc, plan, document);
   } catch (error) {
     if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
-    const orMove = plan.formerImages.length > 0 ? ", or give --move-to-os-image another image" : "";
+    const orMove = plan.deployment.formerOsImages
+      ? ", or give --move-to-os-image another image"
+      : "";
     const advice = error instanceof HopelessError ? `; fix the cause first${orMove}` : "";
     throw new InterruptedRunError(`${describeError(error)}${advice}`, error);
   }
@@ -113,7 +116,7 @@ function printPlan(plan: ProvisionPlan): void {
 }
 
 async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Promise<Result> {
-  const { rollout, placements, outdated, formerHashes, formerImages } = plan;
+  const { rollout, placements, outdated } = plan;
   const { dir, recovery } = plan.options;
   let { hosting } = plan.options;
   const save = async (change: Partial<Hosting>) => {
@@ -121,9 +124,11 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
     const saved = await readDeployment(dir);
     if (saved !== null) await writeDeployment(dir, { ...saved, hosting });
   };
+  // Nothing is removed from the allowlists until all members have changed.
+  const adding = { ...plan.options, prune: false, removeOsImage: [] };
   // The first call has saved the choices. Only the KMS needs finality, and it has all that it reads by then.
   const sendMore = (change: Partial<DeployOptions>) =>
-    send(rpc, { ...plan.options, hosting, remove: [], wait: false, prune: false, ...change });
+    send(rpc, { ...adding, hosting, remove: [], wait: false, ...change });
 
   const restore = recovery && {
     rpc,
@@ -142,7 +147,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
 
   printLine("\nContract");
   await storeSecrets(dir, plan.secrets);
-  let waitLines = await send(rpc, { ...plan.options, hosting, remove, prune: false });
+  let waitLines = await send(rpc, { ...adding, hosting, remove });
 
   const newNames = plan.newcomers;
   if (newNames.length > 0) printLine("\nCVMs");
@@ -180,10 +185,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
   for (const name of rollout.members) await awaitHealth(rollout, hosting.members, name);
   for (const member of await listMembers(rollout, hosting.members))
     if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);
-  if (formerHashes.length + formerImages.length > 0 || plan.options.prune) {
-    const pruning = { ...keepDevices(plan.options), hosting, remove: [], wait: false, prune: true };
-    waitLines = await send(rpc, pruning);
-  }
+  waitLines = (await removeFormerEntries(rpc, plan, hosting)) ?? waitLines;
 
   return await conclude(plan, { document, hosting, waitLines, save });
 }
@@ -205,7 +207,7 @@ async function conclude(
   const report = await auditCluster(chooseVerifyOptions(plan), {
     record,
     kms: deployment.kms,
-    osImage: deployment.osImages,
+    osImage: [...deployment.osImages, ...(deployment.formerOsImages ?? [])],
   });
   printLine(formatReport(report));
   const verified = {
@@ -258,8 +260,15 @@ async function awaitRemovals(rpc: Endpoint, { deployment }: ProvisionPlan): Prom
   });
 }
 
-function keepDevices({ anyDevice: _, ...options }: DeployOptions): DeployOptions {
-  return options;
+/** Call this once all members have changed. @returns the lines of `send`; null if there is nothing to remove */
+async function removeFormerEntries(
+  rpc: Endpoint,
+  { options: { anyDevice: _, ...options }, chain, isPruning, formerImages }: ProvisionPlan,
+  hosting: Hosting,
+): Promise<readonly string[] | null> {
+  if (chain.apps.keepsImages) await finishImageMove(options.dir);
+  if (!isPruning && formerImages.length === 0) return null;
+  return await send(rpc, { ...options, hosting, remove: [], wait: false, prune: isPruning });
 }
 
 /**
@@ -283,7 +292,7 @@ async function send(
   if (outcome.isDone) return plan.later;
   const waitLines = formatWait(plan);
   if (waitLines.length === 0) throw new Error("the contract is not ready, as the lines above say");
-  if (options.prune) return waitLines;
+  if (options.prune || options.removeOsImage?.length) return waitLines;
   printLine(waitLines.join("\n"));
   throw new TimelockWait("the contract's changes wait for its timelock");
 }

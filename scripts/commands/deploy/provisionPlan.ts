@@ -5,8 +5,9 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { listFormerImages } from "../../operations/deploy/allowlists.ts";
+import { chooseRemovedImages } from "../../operations/deploy/allowlists.ts";
 import { phalaEpochProblem, readEpochs } from "../../operations/deploy/appKeyRotation.ts";
+import { readApps } from "../../operations/deploy/apps.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
 import {
@@ -75,10 +76,12 @@ export type ProvisionPlan = {
   readonly retired: readonly Member[];
   /** By their names, the members whose CVMs get another OS image. */
   readonly imageChanges: ReadonlyMap<string, Image>;
-  /** Allowed OS images that no member will need. */
+  /** Allowed OS images to remove at the end. */
   readonly formerImages: readonly Bytes32[];
   /** Allowed compose hashes that no member will need. */
   readonly formerHashes: readonly Bytes32[];
+  /** Whether the run ends as with `--prune`. */
+  readonly isPruning: boolean;
 };
 
 /** Stands in until a machine is chosen. */
@@ -134,7 +137,7 @@ export async function planProvision(
   const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
   if (placements.length + draftOptions.remove.length > 0 && mismatches.isEmpty())
     await attempt(() => requireNoNewUpgrade(previous, hasNewPin ? recordedHash : composeHash));
-  const { formerHashes, formerImages } = await readFormerEntries(rpc, draft, [
+  const { formerHashes, formerImages, isPruning } = await readFormerEntries(rpc, draft, [
     composeHash,
     ...retiredHashes,
   ]);
@@ -149,6 +152,7 @@ export async function planProvision(
     ...options,
     // A former hash cannot be removed until its members are upgraded.
     prune: given.prune && formerHashes.length + formerImages.length === 0,
+    removeOsImage: [],
     // Otherwise a lack of machines would also be reported as a lack of devices.
     ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
   });
@@ -173,6 +177,7 @@ export async function planProvision(
     imageChanges: await planImageChanges(rpc, draft, existing, mismatches),
     formerHashes,
     formerImages,
+    isPruning,
   };
 }
 
@@ -191,28 +196,35 @@ async function readFormerEntries(
   rpc: Endpoint,
   { previous, deployment, isDeployed, draftOptions }: Draft,
   neededHashes: readonly Bytes32[],
-): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages">> {
+): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages" | "isPruning">> {
   // A pruning would be a second operation of the timelock, so a recovery leaves it to a later run.
-  if (!isDeployed || draftOptions.recovery) return { formerHashes: [], formerImages: [] };
-  const { contract, formerOsImages: osImages = [] } = deployment;
+  if (!isDeployed || draftOptions.recovery)
+    return { formerHashes: [], formerImages: [], isPruning: false };
+  const { contract } = deployment;
+  const { prune, removeOsImage = [] } = draftOptions;
+  const apps = await readApps(rpc, deployment);
+  const osImages = chooseRemovedImages({ prune: true, removeOsImage }, deployment, apps);
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };
   const allowed = await readAllowlists(rpc, contract, query);
   const unneeded = allowed.composeHashes.filter((hash) => !neededHashes.includes(hash));
   // A hash that was allowed in another way may be for the next release, so it alone starts no pruning.
   const isUpgrade = unneeded.some((hash) => query.composeHashes.includes(hash));
-  const formerImages = listFormerImages(deployment, allowed);
-  const isPruning = isUpgrade || formerImages.length > 0 || draftOptions.prune;
-  return { formerHashes: isPruning ? unneeded : [], formerImages };
+  const formerImages = osImages.filter((hash) => allowed.osImages.includes(hash));
+  const isPruning =
+    isUpgrade || prune || formerImages.some((hash) => !removeOsImage.includes(hash));
+  return { formerHashes: isPruning ? unneeded : [], formerImages, isPruning };
 }
 
 async function planImageChanges(
   rpc: Endpoint,
-  { deployment: { contract, osImages, formerOsImages }, source: { machines } }: Draft,
+  { deployment: { contract, osImages, formerOsImages }, source: { machines }, draftOptions }: Draft,
   members: readonly Member[],
   { attempt }: Mismatches,
 ): Promise<ReadonlyMap<string, Image>> {
   const changes = new Map<string, Image>();
-  if (formerOsImages === undefined || members.length === 0) return changes;
+  // An old copy of the folder may have given a new member an image that is kept for apps.
+  const isMove = formerOsImages !== undefined || draftOptions.moveToOsImage !== undefined;
+  if (!isMove || members.length === 0) return changes;
   const issuers = await readAllowedIssuers(rpc, contract);
   for (const member of members.filter(({ isRetired }) => !isRetired)) {
     const { measurements } =

@@ -9,6 +9,7 @@ import { formatEther } from "../../operations/deploy/report.ts";
 import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { findCrowdedMachines } from "../../operations/provision/placement.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
+import { findAppEffects, formatAppEffects, formatKeptImages } from "./appsReport.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { recoveryToJson } from "./recoveryReport.ts";
@@ -30,6 +31,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
       formatMonthlyCalls(estimateMonthlyCalls(rollout.members.length, deployment.values)),
     ],
   ];
+  const appLines = formatAppEffects(findRunEffects(plan));
   const actions = [
     ...listChanges(plan),
     ...Object.keys(secrets).map((name) => `Create ${join(options.dir, name)}.`),
@@ -55,6 +57,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
     ]),
     ...(options.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
     "Verify the cluster.",
+    ...(appLines.length > 0 ? ["", ...appLines] : []),
     ...describeCrowding(plan),
   ];
   return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
@@ -83,6 +86,8 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
       prune: formerHashes,
       pruneOsImages: plan.formerImages,
     },
+    apps: findRunEffects(plan),
+    pendingOperations: chain.pendingOperations,
     crowdedMachines: findCrowdedMachines(rollout.members, plan.options.hosting.members),
     ...recoveryToJson(plan.options),
     warnings: chain.warnings,
@@ -91,18 +96,20 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
 
 /** @param unused the app's CVMs that belong to no member */
 export function formatClosing(
-  { options, deployment }: ProvisionPlan,
+  plan: ProvisionPlan,
   unused: readonly Cvm[],
   hasPassword: boolean,
 ): string {
+  const { options, deployment } = plan;
   const { dir, root } = options;
   const [password, backupKey] = [join(dir, fileNames.rootPassword), join(dir, fileNames.backupKey)];
   const user = hasPassword ? `"root:$(cat ${shellWord(password)})"` : "root";
   const rootOption = root === undefined ? "" : ` --root ${shellWord(root)}`;
-  const leftOver = unused.map(
+  const unusedLines = unused.map(
     ({ id, machine }) =>
       `The CVM ${id} on ${machine} is not a member. It costs money until you delete it.`,
   );
+  const leftOver = [...unusedLines, ...formatKeptImages(findRunEffects(plan))];
   if (options.recovery !== undefined) {
     return [
       ...leftOver,
@@ -125,6 +132,18 @@ function formatRpc(rpc: string): string {
   if (ETH_RPC_URL === rpc) return '"$ETH_RPC_URL"';
   const { href, origin } = new URL(rpc);
   return href === `${origin}/` ? shellWord(origin) : "YOUR_RPC_URL";
+}
+
+function findRunEffects({ chain, options, formerImages, outdated }: ProvisionPlan) {
+  // An earlier contract does not list its images, so the first transactions were planned without knowing of these.
+  const allowed = { ...chain.allowed, osImages: union(chain.allowed.osImages, formerImages) };
+  return findAppEffects(
+    { ...chain, allowed },
+    {
+      removedImages: union(formerImages, options.removeOsImage ?? []),
+      updatesFiles: outdated.some(({ hasOtherFile }) => hasOtherFile),
+    },
+  );
 }
 
 /** On two machines, five members survive the loss of the fuller one no better than three. */

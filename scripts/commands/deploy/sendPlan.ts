@@ -3,7 +3,8 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import { type Address, writeDeployment } from "../../operations/deploy/deployment.ts";
+import { finishImageMove } from "../../operations/deploy/apps.ts";
+import { type Address, type Bytes32, writeDeployment } from "../../operations/deploy/deployment.ts";
 import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
@@ -72,14 +73,20 @@ export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome 
   try {
     const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
-    const { formerOsImages, ...moved } = deployment;
-    if (isDeployed && formerOsImages?.every((hash) => !membership.osImages.includes(hash)))
-      await writeDeployment(dir, { ...moved, creation: undefined });
+    if (isDeployed && endsImageMove(plan, membership)) await finishImageMove(dir);
     return { left, isDone: isDone(left, operation, owner) && isFinal, membership };
   } catch (error) {
     const mined = `${steps.length - left.length} transactions for ${contract} were mined`;
     throw new InterruptedRunError(`${mined} before this error: ${describeError(error)}`, error);
   }
+}
+
+/** By hand, `--prune` says that the members have moved. A run with a provider sees that itself. */
+function endsImageMove({ options, deployment, apps }: ChainPlan, allowed: Membership): boolean {
+  const { osImages, formerOsImages = [], hosting } = deployment;
+  const isAllowed = (hash: Bytes32) => allowed.osImages.includes(hash);
+  if (!formerOsImages.some(isAllowed)) return true;
+  return options.prune && apps.keepsImages && hosting === undefined && osImages.every(isAllowed);
 }
 
 /** A timelock that has yet to accept the contract holds nothing up, because the present owner can still act. */

@@ -3,8 +3,10 @@
  * removed within minutes, and a cluster of such members is lost. So a step that shortens a list is
  * checked before it is sent. This file does no I/O.
  */
+import type { Apps } from "./apps.ts";
 import { union } from "./chooseDeployment.ts";
 import type { Bytes32, Deployment } from "./deployment.ts";
+import type { DeployOptions } from "./options.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 export type Allowlists = {
@@ -34,11 +36,10 @@ export type RunningMember = {
 
 /** The lists after the deployment's changes. */
 export function applyToAllowlists(
-  { deployment, composeHashes, prune }: DesiredState,
+  { deployment, composeHashes, prune, removedImages = [] }: DesiredState,
   before: Allowlists,
 ): Allowlists {
   const { devices, osImages } = deployment;
-  const removedImages = prune ? listFormerImages(deployment, before) : [];
   return {
     composeHashes: union(prune ? [] : before.composeHashes, composeHashes),
     allowAnyDevice: devices === "any",
@@ -48,13 +49,13 @@ export function applyToAllowlists(
   };
 }
 
-/** During a move to another image: the allowed images that no member will need. */
-export function listFormerImages(
-  { osImages, formerOsImages }: Deployment,
-  allowed: Allowlists,
+/** A pruning removes only the images that the members are leaving, because any other one may be an app's. */
+export function chooseRemovedImages(
+  { prune, removeOsImage = [] }: Pick<DeployOptions, "prune" | "removeOsImage">,
+  { formerOsImages = [] }: Deployment,
+  { keepsImages }: Apps,
 ): readonly Bytes32[] {
-  if (formerOsImages === undefined) return [];
-  return allowed.osImages.filter((hash) => !osImages.includes(hash));
+  return union(removeOsImage, prune && !keepsImages ? formerOsImages : []);
 }
 
 export function isNarrower(after: Allowlists, before: Allowlists): boolean {

@@ -90,10 +90,16 @@ function chooseGateway(previous: Deployment | null, { gateway }: DeployOptions):
 
 function chooseOsImages(
   previous: Deployment | null,
-  { osImage, moveToOsImage }: DeployOptions,
+  { osImage, moveToOsImage, removeOsImage = [] }: DeployOptions,
 ): Pick<Deployment, "osImages" | "formerOsImages"> {
   const { osImages: before = [], formerOsImages: formerBefore = [] } = previous ?? {};
   const osImages = moveToOsImage === undefined ? union(before, osImage) : [moveToOsImage];
+  const needed = removeOsImage.find((hash) => osImages.includes(hash));
+  if (needed !== undefined) {
+    throw new UsageError(
+      `--remove-os-image names ${needed}, which is an image of the members: expected --move-to-os-image with another one first`,
+    );
+  }
   const formerOsImages = union(formerBefore, before).filter((hash) => !osImages.includes(hash));
   return formerOsImages.length === 0 ? { osImages } : { osImages, formerOsImages };
 }

@@ -88,7 +88,7 @@ const schema = z.strictObject({
     error: 'expected "any", or a list of device ids, each 0x and 64 lower-case hex digits',
   }),
   osImages: z.array(bytes32),
-  /** The images that the members are leaving; absent once the contract allows none of them. */
+  /** The images that the members are leaving; absent once they are removed, or kept for apps. */
   formerOsImages: z.array(bytes32).optional(),
   /** All hashes that this deployment has added to the contract's allowlist. */
   composeHashes: z.array(bytes32),

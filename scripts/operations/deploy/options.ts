@@ -41,8 +41,10 @@ export type DeployOptions = SignerOptions & {
   readonly anyDevice?: boolean;
   readonly despiteSilence: boolean;
   readonly osImage: readonly Bytes32[];
-  /** The image that takes the place of all others. */
+  /** The image that all members get. */
   readonly moveToOsImage?: Bytes32;
+  /** Images to remove, even if apps may run on them. */
+  readonly removeOsImage?: readonly Bytes32[];
   readonly composeHash: readonly Bytes32[];
   /** The gateway's domain; false if there is no gateway in front of the CVMs. */
   readonly gateway?: string | false;

@@ -25,6 +25,8 @@ export type DesiredState = {
   readonly composeHashes: readonly Bytes32[];
   /** Whether to remove hashes that were allowed earlier. */
   readonly prune: boolean;
+  /** The OS images to remove, if the contract lists them. */
+  readonly removedImages?: readonly Bytes32[];
   /** Whether to shorten allowlists even if members do not report what they run. */
   readonly despiteSilence: boolean;
   /**

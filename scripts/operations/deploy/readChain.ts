@@ -22,7 +22,7 @@ export async function readChain(
   desired: DesiredState,
   { isDeployed, owner }: ContractStatus,
 ): Promise<ChainState> {
-  const { deployment, composeHashes } = desired;
+  const { deployment, composeHashes, removedImages = [] } = desired;
   const { contract, kms, osImages, devices, members } = deployment;
   const reader = kmsReader(rpc, kms);
   const kmsRoot = await reader.root();
@@ -30,7 +30,7 @@ export async function readChain(
   const query = {
     composeHashes: union(deployment.composeHashes, composeHashes),
     devices: devices === "any" ? [] : devices,
-    osImages: union(osImages, deployment.formerOsImages ?? []),
+    osImages: union(osImages, [...(deployment.formerOsImages ?? []), ...removedImages]),
     wallets: union(wallets, deployment.lost),
   };
   const isImageAllowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main as deployCommand } from "../../../../scripts/commands/deploy/main.ts";
@@ -12,6 +12,7 @@ import { timelockControllerAbi } from "../../../../scripts/contracts/timelockCon
 import type { Result } from "../../../../scripts/lib/command.ts";
 import { createViemActions } from "../../../../scripts/lib/viem.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
+import { listAllowedEntries } from "../../../../scripts/operations/deploy/membership.ts";
 import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 import type { TimelockOperation } from "../../../../scripts/operations/deploy/timelockSteps.ts";
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
@@ -265,7 +266,7 @@ test("an old OS image is removed for good, and nobody goes back to it while its 
   await paste(first);
   await passDays(2);
   expect((await deploy("--move-to-os-image", newImage)).text).toContain("again with --prune");
-  const pruning = await deploy("--prune");
+  const pruning = await deploy("--remove-os-image", oldImage);
   expect((pruning.document as Document).timelock.calls).toMatchObject([
     { what: `no longer allow the OS image ${oldImage}` },
   ]);
@@ -274,6 +275,98 @@ test("an old OS image is removed for good, and nobody goes back to it while its 
     refusals: [expect.stringContaining("scheduled to remove the OS image")],
   });
   await passDays(2);
-  expect(await deploy("--prune")).toMatchObject({ exitCode: 0 });
-  expect(await deploy("--prune")).toMatchObject({ exitCode: 0, document: { missing: [] } });
+  expect(await deploy("--remove-os-image", oldImage)).toMatchObject({ exitCode: 0 });
+  expect(await deploy("--remove-os-image", oldImage)).toMatchObject({
+    exitCode: 0,
+    document: { missing: [] },
+  });
+});
+
+test("a pruning executes the previous one, and schedules only the rest", async () => {
+  const { deploy } = await deployAndHandOver();
+  for (const value of ["CHAIN_POLL_MS=700", "CHAIN_POLL_MS=800", "CHAIN_POLL_MS=900"]) {
+    await paste(await deploy(value));
+    await passDays(2);
+    expect(await deploy()).toMatchObject({ exitCode: 0 });
+    const pruning = await deploy("--prune");
+    expect((pruning.document as Document).timelock.calls).toHaveLength(1);
+    await paste(pruning);
+  }
+  await passDays(2);
+  expect(await deploy("--prune")).toMatchObject({
+    exitCode: 0,
+    document: { missing: [], pendingOperations: { operations: [], isComplete: true } },
+  });
+});
+
+describe("apps", () => {
+  const firstImage = `0x${"01".repeat(32)}` as const;
+  const secondImage = `0x${"02".repeat(32)}` as const;
+  const thirdImage = `0x${"03".repeat(32)}` as const;
+
+  /** The members have the first image, and the contract also allows the third for an app. */
+  async function deployWithImages() {
+    const images = [firstImage, secondImage, thirdImage].flatMap((hash) => ["--os-image", hash]);
+    const cluster = await deployCluster(...images);
+    const { contract, deploy } = cluster;
+    await deploy("--move-to-os-image", firstImage, "--prune");
+    const data = AbiFunction.encodeData(membershipAbi, "addOsImageHash", [thirdImage]);
+    await transact(anvil, { from: operator, to: contract, data });
+    return {
+      ...cluster,
+      workload: (...args: string[]) =>
+        workloadCommand([...args, "--contract", contract, ...signAs(operator)]),
+      listImages: async () => (await listAllowedEntries(openRpc(), contract))?.osImages.toSorted(),
+    };
+  }
+
+  test("without a grant or a timelock, a move removes the members' old image, and no other", async () => {
+    const { deploy, listImages } = await deployWithImages();
+    await deploy("--move-to-os-image", secondImage);
+    expect((await deploy("--prune", "--dry-run")).text).toContain("root has created as a user");
+    await deploy("--prune");
+    expect(await listImages()).toEqual([secondImage, thirdImage]);
+  });
+
+  test("a plan names them, and only --remove-os-image removes an image that was kept for them", async () => {
+    const { deploy, workload, listImages } = await deployWithImages();
+    await workload(user, "--role", "private");
+    const plan = async (...args: string[]) => (await deploy("--dry-run", ...args)).text;
+    const notice = `${user}\nTheir sidecars follow`;
+    expect(await plan()).not.toContain(user);
+    expect(await plan("CHAIN_POLL_MS=900")).toContain(notice);
+    const move = await plan("--move-to-os-image", secondImage);
+    expect(move).toContain(notice);
+    expect(move).toContain(`--remove-os-image ${firstImage}`);
+
+    await deploy("--move-to-os-image", secondImage, "--prune");
+    await deploy("--move-to-os-image", thirdImage, "--prune");
+    expect(await plan("--remove-os-image", firstImage)).toMatch(
+      new RegExp(`locks out.*${user}`, "s"),
+    );
+    await workload(user, "--remove");
+    await deploy("CHAIN_POLL_MS=900", "--prune");
+    expect(await listImages()).toEqual([firstImage, secondImage, thirdImage]);
+
+    await expect(deploy("--remove-os-image", thirdImage)).rejects.toThrow(
+      "an image of the members",
+    );
+    await deploy("--remove-os-image", firstImage);
+    expect(await listImages()).toEqual([secondImage, thirdImage]);
+    expect(await plan("--remove-os-image", firstImage)).toContain("does not list the OS image");
+  });
+
+  test("under a timelock, an image is kept without a grant, and its removal names a pending one", async () => {
+    const { deploy, workload } = await deployWithImages();
+    await paste(await deploy(...terms, "--move-to-os-image", secondImage));
+    await passDays(2);
+    await deploy();
+    expect((await deploy("--prune")).document).toMatchObject({
+      missing: [],
+      apps: { keptOsImages: [firstImage] },
+    });
+    await paste(await workload(user, "--role", "private"));
+    const { text } = await deploy("--remove-os-image", firstImage, "--dry-run");
+    expect(text).toContain(`${user} (pending in the timelock)`);
+  });
 });
