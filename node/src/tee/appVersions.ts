@@ -20,7 +20,7 @@ export type AppVersionsOptions = Pick<FreshnessOptions, "viewAgeMs" | "viewLagMs
 export type AppVersions = {
   /** Call this only for a workload that has proven a key of its app, because each new version costs RPC calls. */
   readonly readStatus: ReadVersionStatus;
-  /** Call this every `versionsTickMs`. */
+  /** Call this at least every `versionsTickMs`. */
   refresh(): Promise<void>;
 };
 

@@ -1,9 +1,10 @@
 /** A workload proves which code it runs, and nobody else can do so for it. */
 
 import { generateKeyPairSync } from "node:crypto";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { memberId } from "../../../node/src/consensus/state/ids.ts";
 import type { VerifyWorkload, WorkloadProof } from "../../../node/src/runtime/attestation.ts";
+import { toAnyVersionUser } from "../../../node/src/stateMachine/etcd/anyVersion.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { proveWorkload, workloadReportData } from "../../../node/src/tee/workload.ts";
 import { catchFault } from "../../support/faults.ts";
@@ -126,4 +127,20 @@ test("a key of a root that the contract does not list is accepted only for the p
   const anyUser = async () => true;
   await expect(verify({ ...proof, user: "members/app" }, anyUser)).resolves.toBeDefined();
   expect(await catchFault(verify(proof, anyUser))).toMatchObject({ check: "KMS root" });
+});
+
+test("an app's contract is read only for a holder of the app's key, and never for members/app", async () => {
+  const anyVersion = toAnyVersionUser(simulator.appId);
+  const readVersionStatus = vi.fn(async () => "allowed" as const);
+  const grants = { listGrants: () => [{ user: anyVersion, role: "private" }], readVersionStatus };
+  const chain = createTestChain(10, permissiveAdmission(simulator));
+  const { verifyWorkload } = createTestVerification(simulator, chain, enclave, { grants });
+  const verify = (change: object) => verifyWorkload({ ...proof, ...change }, async () => true);
+  expect(await catchFault(verify({ keyProof: enclave.keyProof }))).toMatchObject({
+    check: "derived key",
+  });
+  expect(await catchFault(verify({ user: anyVersion }))).toMatchObject({ code: "quote.malformed" });
+  expect(await verify({ user: "members/app" })).toMatchObject({ user: "members/app" });
+  expect(readVersionStatus).not.toHaveBeenCalled();
+  expect(await verify({})).toMatchObject({ user: anyVersion });
 });

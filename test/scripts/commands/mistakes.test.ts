@@ -22,6 +22,17 @@ test.each<readonly [args: readonly string[], problem: string]>([
   [["app-compose", "--release", "1.0.0", `CONTRACT_ADDRESS=${mistyped}`], "checksum is wrong"],
   [["guardian", mistyped], "checksum is wrong"],
   [["verify", mistyped, ...rpc], "checksum is wrong"],
+  [["workload", mistyped, ...rpc], "checksum is wrong"],
+  [
+    [
+      "workload",
+      "a1".repeat(20),
+      "--os-image",
+      "de9c74f0c85d0820ce075cb4a99f8e39f7b681be632907c5bf8bdc95ea72feb9",
+      ...rpc,
+    ],
+    "for development",
+  ],
   [["workload", `${mistyped.slice(2)}/${hash}`, ...rpc], "checksum is wrong"],
   [["governance", "claim", mistyped], "checksum is wrong"],
   [["deploy", "--owner", `0x${"0".repeat(40)}`], "not an account"],

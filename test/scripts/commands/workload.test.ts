@@ -1,5 +1,8 @@
 /** On a separate chain, the contract's owner allows a workload, and a node reads it. */
+
+import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -9,8 +12,9 @@ import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
 import { main } from "../../../scripts/commands/workload.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
+import { deployAppContract } from "../../support/appContract.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { deployMembership } from "../../support/membership.ts";
+import { deployMembership, transact } from "../../support/membership.ts";
 import { patienceMs } from "../../support/patience.ts";
 
 const user = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
@@ -93,4 +97,45 @@ test.each([
   [["--role", "shop", "--remove"], "expected --role or --remove"],
 ])("the workload arguments %j are refused before the chain is read", async (args, reason) => {
   await expect(run(user, args)).rejects.toThrow(reason);
+});
+
+test("a grant by app id needs the app's contract, and each kind of grant warns of the other", async () => {
+  await expect(run("a2".repeat(20), ["--role", "private"])).rejects.toThrow(
+    "no dstack app's contract",
+  );
+  const { appId, send } = await deployAppContract(anvil);
+  const hash = "c0".repeat(32);
+  const exact = `${appId}/${hash}`;
+  const warn = async (name: string, ...args: string[]) =>
+    ((await run(name, args)).document as { warnings: string[] }).warnings.join();
+  await send("addComposeHash", hash);
+  expect(await warn(appId, "--role", "private")).toBe("");
+  expect(await warn(exact, "--role", "shop")).toContain("only the roles of its exact grant");
+  expect(await warn(`0x${appId}`, "--remove")).toContain(`workload ${exact} --remove`);
+  expect(await warn(appId, "--role", "private")).toContain("keeps its exact grant");
+  // The second time, there is nothing to send.
+  for (const _ of [1, 2]) expect(await warn(exact, "--remove")).toContain("can still sign in");
+  await send("removeComposeHash", hash);
+  expect(await warn(exact, "--remove")).toBe("");
+});
+
+test("an OS image is not added to an empty list, nor together with --remove", async () => {
+  const image = ["--os-image", "e1".repeat(32)];
+  await expect(run(user, ["--role", "new", ...image])).rejects.toThrow("would lock out members");
+  await expect(run(user, ["--remove", ...image])).rejects.toThrow("only revokes roles");
+  expect(await readAllowedWorkloads()).not.toContainEqual({ user, role: "new" });
+});
+
+test("a grant beyond the contract's limit is refused before anything is sent", async () => {
+  for (let count = (await readAllowedWorkloads()).length; count < 64; count += 1) {
+    const args = [
+      contract as `0x${string}`,
+      `0x${"a3".repeat(20)}`,
+      `0x${"c0".repeat(32)}`,
+      "filler",
+    ] as const;
+    const data = AbiFunction.encodeData(workloadsAbi, "allow", args);
+    await transact(anvil, { from: accounts[0], to: workloadsContract, data });
+  }
+  await expect(run(user, ["--role", "new"])).rejects.toThrow("is full, with 64 entries");
 });

@@ -3,9 +3,11 @@ import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { identify, issuePasswordlessToken } from "../../../../node/src/http/etcd/tokens.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import { readResponseBody, waitForResponse } from "../../../../node/src/lib/httpResponse.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
+import { toAnyVersionUser } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
 import {
   certifyClient,
   certifyClientAuthority,
@@ -175,4 +177,24 @@ test("the challenge tells a client whether its certificate is accepted, also whi
   await ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
   await revoke();
   await expect.poll(challenge).toMatchObject({ caller: null });
+});
+
+test("after a grant by app id, no token of the app counts, nor the certificate of a user that root created", async () => {
+  const granted: string[] = [];
+  const store = loneStore({
+    rootPassword: "",
+    contractRoles: (each) => (granted.includes(each) ? ["private"] : []),
+  });
+  const { prove, connect } = await startStore(undefined, store);
+  const connection = connect((await prove()).certificate ?? "");
+  expect(await connection.call()).toContain('"header"');
+  granted.push(toAnyVersionUser(unit));
+  await connection.closed;
+  const service = { store, timeMs: Date.now } as NodeApi;
+  const call = { service, caller: null, address: "", signal: new AbortController().signal };
+  for (const holder of [user, ...granted]) {
+    // As a member of 0.5.0 would issue it.
+    const token = await issuePasswordlessToken(call, holder);
+    await expect(identify(service, { token, socket: null })).rejects.toThrow("invalid auth token");
+  }
 });

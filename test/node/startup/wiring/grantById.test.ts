@@ -213,7 +213,7 @@ test("the app's contract decides which versions sign in, whatever users root cre
 });
 
 test("the app's contract cannot allow machines or stop the node, and an outage refuses nobody", async () => {
-  const { app, workload, release, anvil, proxy } = await startCluster();
+  const { app, workload, release, anvil, proxy, bed } = await startCluster();
   await workload(app.appId, "--role", "private");
   const version = await release("first");
   await until(version.signIn);
@@ -224,7 +224,19 @@ test("the app's contract cannot allow machines or stop the node, and an outage r
     "the quote's OS image is",
   );
 
+  // The node reads the app's contract again without a sign-in, to be ready for an outage.
+  const refreshed = Promise.withResolvers<void>();
+  proxy.tamper(async ({ params }, forward) => {
+    const response = await forward();
+    if (JSON.stringify(params).includes(`"to":"0x${app.appId}"`)) refreshed.resolve();
+    return response;
+  });
+  await anvil.rpc("evm_increaseTime", [1_260]);
+  bed.stepClock(1_260_000);
+  bed.setClockSpeed(1);
   const next = await release("next");
+  await refreshed.promise;
+  await until(version.signIn);
   proxy.tamper(async () => '{"jsonrpc":"2.0","id":1,"error":{"code":-1,"message":"offline"}}');
   await expect(next.signIn()).rejects.toThrow(UnavailableError);
   await expect(version.signIn()).resolves.toHaveProperty("certificate");

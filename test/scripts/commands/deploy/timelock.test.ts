@@ -370,3 +370,18 @@ describe("apps", () => {
     expect(text).toContain(`${user} (pending in the timelock)`);
   });
 });
+
+test("a grant with a machine is one operation, which is still found after another has allowed that machine", async () => {
+  const { contract, readCluster } = await deployAndHandOver();
+  const users = [user, user.replace("a1", "a2")];
+  const args = ["--role", "private", "--device", "d1".repeat(32), "--contract", contract];
+  const run = (name: string) => workloadCommand([name, ...args, ...signAs(operator)]);
+  for (const name of users) await paste(await run(name));
+  await passDays(2);
+  for (const name of users) {
+    const calls = [1, 2].map(() => ({ what: expect.stringContaining(name.slice(0, 40)) }));
+    expect(await run(name)).toMatchObject({ exitCode: 0, document: { timelock: { calls } } });
+  }
+  expect((await readCluster()).workloads).toHaveLength(2);
+  expect(await run(user)).toMatchObject({ exitCode: 0, document: { missing: [] } });
+});

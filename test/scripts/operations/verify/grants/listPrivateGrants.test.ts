@@ -5,16 +5,22 @@ import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { createRpcEndpoint, type Endpoint } from "../../../../../node/src/chain/endpoints/rpc.ts";
 import { mandate } from "../../../../../node/src/consensus/state/ids.ts";
+import { toAnyVersionUser } from "../../../../../node/src/stateMachine/etcd/anyVersion.ts";
 import { withinPlan } from "../../../../../scripts/local/network/providers.ts";
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { planRoleChange } from "../../../../../scripts/operations/deploy/workloadRoles.ts";
+import { checkGrants } from "../../../../../scripts/operations/doctor/grants.ts";
 import {
   type ClusterOnChain,
   openContract,
 } from "../../../../../scripts/operations/verify/contract.ts";
-import { findGrantWarnings } from "../../../../../scripts/operations/verify/grants/describeGrants.ts";
+import {
+  findGrantWarnings,
+  formatGrants,
+} from "../../../../../scripts/operations/verify/grants/describeGrants.ts";
 import { listPrivateGrants } from "../../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
 import { type Anvil, startAnvil } from "../../../../support/anvil.ts";
+import { deployAppContract } from "../../../../support/appContract.ts";
 import { deployMembership, transact } from "../../../../support/membership.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../../support/rpcProxy.ts";
@@ -177,4 +183,27 @@ test("a restored grant names its contract, and makes the list incomplete without
     block: 0,
   });
   expect([list.isComplete, findGrantWarnings(list)]).toEqual([false, []]);
+});
+
+test("a grant by app id names the owner of the app's contract, and its delay", async () => {
+  const app = await deployAppContract(anvil);
+  const workloads = [app.appId, "a3".repeat(20)].map((id) => ({
+    user: toAnyVersionUser(id),
+    role: "private",
+  }));
+  const sources = {
+    endpoints: [rpc],
+    cluster: { ...cluster, workloads },
+    members: [{ endpoint: await serveRecord({}) }],
+    timeoutMs: patienceMs,
+  };
+  const text = formatGrants(await listPrivateGrants(sources)).join("\n");
+  expect(text).toContain("any version that the app's contract allows: present");
+  expect(text).toMatch(new RegExp(`${app.owner}, an ordinary account\n +without a delay.*upgrade`));
+  expect(text).toContain("who is not known: no contract");
+  const returnsOneHour = "0x610e105f5260205ff3";
+  await anvil.rpc("anvil_setCode", [app.owner, returnsOneHour]);
+  expect(JSON.stringify(await checkGrants(sources))).toContain(
+    `${app.owner}, a timelock that reports a delay of`,
+  );
 });
