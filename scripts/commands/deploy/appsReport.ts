@@ -1,5 +1,6 @@
 /** What a plan means for the apps that use the cluster. */
 import { isDeepStrictEqual } from "node:util";
+import { isAnyVersionUser } from "../../../node/src/stateMachine/etcd/anyVersion.ts";
 import { listPendingGrants } from "../../operations/deploy/apps.ts";
 import type { Bytes32 } from "../../operations/deploy/deployment.ts";
 import type { ChainPlan } from "./chainPlan.ts";
@@ -98,5 +99,5 @@ function changesFile({
 }
 
 function describeWorkload(user: string): string {
-  return user.replace(/\/0+$/, ", any version");
+  return isAnyVersionUser(user) ? `${user.split("/")[0]}, any version` : user;
 }

@@ -5,9 +5,8 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { chooseRemovedImages } from "../../operations/deploy/allowlists.ts";
 import { phalaEpochProblem, readEpochs } from "../../operations/deploy/appKeyRotation.ts";
-import { readApps } from "../../operations/deploy/apps.ts";
+import { chooseRemovedImages, readApps } from "../../operations/deploy/apps.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
 import {

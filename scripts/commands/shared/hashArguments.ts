@@ -12,7 +12,7 @@ export function collectBytes32(text: string, previous: readonly string[]): reado
 }
 
 /** `sha256sum` prints the hash of no bytes if the command before it in a pipe fails. */
-function collectFileHashes(text: string, previous: readonly string[]): readonly string[] {
+export function collectFileHashes(text: string, previous: readonly string[]): readonly string[] {
   if (!text.toLowerCase().endsWith(createHash("sha256").digest("hex")))
     return collectBytes32(text, previous);
   throw new InvalidArgumentError("That is the hash of an empty file. Expected the real file's.");

@@ -3,10 +3,8 @@
  * removed within minutes, and a cluster of such members is lost. So a step that shortens a list is
  * checked before it is sent. This file does no I/O.
  */
-import type { Apps } from "./apps.ts";
 import { union } from "./chooseDeployment.ts";
-import type { Bytes32, Deployment } from "./deployment.ts";
-import type { DeployOptions } from "./options.ts";
+import type { Bytes32 } from "./deployment.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 export type Allowlists = {
@@ -47,15 +45,6 @@ export function applyToAllowlists(
     restrictsOsImages: before.restrictsOsImages || osImages.length > 0,
     osImages: union(before.osImages, osImages).filter((hash) => !removedImages.includes(hash)),
   };
-}
-
-/** A pruning removes only the images that the members are leaving, because any other one may be an app's. */
-export function chooseRemovedImages(
-  { prune, removeOsImage = [] }: Pick<DeployOptions, "prune" | "removeOsImage">,
-  { formerOsImages = [] }: Deployment,
-  { keepsImages }: Apps,
-): readonly Bytes32[] {
-  return union(removeOsImage, prune && !keepsImages ? formerOsImages : []);
 }
 
 export function isNarrower(after: Allowlists, before: Allowlists): boolean {

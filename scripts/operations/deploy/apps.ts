@@ -12,7 +12,15 @@ import { membershipReader } from "../../contracts/membership.ts";
 import { readController } from "../verify/audit/readContractFacts.ts";
 import { decodeCall } from "../verify/timelock/describeCall.ts";
 import type { PendingOperations } from "../verify/timelock/pendingTypes.ts";
-import { type Address, readDeployment, writeDeployment } from "./deployment.ts";
+import { union } from "./chooseDeployment.ts";
+import {
+  type Address,
+  type Bytes32,
+  type Deployment,
+  readDeployment,
+  writeDeployment,
+} from "./deployment.ts";
+import type { DeployOptions } from "./options.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 export type Apps = {
@@ -41,6 +49,15 @@ export async function readApps(
   if (granted.length > 0 || timelock !== undefined) return { granted, keepsImages: true };
   const owner = (await membershipReader(rpc, contract).owner()) as Address;
   return { granted, keepsImages: (await readController(rpc, owner)).kind === "timelock" };
+}
+
+/** A pruning removes only the images that the members are leaving, because any other one may be an app's. */
+export function chooseRemovedImages(
+  { prune, removeOsImage = [] }: Pick<DeployOptions, "prune" | "removeOsImage">,
+  { formerOsImages = [] }: Deployment,
+  { keepsImages }: Apps,
+): readonly Bytes32[] {
+  return union(removeOsImage, prune && !keepsImages ? formerOsImages : []);
 }
 
 /** The workloads whose grants wait in a timelock. */

@@ -17,6 +17,7 @@ import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 import type { TimelockOperation } from "../../../../scripts/operations/deploy/timelockSteps.ts";
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { deployAppContract } from "../../../support/appContract.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -365,9 +366,10 @@ describe("apps", () => {
       missing: [],
       apps: { keptOsImages: [firstImage] },
     });
-    await paste(await workload(user, "--role", "private"));
+    const { appId } = await deployAppContract(anvil);
+    await paste(await workload(appId, "--role", "private"));
     const { text } = await deploy("--remove-os-image", firstImage, "--dry-run");
-    expect(text).toContain(`${user} (pending in the timelock)`);
+    expect(text).toContain(`${appId}, any version (pending in the timelock)`);
   });
 });
 
