@@ -95,6 +95,8 @@ function listAdditions(
   const add = (option: string, ...value: readonly string[]) =>
     args.includes(option) ? [] : [option, ...value];
   const trust = [...add("--root", root), ...add("--kms", kms)];
+  const consent = isInteractive ? [] : add("--yes");
+  if (name === "guardian" || name === "workload") return consent;
   if (name === "verify") return trust;
   if (
     name === "logs" ||
@@ -109,7 +111,7 @@ function listAdditions(
     ...add("--wait"),
     // A second cluster has the same machines as the first, whose folder remembers this.
     ...(sharesMachines && args.includes("--dir") ? add("--share-machines") : []),
-    ...(isInteractive ? [] : add("--yes")),
+    ...consent,
     ...(args.some((arg) => arg.startsWith("PCCS_URL=")) ? [] : [`PCCS_URL=${pccsUrl}`]),
   ];
 }
