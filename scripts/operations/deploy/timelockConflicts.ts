@@ -34,6 +34,10 @@ export type PendingReview = {
   readonly conflicts: readonly string[];
 };
 
+type WantedCode = Pick<DesiredState, "composeHashes"> & {
+  readonly deployment: { readonly contract: Address; readonly osImages: readonly Bytes32[] };
+};
+
 export const nothingToReview: PendingReview = {
   pendingOperations: null,
   warnings: [],
@@ -102,8 +106,8 @@ export function settingGoal(
 
 /** After an upgrade, the removal of the old compose hash or OS image waits. It would lock out members that go back. */
 export function deploymentGoal(
-  { deployment: { contract, osImages }, composeHashes }: DesiredState,
-  allowed: Membership,
+  { deployment: { contract, osImages }, composeHashes }: WantedCode,
+  allowed: Pick<Membership, "composeHashes" | "osImages">,
 ): Goal {
   const removeFile = (hash: Hex) =>
     AbiFunction.encodeData(membershipAbi, "removeComposeHash", [hash]);
@@ -132,8 +136,9 @@ export function deploymentGoal(
   return { contract, findUndoing, likelyBatches };
 }
 
-/** What a pruning may remove from a list: nothing, or all entries but one. */
+/** What `deploy` usually removes from a list: nothing, one entry, or all entries but one. */
 function listRemovals(allowed: readonly Bytes32[]): readonly (readonly Bytes32[])[] {
   if (allowed.length < 2) return [[]];
-  return [[], ...allowed.map((kept) => allowed.filter((hash) => hash !== kept))];
+  const singles = allowed.length === 2 ? [] : allowed.map((hash) => [hash]);
+  return [[], ...singles, ...allowed.map((kept) => allowed.filter((hash) => hash !== kept))];
 }

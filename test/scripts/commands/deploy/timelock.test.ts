@@ -14,8 +14,13 @@ import { createViemActions } from "../../../../scripts/lib/viem.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
 import { listAllowedEntries } from "../../../../scripts/operations/deploy/membership.ts";
 import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
+import {
+  deploymentGoal,
+  reviewPending,
+} from "../../../../scripts/operations/deploy/timelockConflicts.ts";
 import type { TimelockOperation } from "../../../../scripts/operations/deploy/timelockSteps.ts";
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
+import { toBatch, zeroWord } from "../../../../scripts/operations/verify/timelock/operationId.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployAppContract } from "../../../support/appContract.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -218,7 +223,7 @@ test("another delay means another timelock, and the handover waits for both", as
 });
 
 test("a way back to the old compose hash is refused until its removal is cancelled", async () => {
-  const { deploy, files } = await deployAndHandOver();
+  const { deploy, files, contract } = await deployAndHandOver();
   for (const value of ["CHAIN_POLL_MS=800", "CHAIN_POLL_MS=900"]) {
     await paste(await deploy(value));
     await passDays(2);
@@ -250,6 +255,22 @@ test("a way back to the old compose hash is refused until its removal is cancell
     refusals: [expect.stringContaining(`cancel(${id})`)],
     pendingOperations: { isComplete: false },
   });
+  const rpc = createRpcEndpoint(limited.url, 0, patienceMs);
+  const osImages = [Hex.padLeft("0x01"), Hex.padLeft("0x02"), Hex.padLeft("0x03")] as const;
+  const removal = AbiFunction.encodeData(membershipAbi, "removeOsImageHash", [osImages[0]]);
+  const batch = [
+    ...toBatch([{ to: contract, value: 0n, data: removal }], zeroWord),
+    BigInt(2 * daySeconds),
+  ] as const;
+  const schedule = AbiFunction.encodeData(timelockControllerAbi, "scheduleBatch", batch);
+  await transact(anvil, { from: multisig, to: address, data: schedule });
+  const goal = deploymentGoal(
+    { deployment: { contract, osImages }, composeHashes: [] },
+    { osImages, composeHashes: [] },
+  );
+  expect((await reviewPending(rpc, goal)).conflicts).toEqual([
+    expect.stringContaining("remove the OS image"),
+  ]);
   const data = AbiFunction.encodeData(timelockControllerAbi, "cancel", [id]);
   await transact(anvil, { from: multisig, to: address, data });
   expect(await deploy("CHAIN_POLL_MS=800")).toMatchObject({ exitCode: 0 });
