@@ -43,6 +43,7 @@ import {
 } from "../../operations/deploy/timelockConflicts.ts";
 import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
 import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
+import { listWaitingMembers } from "../../operations/deploy/tokens.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { checkSettings } from "./checkSettings.ts";
@@ -67,6 +68,8 @@ export type ChainPlan = Plan &
     readonly operation: TimelockOperation | null;
     /** Whether the contract still lacks the deployment's recovery. */
     readonly declaresRecovery: boolean;
+    /** Whether a new member needs the token of one that the leader has yet to remove. */
+    readonly waitsForToken: boolean;
     readonly voter: Voter;
     readonly warnings: readonly string[];
   };
@@ -119,7 +122,11 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
   const refusals = [...rootRefusals, ...review.conflicts, ...planned.refusals, ...checked.refusals];
   const steps = addDataFees(adjustGas(planned.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
-  const problems = [...planned.problems, ...unreachable];
+  const waiting = listWaitingMembers(deployment, chainState.membership, chainState.spareTokens);
+  // A run with a provider waits for the token itself.
+  const problems = [...planned.problems, ...unreachable].filter(
+    (problem) => options.hosting === undefined || !waiting.includes(problem),
+  );
   const settings = { deployment, appCompose, allowed: chainState.membership };
   const founderSigner = await findFounderSigner(rpc, deployment.founder, {
     options,
@@ -143,6 +150,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     admissions,
     operation: planned.operation,
     declaresRecovery: isUndeclared(deployment, chainState.membership),
+    waitsForToken: waiting.length > 0,
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,

@@ -164,6 +164,7 @@ async function execute(rpc: Endpoint, plan: ProvisionPlan, document: object): Pr
 
   if (newcomers.length > 0) {
     printLine("\nAdmission");
+    if (plan.chain.waitsForToken) await awaitRemovals(rpc, plan);
     const isAnyDevice = (await readDeployment(dir))?.devices === "any";
     waitLines = await sendMore({
       member: Object.fromEntries(newcomers.map(({ name, wallet }) => [name, wallet])),
@@ -251,7 +252,7 @@ async function updateNewcomers({
   }
 }
 
-/** A member that is being removed still counts for the quorum, so no other one may restart until it is gone. */
+/** A member that is being removed still has its token and counts for the quorum, so no other one may restart yet. */
 async function awaitRemovals(rpc: Endpoint, { deployment }: ProvisionPlan): Promise<void> {
   await waitUntilSolved("the leader", async () => {
     const { members } = await membershipReader(rpc, deployment.contract).membership();
