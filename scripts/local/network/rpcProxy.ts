@@ -55,6 +55,7 @@ export async function startRpcProxy(options: {
   // a connection for each call, a burst of calls would queue there until the nodes time out, and send it again.
   const agent = new Agent({ keepAlive: true });
   const server = createServer((incoming, response) => {
+    if (incoming.method !== "POST") return void response.writeHead(405).end();
     // Any other path, such as one with an API key, counts as 0.
     const node = Number(incoming.url?.slice(1)) || 0;
     const mode = options.findCallerMode?.(incoming.socket) ?? modes.get(node) ?? passThrough;
