@@ -13,6 +13,12 @@ const skippedBlocks = {
     "--vmm": "It needs other hosts. ../providers/vmm.test.ts deploys to simulated ones.",
   },
   monitoring: {},
+  operations: {},
+  timelock: { "MULTISIG=": "These are placeholders, which the rehearsal fills in." },
+  sidecar: {
+    "--kms base": "It needs Phala Cloud, for which `app --compose` stands in.",
+    "--cvm-id shop --compose": "It needs Phala Cloud, for which `app --compose` stands in.",
+  },
   recover: {},
   "reference/standby": {},
   backup: { "S3_URL=s3://": "These are placeholders, which the rehearsal fills in." },
@@ -36,4 +42,11 @@ export function readBlocks(guide: Guide) {
       `${guide}.md skips other blocks than skippedBlocks lists:\n${skipped.join("\n\n")}`,
     );
   return { pasted: blocks.filter((block) => !skipped.includes(block)), skipped };
+}
+
+/** The first block that contains this text. */
+export function findBlock(guide: Guide, text: string): string {
+  const block = readBlocks(guide).pasted.find((each) => each.includes(text));
+  if (block === undefined) throw new Error(`${guide}.md has no block with ${text}`);
+  return block;
 }

@@ -1,74 +1,103 @@
 /**
- * A reader starts a rehearsal, and pastes the shell blocks of the guides as they are printed. The tests run in order, on
- * one cluster. They use the guides' own ports.
+ * An app's year. A reader starts a rehearsal, and pastes the shell blocks of the guides as they are printed. Early on, a
+ * timelock gets the contract, and an app starts behind the guide's sidecar. No later step may disturb that app.
+ *
+ * The steps run in order, on one cluster, and use the guides' own ports. Each begins with the steps that it needs, so it
+ * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { requireFreePorts } from "../../../scripts/clusterAccess/ports.ts";
 import { sharedFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { type Guide, readBlocks } from "./blocks.ts";
-import { openTerminal, prepareClone, type Terminal } from "./terminals.ts";
+import { freePort } from "../../support/processes.ts";
+import { findBlock } from "./blocks.ts";
+import { createReader } from "./reader.ts";
+import { type Shop, startShop } from "./shop.ts";
+import { prepareClone, type Terminal } from "./terminals.ts";
+
+/** A version of the app, in its simulated CVM. */
+type Cvm = Awaited<ReturnType<typeof bootApp>>;
 
 const hasPrograms = ["age-keygen", "curl", "etcdctl", "jq", "minio", "prometheus"].every(
   (program) => spawnSync(program, ["--help"]).error === undefined,
 );
-const guideMsMax = 900_000;
+/** A step that runs alone also needs time for those before it. */
+const stepMsMax = 1_800_000;
 const slowly = { timeout: 3 * patienceMs, interval: 2_000 };
-const [startBlock = "", enterBlock = ""] = readBlocks("dstack").pasted;
 const realFiles = ["backup-key.txt", "deployment.json", "root-password"];
+const asOwner = '--contract "$CONTRACT" --rpc "$ETH_RPC_URL" --account operator';
 
 const clone = sharedFolder();
-const terminals: Terminal[] = [];
-/** The terminals of the blocks that run until Ctrl-C. */
-const servers = new Map<string, Terminal>();
+const reader = createReader(clone);
+const { follow, paste, run, variables } = reader;
+let rehearsal: Terminal;
+let app: { readonly cvm: Cvm; readonly shop: Shop } | null = null;
 
-function open(commands: string): Terminal {
-  const terminal = openTerminal(clone, commands);
-  terminals.push(terminal);
-  return terminal;
-}
-
-/** Runs commands in a terminal that has entered the rehearsal. */
-async function run(commands: string): Promise<string> {
-  return (await open(`${enterBlock}\n${commands}`).ended).trim();
-}
-
-/** @returns what the blocks have printed */
-async function follow(guide: Guide, blockCount?: number): Promise<string> {
-  const { pasted, skipped } = readBlocks(guide);
-  for (const [, name] of skipped.join("\n").matchAll(/^(?:export )?(\w+)=/gm))
-    expect(await run(`echo "$${name}"`), name).not.toBe("");
-  const outputs: string[] = [];
-  for (const block of pasted.slice(0, blockCount)) {
-    if (block === enterBlock || servers.has(block)) continue;
-    if (block.endsWith("# runs until Ctrl-C")) {
-      const server = open(`${enterBlock}\n${block}`);
-      servers.set(block, server);
-      await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
-    } else outputs.push(await run(block));
+/** Declares a test. @returns a function that takes this step, unless that has happened */
+function step(title: string, take: () => Promise<void>): () => Promise<void> {
+  let taken: Promise<void> | undefined;
+  function takeOnce(): Promise<void> {
+    taken ??= take();
+    return taken;
   }
-  return outputs.join("\n");
+  test(title, async () => {
+    onTestFailed(() => console.log(app?.cvm.terminal.output() ?? "No app is running."));
+    await takeOnce();
+    await app?.shop.expectUndisturbed();
+  });
+  return takeOnce;
 }
 
-/** Pastes a block again, as a reader does who waits for its output to change. */
-function repeat(guide: Guide, text: string): Promise<string> {
-  const block = readBlocks(guide).pasted.find((each) => each.includes(text));
-  if (block === undefined) throw new Error(`${guide}.md has no block with ${text}`);
-  return run(block);
-}
-
-function readColor(folder = "deployment", port = 2379): Promise<string> {
-  const options = `--endpoints 127.0.0.1:${port} --dial-timeout 60s --command-timeout 60s`;
-  return run(
-    `etcdctl ${options} --user="root:$(cat ${folder}/root-password)" get color --print-value-only`,
+async function bootApp(options = "") {
+  const terminal = reader.open(findBlock("sidecar", "app shop --compose").replace(/#.*/, options));
+  const [, appId = "", hash = ""] = await terminal.waitFor(
+    /app ID (\w+) and the compose hash (\w+)/,
   );
+  const [, osImage = ""] = await terminal.waitFor(/the OS image (\w+)/);
+  /** Waits until the sidecar has opened its port. */
+  const readVariable = async (name: string) =>
+    (await terminal.waitFor(new RegExp(`export ${name}=(.*)\n`)))[1] ?? "";
+  return { terminal, appId, hash, osImage, readVariable };
+}
+
+/** Moves the app's program to another CVM, where it must find all its keys. @returns the former CVM, which still runs */
+async function moveApp(cvm: Cvm): Promise<Cvm> {
+  const url = await cvm.readVariable("ETCD_ENDPOINT");
+  const former = await stopApp();
+  app = { cvm, shop: await startShop(url) };
+  const { foundOrders, written } = former.shop;
+  expect(app.shop.foundOrders).toEqual([...foundOrders, ...written].toSorted());
+  return former.cvm;
+}
+
+async function stopApp() {
+  if (app === null) throw new Error("no app is running");
+  const running = app;
+  await running.shop.expectUndisturbed();
+  app = null;
+  await running.shop.stop();
+  return running;
+}
+
+function etcdctlAsRoot(command: string, folder = "deployment", port = 2379): Promise<string> {
+  const options = `--endpoints 127.0.0.1:${port} --dial-timeout 60s --command-timeout 60s`;
+  return run(`etcdctl ${options} --user="root:$(cat ${folder}/root-password)" ${command}`);
+}
+
+function readColor(folder?: string, port?: number): Promise<string> {
+  return etcdctlAsRoot("get color --print-value-only", folder, port);
 }
 
 function verify(options = ""): Promise<string> {
   return run(`npx dstack-cluster verify "$CONTRACT" --rpc "$ETH_RPC_URL" ${options}`);
+}
+
+/** The check that the app's owner runs on a schedule. */
+function verifyStrictly(options = ""): Promise<string> {
+  return run(`${findBlock("sidecar", "--min-delay")} ${options}`);
 }
 
 async function listVerifiedMembers(): Promise<readonly string[]> {
@@ -79,88 +108,217 @@ function readComposeHash(): Promise<string> {
   return run("jq -r '.composeHashes[-1]' deployment/deployment.json");
 }
 
-describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
+/** @returns what `act` returns, after checking how many calls the multisig had to send for it */
+async function expectCalls<Result>(count: number, act: () => Promise<Result>): Promise<Result> {
+  const before = reader.multisigCalls.length;
+  const result = await act();
+  expect(reader.multisigCalls.length - before).toBe(count);
+  return result;
+}
+
+describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: stepMsMax }, () => {
   beforeAll(async () => {
     const ports = [2379, 2479, 9090, 9379].map((port) => ({ port, purpose: "a guide" }));
     await requireFreePorts(ports, "stop the programs that use them");
     prepareClone(clone);
     mkdirSync(join(clone, "deployment"));
     for (const name of realFiles) writeFileSync(join(clone, "deployment", name), "real");
-    const rehearsal = open(startBlock);
-    servers.set(startBlock, rehearsal);
-    await rehearsal.waitFor(/enter\.sh/);
+    rehearsal = await reader.startRehearsal();
+  }, stepMsMax);
+  afterAll(async () => {
+    try {
+      await app?.shop.stop();
+    } finally {
+      await reader.closeAll();
+    }
   });
-  afterAll(() => Promise.all(terminals.map((terminal) => terminal.pressCtrlC())));
 
-  test("dstack.md deploys five verified members, and writes a key", async () => {
-    await follow("dstack");
-    expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3", "node4", "node5"]);
+  const deploy = step("dstack.md deploys three members on two machines", async () => {
+    expect(await follow("dstack")).toContain("2 for 3 members");
+    expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3"]);
     expect(await readColor()).toBe("blue");
   });
 
-  test("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
+  step("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
     await follow("monitoring");
     await expect
-      .poll(() => repeat("monitoring", "v1/targets"), slowly)
-      .toMatch(/^(?:up \S+\n?){5}$/);
-    await expect.poll(() => repeat("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
+      .poll(() => paste("monitoring", "v1/targets"), slowly)
+      .toMatch(/^(?:up \S+\n?){3}$/);
+    await expect.poll(() => paste("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
   });
 
-  test("backup.md fills the bucket, and checks a backup", async () => {
-    await follow("backup");
-
-    const readStatus = async () => JSON.parse(await repeat("backup", "/status"));
-    await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
-    const signing = `--aws-sigv4 "aws:amz:$S3_REGION:s3" --user "$BACKUP_S3_CREDENTIALS"`;
-    const curl = `curl -fsS ${signing} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
-    const findObject = async () =>
-      /<Key>(.*?)</.exec(await run(`${curl} "$S3_ENDPOINT/backups"`))?.[1];
-    await expect.poll(findObject, slowly).toMatch(/\.backup\.age$/);
-    await run(`${curl} -o scheduled.backup "$S3_ENDPOINT/backups/${await findObject()}"`);
-    await run(
-      "npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json",
-    );
-  });
-
-  test("the reference restores that backup under a new contract", async () => {
+  // Before the app starts, because only a standby can restore a backup with private state.
+  step("the reference restores a backup under a new contract", async () => {
+    await deploy();
+    await paste("backup", "backup today.backup");
     await follow("reference/standby", 3);
     expect(await readColor("next", 2479)).toBe("blue");
+    const listCvms = "jq -r '.hosting.members[].cvm' next/deployment.json";
+    await run(`rm today.backup && ${listCvms} | xargs -n 1 sh deployment/delete-cvm.sh`);
   });
 
-  test("replace-a-member.md puts node6 in the place of node2, and keeps the data", async () => {
-    expect(await follow("replace-a-member")).toContain("take back token 2");
-    expect(await listVerifiedMembers()).toEqual(["node1", "node3", "node4", "node5", "node6"]);
+  const handOver = step("timelock.md makes the cluster pass the strict check", async () => {
+    await deploy();
+    await expect(verifyStrictly()).rejects.toThrow("can allow any code without delay");
+    await expectCalls(1, () => follow("timelock", 1));
+    expect(await verifyStrictly()).toContain("TimelockController");
+  });
+
+  const startApp = step("sidecar.md gives the app its first key", async () => {
+    await handOver();
+    await paste("sidecar", "cat > shop.yaml");
+    const cvm = await bootApp();
+    await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));
+    variables.set("APP_ID", cvm.appId);
+    await expectCalls(1, () => paste("sidecar", "--role private"));
+    app = { cvm, shop: await startShop(await cvm.readVariable("ETCD_ENDPOINT")) };
+    expect(await etcdctlAsRoot('get "" --prefix --keys-only')).not.toContain("till");
+  });
+
+  const backUp = step(
+    "backup.md changes settings, fills the bucket, and checks a backup",
+    async () => {
+      await startApp();
+      const before = await readComposeHash();
+      await expectCalls(2, () => follow("backup"));
+      expect(await readComposeHash()).not.toBe(before);
+
+      const readStatus = async () => JSON.parse(await paste("backup", "/status"));
+      await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
+      const signing = `--aws-sigv4 "aws:amz:$S3_REGION:s3" --user "$BACKUP_S3_CREDENTIALS"`;
+      const curl = `curl -fsS ${signing} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
+      const findObject = async () =>
+        /<Key>(.*?)</.exec(await run(`${curl} "$S3_ENDPOINT/backups"`))?.[1];
+      await expect.poll(findObject, slowly).toMatch(/\.backup\.age$/);
+      await run(`${curl} -o scheduled.backup "$S3_ENDPOINT/backups/${await findObject()}"`);
+      await run(
+        "npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json",
+      );
+    },
+  );
+
+  step(
+    "the scheduled check fails until a pending operation is acknowledged or cancelled",
+    async () => {
+      await startApp();
+      const other = `${"a".repeat(40)}/${"b".repeat(64)}`;
+      await reader.scheduleOnly(`npx dstack-cluster workload ${other} --role private ${asOwner}`);
+      const alarm = await verifyStrictly().then(() => "It has passed.", String);
+      expect(alarm).toContain("a".repeat(40));
+      const [, id] = /cancel\((0x\w+)\)/.exec(alarm) ?? [];
+      await verifyStrictly(`--acknowledge ${id}`);
+      const timelock = await run(`npx cast call "$CONTRACT" 'owner()(address)'`);
+      await run(`npx cast send --unlocked --from "$MULTISIG" ${timelock} 'cancel(bytes32)' ${id}`);
+      expect(await verifyStrictly()).not.toContain(id);
+    },
+  );
+
+  step("replace-a-member.md replaces node2 without a delay, and keeps the data", async () => {
+    await startApp();
+    const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
+    const former = await readWallet("node2");
+    await expectCalls(0, () => follow("replace-a-member"));
+    const report = await verifyStrictly();
+    expect(report).toContain(await readWallet("node4"));
+    expect(report).not.toContain(former);
     expect(await readColor()).toBe("blue");
   });
 
-  test("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
+  step("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
+    await startApp();
     const before = await readComposeHash();
-    expect(await follow("upgrade")).toContain(`no longer allow the compose hash ${before}`);
+    const output = await expectCalls(2, () => follow("upgrade"));
+    expect(output).toContain(`no longer allow the compose hash ${before}`);
     const after = await readComposeHash();
     expect(after).not.toBe(before);
-    expect(await verify(`--compose-hash ${after}`)).toContain(await run('echo "$RELEASE"'));
+    expect(await verifyStrictly(`--compose-hash ${after}`)).toContain(await run('echo "$RELEASE"'));
     expect(await readColor()).toBe("blue");
   });
 
-  test("deploy warns that it changes no CVM only if --phala is left out", async () => {
-    const deploy = "npx dstack-cluster deploy --account operator --prune 2>&1";
-    expect(await run(deploy)).toContain("updates no CVM: add --phala");
-    expect(await run(`${deploy} --phala`)).not.toContain("updates no CVM");
+  step(
+    "sidecar.md releases a version without the cluster's owner, and ends the old one",
+    async () => {
+      await startApp();
+      await run("echo '# The next version.' >> shop.yaml");
+      const next = await bootApp();
+      const old = await moveApp(next);
+      expect(next.hash).not.toBe(old.hash);
+      variables.set("OLD_HASH", old.hash);
+      await paste("sidecar", "removeComposeHash");
+
+      const user = `${old.appId}/${old.hash}`;
+      await etcdctlAsRoot(`user add ${user} --no-password`);
+      await etcdctlAsRoot(`user grant-role ${user} root`);
+      const agent = await old.readVariable("DSTACK_SIMULATOR_ENDPOINT");
+      async function signInAgain(): Promise<string> {
+        const options = `--rpc "$RPC_URLS" --attest --agent ${agent} --port ${await freePort()}`;
+        const sidecar = reader.open(`npx dstack-cluster connect "$CONTRACT" ${options}`);
+        const [outcome] = await sidecar.waitFor(/does not allow this compose hash|forwards to/);
+        await sidecar.pressCtrlC();
+        return outcome;
+      }
+      // The members need a moment to read the block with the removal.
+      await expect.poll(signInAgain, slowly).toBe("does not allow this compose hash");
+      await old.terminal.pressCtrlC();
+    },
+  );
+
+  step("operations.md moves the members to a new OS image, and the app follows later", async () => {
+    await startApp();
+    await expectCalls(1, () => paste("operations", "--move-to-os-image"));
+    const osImage = await run('echo "$NEW_HASH"');
+    expect(await verifyStrictly(`--os-image ${osImage}`)).toMatch(
+      new RegExp(`${osImage} on node\\d, node\\d, node\\d`),
+    );
+    // The running sidecar has a certificate, so only a restart shows that the old image can still sign in.
+    variables.set("OLD_IMAGE", app?.cvm.osImage ?? "");
+    for (const image of ["$OLD_IMAGE", "$NEW_HASH"]) {
+      const next = await bootApp(`--os-image "${image}"`);
+      const former = await moveApp(next);
+      expect(next.hash).toBe(former.hash);
+      await former.terminal.pressCtrlC();
+    }
+    await expectCalls(1, () => paste("operations", "--remove-os-image"));
   });
 
-  test("recover.md brings the data back after all machines are lost", async () => {
+  step("one operation clears all obstacles that another app's sidecar names", async () => {
+    await handOver();
+    const image = variables.get("OLD_IMAGE") ?? "$NEW_HASH";
+    const other = reader.open(
+      `npx dstack-cluster app other --namespace --machine prod3 --os-image ${image} -- etcdctl put a b`,
+    );
+    const [command] = await other.waitFor(/dstack-cluster workload .*(?=\n)/);
+    expect(command).toMatch(/--role private --device \w+ --os-image \w+/);
+    await expectCalls(1, () => run(`npx ${command}`));
+    expect(await other.ended).toBe("OK\n");
+  });
+
+  step("deploy warns that it changes no CVM only if --phala is left out", async () => {
+    const prune = "npx dstack-cluster deploy --account operator --prune 2>&1";
+    expect(await run(prune)).toContain("updates no CVM: add --phala");
+    expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
+  });
+
+  step("recover.md brings the app's keys back after all machines are lost", async () => {
+    await backUp();
     const before = await readComposeHash();
-    await repeat("recover", "lose-machines");
-    await repeat("recover", "--recover today.backup");
+    // A recovery ends the app's watch and lease. Its sidecar keeps running.
+    const { cvm } = await stopApp();
+    await paste("recover", "lose-machines");
+    await expectCalls(1, () => paste("recover", "--recover today.backup"));
     expect(await verify(`--compose-hash ${before}`)).toMatch(/recovery 1/i);
     expect(await readColor()).toBe("blue");
+    const read = `etcdctl --endpoints ${await cvm.readVariable("ETCD_ENDPOINT")} get orders/1`;
+    await expect.poll(() => run(read), slowly).toBe("orders/1\n1");
   });
 
   test("a terminal that has not entered the workspace does not trust the simulator", async () => {
     const command = `npx dstack-cluster verify ${await run('echo "$CONTRACT"')} --rpc "$ETH_RPC_URL"`;
     // With Intel's root, it would otherwise ask Intel for collateral.
     const pccs = await run("jq -r .values.PCCS_URL deployment/deployment.json");
-    const { ended } = open(`. deployment/rehearsal/rehearsal.sh\n${command} --pccs ${pccs}`);
+    const { ended } = reader.openOutside(
+      `. deployment/rehearsal/rehearsal.sh\n${command} --pccs ${pccs}`,
+    );
     await expect(ended).rejects.toThrow("--root FILE");
   });
 
@@ -179,7 +337,7 @@ describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: guideMsMax }, () => {
   });
 
   test("Ctrl-C ends the rehearsal, and its terminals then refuse commands", async () => {
-    await servers.get(startBlock)?.pressCtrlC();
+    await rehearsal.pressCtrlC();
     await expect(verify()).rejects.toThrow("rehearsal has ended");
     for (const url of ["$ETH_RPC_URL", "$S3_ENDPOINT"])
       await expect(run(`curl -s "${url}"`)).rejects.toThrow("exited with 7");

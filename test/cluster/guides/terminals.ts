@@ -10,7 +10,9 @@ export type Terminal = {
   /** Resolves with the standard output. @throws Error with all output if a command fails */
   readonly ended: Promise<string>;
   /** @throws Error if the commands end before they print this */
-  waitFor(pattern: RegExp): Promise<void>;
+  waitFor(pattern: RegExp): Promise<RegExpExecArray>;
+  /** Both streams, up to now. */
+  output(): string;
   pressCtrlC(): Promise<void>;
 };
 
@@ -62,9 +64,13 @@ export function openTerminal(clone: string, commands: string): Terminal {
   ended.catch(() => undefined);
   return {
     ended,
+    output: () => output,
     waitFor: (pattern) =>
       new Promise((found, reject) => {
-        const check = () => pattern.test(output) && found();
+        function check(): void {
+          const match = pattern.exec(output);
+          if (match !== null) found(match);
+        }
         check();
         for (const stream of streams) stream.on("data", check);
         closed.then(() => reject(describeEnd()), reject);

@@ -1,0 +1,105 @@
+/** A reader of the guides, who pastes their blocks into the terminals of a rehearsal, and also plays the multisig. */
+import { expect } from "vitest";
+import { patienceMs } from "../../support/patience.ts";
+import { findBlock, type Guide, readBlocks } from "./blocks.ts";
+import { openTerminal, type Terminal } from "./terminals.ts";
+
+const enterBlock = findBlock("dstack", "enter.sh");
+const startBlock = findBlock("dstack", "--rehearse --keep");
+const multisigCall =
+  /To be sent by the timelock's multisig:.*?^ +to +(?<to>0x\w+).*?^ +data +(?<data>0x\w+)/ms;
+/** No guide needs more for one command. */
+const roundsMax = 2;
+
+export function createReader(clone: string) {
+  const terminals: Terminal[] = [];
+  /** The terminals of the blocks that run until Ctrl-C. */
+  const servers = new Map<string, Terminal>();
+  /** What the guides tell the reader to note. Each new terminal gets these. */
+  const variables = new Map<string, string>();
+  /** The data of each call that the multisig has sent. */
+  const multisigCalls: string[] = [];
+
+  function openOutside(commands: string): Terminal {
+    const terminal = openTerminal(clone, commands);
+    terminals.push(terminal);
+    return terminal;
+  }
+
+  function open(commands: string): Terminal {
+    const assignments = [...variables].map(([name, value]) => `${name}=${value}`);
+    return openOutside([enterBlock, ...assignments, commands].join("\n"));
+  }
+
+  async function startRehearsal(): Promise<Terminal> {
+    const rehearsal = openOutside(startBlock);
+    servers.set(startBlock, rehearsal);
+    await rehearsal.waitFor(/enter\.sh/);
+    return rehearsal;
+  }
+
+  /** Takes the steps of timelock.md whenever the last command prints a call. @returns the standard output of all rounds */
+  async function run(commands: string, round = 0): Promise<string> {
+    const terminal = open(commands);
+    await Promise.allSettled([terminal.ended]);
+    const { to, data } = multisigCall.exec(terminal.output())?.groups ?? {};
+    if (to === undefined || data === undefined) return (await terminal.ended).trim();
+    expect(round, terminal.output()).toBeLessThan(roundsMax);
+    await schedule(to, data);
+    await waitForDelay();
+    const lastCommand = commands.split(/(?<!\\)\n/).at(-1) ?? "";
+    return `${terminal.output()}\n${await run(lastCommand, round + 1)}`;
+  }
+
+  async function schedule(to: string, data: string): Promise<void> {
+    await run(`TO=${to} DATA=${data}\n${findBlock("timelock", "cast send")}`);
+    multisigCalls.push(data);
+  }
+
+  /** Has the multisig send the call that a command prints, and leaves that operation pending. */
+  async function scheduleOnly(command: string): Promise<void> {
+    const terminal = open(command);
+    await Promise.allSettled([terminal.ended]);
+    const { to = "", data = "" } = (await terminal.waitFor(multisigCall)).groups ?? {};
+    await schedule(to, data);
+  }
+
+  async function waitForDelay(): Promise<void> {
+    const readSeconds = async () => Number(await run("node_modules/.bin/cast block -f timestamp"));
+    const readySeconds = (await readSeconds()) + Number.parseInt(await run('echo "$DELAY"'), 10);
+    await expect
+      .poll(readSeconds, { timeout: patienceMs, interval: 1_000 })
+      .toBeGreaterThanOrEqual(readySeconds);
+  }
+
+  /** Pastes a guide's blocks in their order. @returns what they have printed */
+  async function follow(guide: Guide, blockCount?: number): Promise<string> {
+    const { pasted, skipped } = readBlocks(guide);
+    for (const [, name] of skipped.join("\n").matchAll(/^(?:export )?(\w+)=/gm))
+      expect(await run(`echo "$${name}"`), name).not.toBe("");
+    const outputs: string[] = [];
+    for (const block of pasted.slice(0, blockCount)) {
+      if (block === enterBlock || servers.has(block)) continue;
+      if (block.endsWith("# runs until Ctrl-C")) {
+        const server = open(block);
+        servers.set(block, server);
+        await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
+      } else outputs.push(await run(block));
+    }
+    return outputs.join("\n");
+  }
+
+  return {
+    variables,
+    multisigCalls,
+    startRehearsal,
+    openOutside,
+    open,
+    run,
+    scheduleOnly,
+    follow,
+    /** Pastes the guide's block that has this text. */
+    paste: (guide: Guide, text: string) => run(findBlock(guide, text)),
+    closeAll: () => Promise.all(terminals.map((terminal) => terminal.pressCtrlC())),
+  };
+}

@@ -1,0 +1,62 @@
+/** An app that writes, watches and holds a lock all the time. Its client has the default settings, and the app repeats no call. */
+import { setTimeout as pause } from "node:timers/promises";
+import { Etcd3 } from "etcd3";
+import { expect } from "vitest";
+
+export type Shop = Awaited<ReturnType<typeof startShop>>;
+
+const writeEveryMs = 100;
+
+/** @param url of its sidecar */
+export async function startShop(url: string) {
+  const client = new Etcd3({ hosts: url });
+  const failures: string[] = [];
+  const written: string[] = [];
+  const watched = new Set<string>();
+  let isStopped = false;
+
+  function noteFailure(error: unknown): void {
+    failures.push(`${new Date().toISOString()} ${error}`);
+  }
+
+  async function keepWriting(first: number): Promise<void> {
+    for (let number = first; !isStopped; number += 1) {
+      const key = `orders/${number}`;
+      await client
+        .put(key)
+        .value(number)
+        .then(() => written.push(key), noteFailure);
+      await pause(writeEveryMs);
+    }
+  }
+
+  const readLock = async () => (await client.get("till").exec()).kvs;
+  const listOrders = () => client.getAll().prefix("orders/").keys();
+  const lock = await client.lock("till").acquire();
+  const heldLock = await readLock();
+  const watcher = await client.watch().prefix("orders/").create();
+  watcher.on("put", ({ key }) => watched.add(key.toString())).on("error", noteFailure);
+  const foundOrders = await listOrders();
+  const writing = keepWriting(foundOrders.length);
+
+  return {
+    /** The keys that earlier versions have left. */
+    foundOrders,
+    written,
+    /** Checks the time since the last call. */
+    async expectUndisturbed(): Promise<void> {
+      const before = [...written];
+      await expect.poll(() => written.length).toBeGreaterThan(before.length);
+      expect(failures.splice(0)).toEqual([]);
+      await expect.poll(() => before.filter((key) => !watched.has(key))).toEqual([]);
+      const stored = new Set(await listOrders());
+      expect(before.filter((key) => !stored.has(key))).toEqual([]);
+      expect(await readLock()).toEqual([heldLock[0]]);
+    },
+    async stop(): Promise<void> {
+      isStopped = true;
+      await writing;
+      await Promise.all([watcher.cancel(), lock.release()]).finally(() => client.close());
+    },
+  };
+}
