@@ -8,7 +8,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { requireFreePorts } from "../../../scripts/clusterAccess/ports.ts";
 import { sharedFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -43,7 +43,7 @@ function step(title: string, take: () => Promise<void>): () => Promise<void> {
     taken ??= take();
     return taken;
   }
-  test(title, async () => {
+  test(title, { skip: !hasPrograms, timeout: stepMsMax }, async () => {
     onTestFailed(() => console.log(app?.cvm.terminal.output() ?? "No app is running."));
     await takeOnce();
     await app?.shop.expectUndisturbed();
@@ -116,230 +116,216 @@ async function expectCalls<Result>(count: number, act: () => Promise<Result>): P
   return result;
 }
 
-describe.skipIf(!hasPrograms)("in a rehearsal", { timeout: stepMsMax }, () => {
-  beforeAll(async () => {
-    const ports = [2379, 2479, 9090, 9379].map((port) => ({ port, purpose: "a guide" }));
-    await requireFreePorts(ports, "stop the programs that use them");
-    prepareClone(clone);
-    mkdirSync(join(clone, "deployment"));
-    for (const name of realFiles) writeFileSync(join(clone, "deployment", name), "real");
-    rehearsal = await reader.startRehearsal();
-  }, stepMsMax);
-  afterAll(async () => {
-    try {
-      await app?.shop.stop();
-    } finally {
-      await reader.closeAll();
-    }
-  });
+beforeAll(async () => {
+  const ports = [2379, 2479, 9090, 9379].map((port) => ({ port, purpose: "a guide" }));
+  await requireFreePorts(ports, "stop the programs that use them");
+  prepareClone(clone);
+  mkdirSync(join(clone, "deployment"));
+  for (const name of realFiles) writeFileSync(join(clone, "deployment", name), "real");
+  rehearsal = await reader.startRehearsal();
+}, stepMsMax);
+afterAll(async () => {
+  try {
+    await app?.shop.stop();
+  } finally {
+    await reader.closeAll();
+  }
+});
 
-  const deploy = step("dstack.md deploys three members on two machines", async () => {
-    expect(await follow("dstack")).toContain("2 for 3 members");
-    expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3"]);
-    expect(await readColor()).toBe("blue");
-  });
+const deploy = step("dstack.md deploys three members on two machines", async () => {
+  expect(await follow("dstack")).toContain("2 for 3 members");
+  expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3"]);
+  expect(await readColor()).toBe("blue");
+});
 
-  step("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
-    await follow("monitoring");
-    await expect
-      .poll(() => paste("monitoring", "v1/targets"), slowly)
-      .toMatch(/^(?:up \S+\n?){3}$/);
-    await expect.poll(() => paste("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
-  });
+step("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
+  await follow("monitoring");
+  await expect.poll(() => paste("monitoring", "v1/targets"), slowly).toMatch(/^(?:up \S+\n?){3}$/);
+  await expect.poll(() => paste("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
+});
 
-  // Before the app starts, because only a standby can restore a backup with private state.
-  step("the reference restores a backup under a new contract", async () => {
-    await deploy();
-    await paste("backup", "backup today.backup");
-    await follow("reference/standby", 3);
-    expect(await readColor("next", 2479)).toBe("blue");
-    const listCvms = "jq -r '.hosting.members[].cvm' next/deployment.json";
-    await run(`rm today.backup && ${listCvms} | xargs -n 1 sh deployment/delete-cvm.sh`);
-  });
+// Before the app starts, because only a standby can restore a backup with private state.
+step("the reference restores a backup under a new contract", async () => {
+  await deploy();
+  await paste("backup", "backup today.backup");
+  await follow("reference/standby", 3);
+  expect(await readColor("next", 2479)).toBe("blue");
+  const listCvms = "jq -r '.hosting.members[].cvm' next/deployment.json";
+  await run(`rm today.backup && ${listCvms} | xargs -n 1 sh deployment/delete-cvm.sh`);
+});
 
-  const handOver = step("timelock.md makes the cluster pass the strict check", async () => {
-    await deploy();
-    await expect(verifyStrictly()).rejects.toThrow("can allow any code without delay");
-    await expectCalls(1, () => follow("timelock", 1));
-    expect(await verifyStrictly()).toContain("TimelockController");
-  });
+const handOver = step("timelock.md makes the cluster pass the strict check", async () => {
+  await deploy();
+  await expect(verifyStrictly()).rejects.toThrow("can allow any code without delay");
+  await expectCalls(1, () => follow("timelock", 1));
+  expect(await verifyStrictly()).toContain("TimelockController");
+});
 
-  const startApp = step("sidecar.md gives the app its first key", async () => {
-    await handOver();
-    await paste("sidecar", "cat > shop.yaml");
-    const cvm = await bootApp();
-    await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));
-    variables.set("APP_ID", cvm.appId);
-    await expectCalls(1, () => paste("sidecar", "--role private"));
-    app = { cvm, shop: await startShop(await cvm.readVariable("ETCD_ENDPOINT")) };
-    expect(await etcdctlAsRoot('get "" --prefix --keys-only')).not.toContain("till");
-  });
+const startApp = step("sidecar.md gives the app its first key", async () => {
+  await handOver();
+  await paste("sidecar", "cat > shop.yaml");
+  const cvm = await bootApp();
+  await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));
+  variables.set("APP_ID", cvm.appId);
+  await expectCalls(1, () => paste("sidecar", "--role private"));
+  app = { cvm, shop: await startShop(await cvm.readVariable("ETCD_ENDPOINT")) };
+  expect(await etcdctlAsRoot('get "" --prefix --keys-only')).not.toContain("till");
+});
 
-  const backUp = step(
-    "backup.md changes settings, fills the bucket, and checks a backup",
-    async () => {
-      await startApp();
-      const before = await readComposeHash();
-      await expectCalls(2, () => follow("backup"));
-      expect(await readComposeHash()).not.toBe(before);
+const backUp = step("backup.md changes settings, and fills the bucket", async () => {
+  await startApp();
+  const before = await readComposeHash();
+  await expectCalls(2, () => follow("backup"));
+  expect(await readComposeHash()).not.toBe(before);
 
-      const readStatus = async () => JSON.parse(await paste("backup", "/status"));
-      await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
-      const signing = `--aws-sigv4 "aws:amz:$S3_REGION:s3" --user "$BACKUP_S3_CREDENTIALS"`;
-      const curl = `curl -fsS ${signing} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
-      const findObject = async () =>
-        /<Key>(.*?)</.exec(await run(`${curl} "$S3_ENDPOINT/backups"`))?.[1];
-      await expect.poll(findObject, slowly).toMatch(/\.backup\.age$/);
-      await run(`${curl} -o scheduled.backup "$S3_ENDPOINT/backups/${await findObject()}"`);
-      await run(
-        "npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json",
-      );
-    },
+  const readStatus = async () => JSON.parse(await paste("backup", "/status"));
+  await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
+  const signing = `--aws-sigv4 "aws:amz:$S3_REGION:s3" --user "$BACKUP_S3_CREDENTIALS"`;
+  const curl = `curl -fsS ${signing} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
+  const findObject = async () =>
+    /<Key>(.*?)</.exec(await run(`${curl} "$S3_ENDPOINT/backups"`))?.[1];
+  await expect.poll(findObject, slowly).toMatch(/\.backup\.age$/);
+  await run(`${curl} -o scheduled.backup "$S3_ENDPOINT/backups/${await findObject()}"`);
+  await run(
+    "npx dstack-cluster backup --check scheduled.backup -i spare-backup-key.txt --roster members.json",
   );
+});
 
-  step(
-    "the scheduled check fails until a pending operation is acknowledged or cancelled",
-    async () => {
-      await startApp();
-      const other = `${"a".repeat(40)}/${"b".repeat(64)}`;
-      await reader.scheduleOnly(`npx dstack-cluster workload ${other} --role private ${asOwner}`);
-      const alarm = await verifyStrictly().then(() => "It has passed.", String);
-      expect(alarm).toContain("a".repeat(40));
-      const [, id] = /cancel\((0x\w+)\)/.exec(alarm) ?? [];
-      await verifyStrictly(`--acknowledge ${id}`);
-      const timelock = await run(`npx cast call "$CONTRACT" 'owner()(address)'`);
-      await run(`npx cast send --unlocked --from "$MULTISIG" ${timelock} 'cancel(bytes32)' ${id}`);
-      expect(await verifyStrictly()).not.toContain(id);
-    },
+step("the alarm fails until an operation is acknowledged or cancelled", async () => {
+  await startApp();
+  const other = `${"a".repeat(40)}/${"b".repeat(64)}`;
+  await reader.scheduleOnly(`npx dstack-cluster workload ${other} --role private ${asOwner}`);
+  const alarm = await verifyStrictly().then(() => "It has passed.", String);
+  expect(alarm).toContain("a".repeat(40));
+  const [, id] = /cancel\((0x\w+)\)/.exec(alarm) ?? [];
+  await verifyStrictly(`--acknowledge ${id}`);
+  const timelock = await run(`npx cast call "$CONTRACT" 'owner()(address)'`);
+  await run(`npx cast send --unlocked --from "$MULTISIG" ${timelock} 'cancel(bytes32)' ${id}`);
+  expect(await verifyStrictly()).not.toContain(id);
+});
+
+step("replace-a-member.md replaces node2 without a delay, and keeps the data", async () => {
+  await startApp();
+  const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
+  const former = await readWallet("node2");
+  await expectCalls(0, () => follow("replace-a-member"));
+  const report = await verifyStrictly();
+  expect(report).toContain(await readWallet("node4"));
+  expect(report).not.toContain(former);
+  expect(await readColor()).toBe("blue");
+});
+
+step("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
+  await startApp();
+  const before = await readComposeHash();
+  const output = await expectCalls(2, () => follow("upgrade"));
+  expect(output).toContain(`no longer allow the compose hash ${before}`);
+  const after = await readComposeHash();
+  expect(after).not.toBe(before);
+  expect(await verifyStrictly(`--compose-hash ${after}`)).toContain(await run('echo "$RELEASE"'));
+  expect(await readColor()).toBe("blue");
+});
+
+step("sidecar.md releases a version without the owner, and ends the old one", async () => {
+  await startApp();
+  await run("echo '# The next version.' >> shop.yaml");
+  const next = await bootApp();
+  const old = await moveApp(next);
+  expect(next.hash).not.toBe(old.hash);
+  variables.set("OLD_HASH", old.hash);
+  await paste("sidecar", "removeComposeHash");
+
+  const user = `${old.appId}/${old.hash}`;
+  await etcdctlAsRoot(`user add ${user} --no-password`);
+  await etcdctlAsRoot(`user grant-role ${user} root`);
+  const agent = await old.readVariable("DSTACK_SIMULATOR_ENDPOINT");
+  async function signInAgain(): Promise<string> {
+    const options = `--rpc "$RPC_URLS" --attest --agent ${agent} --port ${await freePort()}`;
+    const sidecar = reader.open(`npx dstack-cluster connect "$CONTRACT" ${options}`);
+    const [outcome] = await sidecar.waitFor(/does not allow this compose hash|forwards to/);
+    await sidecar.pressCtrlC();
+    return outcome;
+  }
+  // The members need a moment to read the block with the removal.
+  await expect.poll(signInAgain, slowly).toBe("does not allow this compose hash");
+  await old.terminal.pressCtrlC();
+});
+
+step("operations.md moves the members to a new OS image, and later the app", async () => {
+  await startApp();
+  await expectCalls(1, () => paste("operations", "--move-to-os-image"));
+  const osImage = await run('echo "$NEW_HASH"');
+  expect(await verifyStrictly(`--os-image ${osImage}`)).toMatch(
+    new RegExp(`${osImage} on node\\d, node\\d, node\\d`),
   );
+  // The running sidecar has a certificate, so only a restart shows that the old image can still sign in.
+  variables.set("OLD_IMAGE", app?.cvm.osImage ?? "");
+  for (const image of ["$OLD_IMAGE", "$NEW_HASH"]) {
+    const next = await bootApp(`--os-image "${image}"`);
+    const former = await moveApp(next);
+    expect(next.hash).toBe(former.hash);
+    await former.terminal.pressCtrlC();
+  }
+  await expectCalls(1, () => paste("operations", "--remove-os-image"));
+});
 
-  step("replace-a-member.md replaces node2 without a delay, and keeps the data", async () => {
-    await startApp();
-    const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
-    const former = await readWallet("node2");
-    await expectCalls(0, () => follow("replace-a-member"));
-    const report = await verifyStrictly();
-    expect(report).toContain(await readWallet("node4"));
-    expect(report).not.toContain(former);
-    expect(await readColor()).toBe("blue");
-  });
-
-  step("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
-    await startApp();
-    const before = await readComposeHash();
-    const output = await expectCalls(2, () => follow("upgrade"));
-    expect(output).toContain(`no longer allow the compose hash ${before}`);
-    const after = await readComposeHash();
-    expect(after).not.toBe(before);
-    expect(await verifyStrictly(`--compose-hash ${after}`)).toContain(await run('echo "$RELEASE"'));
-    expect(await readColor()).toBe("blue");
-  });
-
-  step(
-    "sidecar.md releases a version without the cluster's owner, and ends the old one",
-    async () => {
-      await startApp();
-      await run("echo '# The next version.' >> shop.yaml");
-      const next = await bootApp();
-      const old = await moveApp(next);
-      expect(next.hash).not.toBe(old.hash);
-      variables.set("OLD_HASH", old.hash);
-      await paste("sidecar", "removeComposeHash");
-
-      const user = `${old.appId}/${old.hash}`;
-      await etcdctlAsRoot(`user add ${user} --no-password`);
-      await etcdctlAsRoot(`user grant-role ${user} root`);
-      const agent = await old.readVariable("DSTACK_SIMULATOR_ENDPOINT");
-      async function signInAgain(): Promise<string> {
-        const options = `--rpc "$RPC_URLS" --attest --agent ${agent} --port ${await freePort()}`;
-        const sidecar = reader.open(`npx dstack-cluster connect "$CONTRACT" ${options}`);
-        const [outcome] = await sidecar.waitFor(/does not allow this compose hash|forwards to/);
-        await sidecar.pressCtrlC();
-        return outcome;
-      }
-      // The members need a moment to read the block with the removal.
-      await expect.poll(signInAgain, slowly).toBe("does not allow this compose hash");
-      await old.terminal.pressCtrlC();
-    },
+step("one operation clears all obstacles that another app's sidecar names", async () => {
+  await handOver();
+  const image = variables.get("OLD_IMAGE") ?? "$NEW_HASH";
+  const other = reader.open(
+    `npx dstack-cluster app other --namespace --machine prod3 --os-image ${image} -- etcdctl put a b`,
   );
+  const [command] = await other.waitFor(/dstack-cluster workload .*(?=\n)/);
+  expect(command).toMatch(/--role private --device \w+ --os-image \w+/);
+  await expectCalls(1, () => run(`npx ${command}`));
+  expect(await other.ended).toBe("OK\n");
+});
 
-  step("operations.md moves the members to a new OS image, and the app follows later", async () => {
-    await startApp();
-    await expectCalls(1, () => paste("operations", "--move-to-os-image"));
-    const osImage = await run('echo "$NEW_HASH"');
-    expect(await verifyStrictly(`--os-image ${osImage}`)).toMatch(
-      new RegExp(`${osImage} on node\\d, node\\d, node\\d`),
-    );
-    // The running sidecar has a certificate, so only a restart shows that the old image can still sign in.
-    variables.set("OLD_IMAGE", app?.cvm.osImage ?? "");
-    for (const image of ["$OLD_IMAGE", "$NEW_HASH"]) {
-      const next = await bootApp(`--os-image "${image}"`);
-      const former = await moveApp(next);
-      expect(next.hash).toBe(former.hash);
-      await former.terminal.pressCtrlC();
-    }
-    await expectCalls(1, () => paste("operations", "--remove-os-image"));
-  });
+step("deploy warns that it changes no CVM only if --phala is left out", async () => {
+  const prune = "npx dstack-cluster deploy --account operator --prune 2>&1";
+  expect(await run(prune)).toContain("updates no CVM: add --phala");
+  expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
+});
 
-  step("one operation clears all obstacles that another app's sidecar names", async () => {
-    await handOver();
-    const image = variables.get("OLD_IMAGE") ?? "$NEW_HASH";
-    const other = reader.open(
-      `npx dstack-cluster app other --namespace --machine prod3 --os-image ${image} -- etcdctl put a b`,
-    );
-    const [command] = await other.waitFor(/dstack-cluster workload .*(?=\n)/);
-    expect(command).toMatch(/--role private --device \w+ --os-image \w+/);
-    await expectCalls(1, () => run(`npx ${command}`));
-    expect(await other.ended).toBe("OK\n");
-  });
+step("recover.md brings the app's keys back after all machines are lost", async () => {
+  await backUp();
+  const before = await readComposeHash();
+  // A recovery ends the app's watch and lease. Its sidecar keeps running.
+  const { cvm } = await stopApp();
+  await paste("recover", "lose-machines");
+  await expectCalls(1, () => paste("recover", "--recover today.backup"));
+  expect(await verify(`--compose-hash ${before}`)).toMatch(/recovery 1/i);
+  expect(await readColor()).toBe("blue");
+  const read = `etcdctl --endpoints ${await cvm.readVariable("ETCD_ENDPOINT")} get orders/1`;
+  await expect.poll(() => run(read), slowly).toBe("orders/1\n1");
+});
 
-  step("deploy warns that it changes no CVM only if --phala is left out", async () => {
-    const prune = "npx dstack-cluster deploy --account operator --prune 2>&1";
-    expect(await run(prune)).toContain("updates no CVM: add --phala");
-    expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
-  });
+step("a terminal that has not entered the workspace does not trust the simulator", async () => {
+  const command = `npx dstack-cluster verify ${await run('echo "$CONTRACT"')} --rpc "$ETH_RPC_URL"`;
+  // With Intel's root, it would otherwise ask Intel for collateral.
+  const pccs = await run("jq -r .values.PCCS_URL deployment/deployment.json");
+  const { ended } = reader.openOutside(
+    `. deployment/rehearsal/rehearsal.sh\n${command} --pccs ${pccs}`,
+  );
+  await expect(ended).rejects.toThrow("--root FILE");
+});
 
-  step("recover.md brings the app's keys back after all machines are lost", async () => {
-    await backUp();
-    const before = await readComposeHash();
-    // A recovery ends the app's watch and lease. Its sidecar keeps running.
-    const { cvm } = await stopApp();
-    await paste("recover", "lose-machines");
-    await expectCalls(1, () => paste("recover", "--recover today.backup"));
-    expect(await verify(`--compose-hash ${before}`)).toMatch(/recovery 1/i);
-    expect(await readColor()).toBe("blue");
-    const read = `etcdctl --endpoints ${await cvm.readVariable("ETCD_ENDPOINT")} get orders/1`;
-    await expect.poll(() => run(read), slowly).toBe("orders/1\n1");
-  });
+step("the real deployment and the real keystore stay as they were", async () => {
+  await expect(run("cd ../.. && npx dstack-cluster doctor")).rejects.toThrow(
+    "has left its workspace",
+  );
+  await run(`npx cast wallet import operator --private-key ${"12".repeat(32)} --unsafe-password x`);
+  expect(existsSync(join(clone, ".foundry/keystores"))).toBe(false);
+  const folder = join(clone, "deployment");
+  const names = readdirSync(folder).filter((name) => !name.startsWith("rehearsal"));
+  expect(names).toEqual(realFiles);
+  for (const name of names) expect(readFileSync(join(folder, name), "utf8")).toBe("real");
+});
 
-  test("a terminal that has not entered the workspace does not trust the simulator", async () => {
-    const command = `npx dstack-cluster verify ${await run('echo "$CONTRACT"')} --rpc "$ETH_RPC_URL"`;
-    // With Intel's root, it would otherwise ask Intel for collateral.
-    const pccs = await run("jq -r .values.PCCS_URL deployment/deployment.json");
-    const { ended } = reader.openOutside(
-      `. deployment/rehearsal/rehearsal.sh\n${command} --pccs ${pccs}`,
-    );
-    await expect(ended).rejects.toThrow("--root FILE");
-  });
-
-  test("the real deployment and the real keystore stay as they were", async () => {
-    await expect(run("cd ../.. && npx dstack-cluster doctor")).rejects.toThrow(
-      "has left its workspace",
-    );
-    await run(
-      `npx cast wallet import operator --private-key ${"12".repeat(32)} --unsafe-password x`,
-    );
-    expect(existsSync(join(clone, ".foundry/keystores"))).toBe(false);
-    const folder = join(clone, "deployment");
-    const names = readdirSync(folder).filter((name) => !name.startsWith("rehearsal"));
-    expect(names).toEqual(realFiles);
-    for (const name of names) expect(readFileSync(join(folder, name), "utf8")).toBe("real");
-  });
-
-  test("Ctrl-C ends the rehearsal, and its terminals then refuse commands", async () => {
-    await rehearsal.pressCtrlC();
-    await expect(verify()).rejects.toThrow("rehearsal has ended");
-    for (const url of ["$ETH_RPC_URL", "$S3_ENDPOINT"])
-      await expect(run(`curl -s "${url}"`)).rejects.toThrow("exited with 7");
-  });
+step("Ctrl-C ends the rehearsal, and its terminals then refuse commands", async () => {
+  if (app !== null) await stopApp();
+  await rehearsal.pressCtrlC();
+  await expect(verify()).rejects.toThrow("rehearsal has ended");
+  for (const url of ["$ETH_RPC_URL", "$S3_ENDPOINT"])
+    await expect(run(`curl -s "${url}"`)).rejects.toThrow("exited with 7");
 });
