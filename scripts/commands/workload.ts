@@ -7,7 +7,7 @@ import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { printError } from "../lib/terminal.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Bytes32 } from "../operations/deploy/deployment.ts";
-import { roleGoal } from "../operations/deploy/timelockConflicts.ts";
+import { roleGoal, withAllowedMachines } from "../operations/deploy/timelockConflicts.ts";
 import { planWorkloadAccess } from "../operations/deploy/workloadAccess.ts";
 import { collectBytes32, parseImageHash } from "./shared/hashArguments.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
@@ -72,7 +72,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const change = { contract, owner, user, role: remove ? null : role, devices, osImages };
   const { steps, warnings } = await planWorkloadAccess(rpc, change);
   for (const warning of warnings) printError(`warning: ${warning}`);
-  const goal = change.role === undefined ? { contract } : roleGoal(contract, user, change.role);
+  const roles = change.role === undefined ? { contract } : roleGoal(contract, user, change.role);
+  const goal = withAllowedMachines(roles, change);
   return confirmAndSend(rpc, steps, sendOptions, { user, contract, warnings }, goal);
 }
 

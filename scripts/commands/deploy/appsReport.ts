@@ -56,7 +56,8 @@ export function formatAppEffects(effects: AppEffects): readonly string[] {
     ...(pinsOsImages ? ["an OS image that the contract does not list"] : []),
     ...removedOsImages.map((hash) => `the OS image ${hash}`),
   ].map(
-    (image) => `This locks out every app on ${image}, also one that root has created as a user.`,
+    (image) =>
+      `This locks out every app on ${image} within an hour, also one that root has created as a user.`,
   );
   if (!changesCode && lockOuts.length === 0) return unlisted;
   const apps = [

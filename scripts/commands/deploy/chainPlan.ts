@@ -37,6 +37,7 @@ import {
 } from "../../operations/deploy/signer.ts";
 import {
   deploymentGoal,
+  type FormerEntries,
   nothingToReview,
   type PendingReview,
   reviewPending,
@@ -77,7 +78,11 @@ export type ChainPlan = Plan &
 const fundedDays = 90;
 
 /** @throws UsageError; Error if the chain cannot be read, or its gas is too expensive */
-export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<ChainPlan> {
+export async function planChain(
+  rpc: Endpoint,
+  options: DeployOptions,
+  former?: FormerEntries,
+): Promise<ChainPlan> {
   const { prune, despiteSilence } = options;
   const prices = await readPrices(rpc);
   const { gasPrice, dataFee } = prices;
@@ -114,7 +119,7 @@ export async function planChain(rpc: Endpoint, options: DeployOptions): Promise<
     signer: signer?.address ?? null,
   });
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
-  const goal = deploymentGoal(desiredState, chainState.membership);
+  const goal = deploymentGoal(desiredState, chainState.membership, former);
   const review = isDeployed
     ? await reviewPending(rpc, goal, planned.operation?.id)
     : nothingToReview;

@@ -269,6 +269,7 @@ async function removeFormerEntries(
 ): Promise<readonly string[] | null> {
   if (chain.apps.keepsImages) await finishImageMove(options.dir);
   if (!isPruning && formerImages.length === 0) return null;
+  printLine("\nRemoval from the allowlists");
   return await send(rpc, { ...options, hosting, remove: [], wait: false, prune: isPruning });
 }
 

@@ -147,13 +147,17 @@ export async function planProvision(
     osImage: union(given.osImage, placedImages),
     ...(await attempt(() => chooseDevices(given, previous, { placements, devices, existing }))),
   };
-  const chain = await planChain(rpc, {
+  const firstOptions = {
     ...options,
     // A former hash cannot be removed until its members are upgraded.
     prune: given.prune && formerHashes.length + formerImages.length === 0,
     removeOsImage: [],
     // Otherwise a lack of machines would also be reported as a lack of devices.
     ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
+  };
+  const chain = await planChain(rpc, firstOptions, {
+    composeHashes: formerHashes,
+    osImages: union(formerImages, given.removeOsImage ?? []),
   });
   mismatches.add([...chain.refusals, ...chain.problems]);
   const outdated = (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated);

@@ -160,7 +160,7 @@ function describeCrowding({ rollout, options }: ProvisionPlan): readonly string[
     "",
     ...crowded.map(
       ({ machine, members }) =>
-        `${members.join(", ")} share the machine ${machine}, so the cluster stops while it restarts.`,
+        `${members.join(", ")} share the machine ${machine}, so the cluster stops whenever that machine is down.`,
     ),
     "If that machine is lost, the cluster needs --recover, which waits for a timelock's delay.",
     "Backups are the protection: see docs/backup.md.",

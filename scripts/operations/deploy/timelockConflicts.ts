@@ -25,6 +25,8 @@ export type Goal = {
   readonly findUndoing?: (call: PendingCall) => string | null;
   /** Operations that would undo it, and that are found even if the endpoint withholds their events. */
   readonly likelyBatches?: readonly (readonly Call[])[];
+  /** The data of the contract's calls that end this run. A ready operation with no others is the command's own. */
+  readonly finalCalls?: readonly Hex[];
 };
 
 export type PendingReview = {
@@ -34,9 +36,12 @@ export type PendingReview = {
   readonly conflicts: readonly string[];
 };
 
-type WantedCode = Pick<DesiredState, "composeHashes"> & {
+type WantedCode = Pick<DesiredState, "composeHashes" | "removedImages"> & {
   readonly deployment: { readonly contract: Address; readonly osImages: readonly Bytes32[] };
 };
+
+/** The entries that a run with a provider removes at its end. */
+export type FormerEntries = Pick<Membership, "composeHashes" | "osImages">;
 
 export const nothingToReview: PendingReview = {
   pendingOperations: null,
@@ -55,7 +60,13 @@ export async function reviewPending(
 ): Promise<PendingReview> {
   const pending = await listPending([rpc], goal);
   const ownSlotHash = ownId && computeSlotHash(ownId);
-  const operations = pending.operations.filter(({ slotHash }) => slotHash !== ownSlotHash);
+  const isFinalCall = ({ to, data }: PendingCall) =>
+    to === goal.contract && goal.finalCalls?.includes(data) === true;
+  const operations = pending.operations.filter(({ slotHash, state, calls }) =>
+    ownId === undefined
+      ? !(state === "ready" && calls?.every(isFinalCall))
+      : slotHash !== ownSlotHash,
+  );
   const conflicts = operations.flatMap((operation) => {
     const [undoing] = (operation.calls ?? []).flatMap((call) => goal.findUndoing?.(call) ?? []);
     if (undoing === undefined || operation.state === "expired") return [];
@@ -86,6 +97,23 @@ export function roleGoal(contract: Address, user: string, role: string | null): 
   };
 }
 
+/** Adds to a goal that these machines and OS images stay allowed. */
+export function withAllowedMachines(
+  goal: Goal,
+  { devices, osImages }: Pick<Membership, "devices" | "osImages">,
+): Goal {
+  const removals = [
+    ...devices.map((id) => AbiFunction.encodeData(membershipAbi, "removeDevice", [id])),
+    ...osImages.map(removeImage),
+  ];
+  function findUndoing(call: PendingCall): string | null {
+    const isRemoval =
+      call.to === goal.contract && removals.some((data) => call.data.startsWith(data));
+    return isRemoval ? call.what : (goal.findUndoing?.(call) ?? null);
+  }
+  return { ...goal, findUndoing };
+}
+
 /**
  * For a setting of the membership contract that each call of `setters` overwrites.
  *
@@ -106,13 +134,13 @@ export function settingGoal(
 
 /** After an upgrade, the removal of the old compose hash or OS image waits. It would lock out members that go back. */
 export function deploymentGoal(
-  { deployment: { contract, osImages }, composeHashes }: WantedCode,
+  { deployment: { contract, osImages }, composeHashes, removedImages = [] }: WantedCode,
   allowed: Pick<Membership, "composeHashes" | "osImages">,
+  former: FormerEntries = { composeHashes: [], osImages: [] },
 ): Goal {
-  const removeFile = (hash: Hex) =>
-    AbiFunction.encodeData(membershipAbi, "removeComposeHash", [hash]);
-  const removeImage = (hash: Hex) =>
-    AbiFunction.encodeData(membershipAbi, "removeOsImageHash", [hash]);
+  const additions = [...removedImages, ...former.osImages].map((hash) =>
+    AbiFunction.encodeData(membershipAbi, "addOsImageHash", [hash]),
+  );
 
   function findUndoing({ to, data }: Pick<Call, "to" | "data">): string | null {
     if (to !== contract) return null;
@@ -120,6 +148,8 @@ export function deploymentGoal(
       return "remove the compose hash that the members would run";
     if (osImages.some((hash) => data.startsWith(removeImage(hash))))
       return "remove the OS image that the members would run";
+    if (additions.some((addition) => data.startsWith(addition)))
+      return "allow the OS image that this run would remove";
     return null;
   }
 
@@ -133,7 +163,16 @@ export function deploymentGoal(
     ),
   );
   const likelyBatches = prunings.filter((calls) => calls.some(findUndoing));
-  return { contract, findUndoing, likelyBatches };
+  const finalCalls = [...former.composeHashes.map(removeFile), ...former.osImages.map(removeImage)];
+  return { contract, findUndoing, likelyBatches, finalCalls };
+}
+
+function removeFile(hash: Hex): Hex {
+  return AbiFunction.encodeData(membershipAbi, "removeComposeHash", [hash]);
+}
+
+function removeImage(hash: Hex): Hex {
+  return AbiFunction.encodeData(membershipAbi, "removeOsImageHash", [hash]);
 }
 
 /** What `deploy` usually removes from a list: nothing, one entry, or all entries but one. */

@@ -304,6 +304,29 @@ test("an old OS image is removed for good, and nobody goes back to it while its 
   });
 });
 
+test("allowing or removing an app's OS image fails while the opposite is scheduled", async () => {
+  const image = Hex.padLeft("0x02");
+  const { first, deploy, contract } = await deployCluster(
+    ...terms,
+    "--os-image",
+    Hex.padLeft("0x01"),
+  );
+  const allow = () =>
+    workloadCommand([user, "--os-image", image, "--contract", contract, ...signAs(operator)]);
+  await paste(first);
+  await passDays(2);
+  await deploy();
+  await paste(await allow());
+  expect(await deploy("--remove-os-image", image)).toMatchObject({
+    exitCode: 1,
+    document: { refusals: [expect.stringContaining("scheduled to allow the OS image")] },
+  });
+  await passDays(2);
+  expect(await allow()).toMatchObject({ exitCode: 0 });
+  await paste(await deploy("--remove-os-image", image));
+  expect(await allow()).toMatchObject({ exitCode: 1, document: { missing: [] } });
+});
+
 test("a pruning executes the previous one, and schedules only the rest", async () => {
   const { deploy } = await deployAndHandOver();
   for (const value of ["CHAIN_POLL_MS=700", "CHAIN_POLL_MS=800", "CHAIN_POLL_MS=900"]) {
