@@ -14,6 +14,7 @@ const skippedBlocks = {
   },
   monitoring: {},
   operations: {},
+  verify: {},
   timelock: { "MULTISIG=": "These are placeholders, which the rehearsal fills in." },
   sidecar: {
     "--kms base": "It needs Phala Cloud, for which `app --compose` stands in.",

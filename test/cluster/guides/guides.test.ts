@@ -95,7 +95,10 @@ function verify(options = ""): Promise<string> {
   return run(`npx dstack-cluster verify "$CONTRACT" --rpc "$ETH_RPC_URL" ${options}`);
 }
 
-/** The check that the app's owner runs on a schedule. */
+function runAlarm(options = ""): Promise<string> {
+  return run(`${findBlock("verify", "--min-delay")} ${options}`);
+}
+
 function verifyStrictly(options = ""): Promise<string> {
   return run(`${findBlock("sidecar", "--min-delay")} ${options}`);
 }
@@ -195,13 +198,13 @@ step("the alarm fails until an operation is acknowledged or cancelled", async ()
   await startApp();
   const other = `${"a".repeat(40)}/${"b".repeat(64)}`;
   await reader.scheduleOnly(`npx dstack-cluster workload ${other} --role private ${asOwner}`);
-  const alarm = await verifyStrictly().then(() => "It has passed.", String);
+  const alarm = await runAlarm().then(() => "It has passed.", String);
   expect(alarm).toContain("a".repeat(40));
   const [, id] = /cancel\((0x\w+)\)/.exec(alarm) ?? [];
-  await verifyStrictly(`--acknowledge ${id}`);
+  await runAlarm(`--acknowledge ${id}`);
   const timelock = await run(`npx cast call "$CONTRACT" 'owner()(address)'`);
   await run(`npx cast send --unlocked --from "$MULTISIG" ${timelock} 'cancel(bytes32)' ${id}`);
-  expect(await verifyStrictly()).not.toContain(id);
+  expect(await runAlarm()).not.toContain(id);
 });
 
 step("replace-a-member.md replaces node2 without a delay, and keeps the data", async () => {
@@ -233,7 +236,7 @@ step("sidecar.md releases a version without the owner, and ends the old one", as
   const old = await moveApp(next);
   expect(next.hash).not.toBe(old.hash);
   variables.set("OLD_HASH", old.hash);
-  await paste("sidecar", "removeComposeHash");
+  expect(await paste("sidecar", "removeComposeHash")).toMatch(/^true\n/);
 
   const user = `${old.appId}/${old.hash}`;
   await etcdctlAsRoot(`user add ${user} --no-password`);
@@ -266,7 +269,8 @@ step("operations.md moves the members to a new OS image, and later the app", asy
     expect(next.hash).toBe(former.hash);
     await former.terminal.pressCtrlC();
   }
-  await expectCalls(1, () => paste("operations", "--remove-os-image"));
+  const removal = `${findBlock("operations", "--remove-os-image")} 2>&1`;
+  expect(await expectCalls(1, () => run(removal))).not.toContain("warning: pending");
 });
 
 step("one operation clears all obstacles that another app's sidecar names", async () => {

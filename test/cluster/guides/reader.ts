@@ -38,7 +38,7 @@ export function createReader(clone: string) {
     return rehearsal;
   }
 
-  /** Takes the steps of timelock.md whenever the last command prints a call. @returns the standard output of all rounds */
+  /** Takes the steps of timelock.md whenever the last command prints a call. @returns what the rounds have printed */
   async function run(commands: string, round = 0): Promise<string> {
     const terminal = open(commands);
     await Promise.allSettled([terminal.ended]);
