@@ -59,7 +59,8 @@ export function command(): Command {
 
 export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" });
-  const { role, remove, device: devices, osImage } = parsed.opts<ParsedOptions>();
+  const { role, remove, device, osImage } = parsed.opts<ParsedOptions>();
+  const devices = [...new Set(device)];
   const osImages = osImage === undefined ? [] : [osImage];
   const hasMachines = devices.length + osImages.length > 0;
   if (remove && hasMachines)

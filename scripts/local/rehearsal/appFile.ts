@@ -1,5 +1,5 @@
 /** Finds the sidecar in an app's Compose file. */
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { z } from "zod";
 import { readText } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -49,6 +49,8 @@ export function readAppFile(
 }
 
 function findSidecar(text: string) {
+  if (parseAllDocuments(text).length > 1)
+    throw new Error("it has several YAML documents: expected one, so remove each further `---`");
   const file = fileSchema.safeParse(parse(text, { merge: true }));
   if (!file.success) throw new Error("expected a Compose file with `services`");
   const sidecars = Object.values(file.data.services).filter(({ command }) =>
