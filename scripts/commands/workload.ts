@@ -2,8 +2,10 @@
 
 import { type Command, InvalidArgumentError } from "commander";
 import { toAnyVersionUser } from "../../node/src/stateMachine/etcd/anyVersion.ts";
+import { signerFlags } from "../lib/arguments.ts";
 import { checksumProblem, findMistypedAddress } from "../lib/checksum.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
+import { groupOptions } from "../lib/optionGroups.ts";
 import { printError } from "../lib/terminal.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Bytes32 } from "../operations/deploy/deployment.ts";
@@ -54,7 +56,11 @@ export function command(): Command {
     )
     .option("--os-image <hash>", "allow the app's OS image, for members too", parseImageHash)
     .option("--remove", "revoke all its roles", false);
-  return withOwnerOptions(baseCommand);
+  return groupOptions(withOwnerOptions(baseCommand), {
+    "What to change": ["--role", "--device", "--os-image", "--remove"],
+    "Finding the cluster": ["--rpc", "--contract", "--data-dir", "--compose"],
+    "Signing and sending": [...signerFlags, "--yes"],
+  });
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
