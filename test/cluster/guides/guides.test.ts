@@ -1,6 +1,7 @@
 /**
  * An app's year. A reader starts a rehearsal, and pastes the shell blocks of the guides as they are printed. Early on, a
- * timelock gets the contract, and an app starts behind the guide's sidecar. No later step may disturb that app.
+ * timelock gets the contract, and an app starts behind the guide's sidecar. After each step, that app must have
+ * its keys, its watch and its lock, and no failed write unless the step says so.
  *
  * The steps run in order, on one cluster, and use the guides' own ports. Each begins with the steps that it needs, so it
  * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`.
@@ -215,6 +216,9 @@ step("replace-a-member.md replaces node2 without a delay, and keeps the data", a
   const report = await verifyStrictly();
   expect(report).toContain(await readWallet("node4"));
   expect(report).not.toContain(former);
+  // A removed member's connections are cut. With a write, a watch and a lease in flight, that opens the client's circuit breaker.
+  for (const failure of app?.shop.takeFailedWrites() ?? [])
+    expect(failure).toMatch(/UNAVAILABLE|circuit breaker/);
   expect(await readColor()).toBe("blue");
 });
 

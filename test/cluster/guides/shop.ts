@@ -1,4 +1,4 @@
-/** An app that writes, watches and holds a lock all the time. Its client has the default settings, and the app repeats no call. */
+/** An app that writes, watches and holds a lock all the time. Its client has the default settings, and the app records each call that fails. */
 import { setTimeout as pause } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
 import { expect } from "vitest";
@@ -10,17 +10,19 @@ const writeEveryMs = 100;
 /** @param url of its sidecar */
 export async function startShop(url: string) {
   const client = new Etcd3({ hosts: url });
-  const failures: string[] = [];
+  const failedWrites: string[] = [];
+  const watchErrors: unknown[] = [];
   const written: string[] = [];
   const watched = new Set<string>();
   let isStopped = false;
 
   function noteFailure(error: unknown): void {
-    failures.push(`${new Date().toISOString()} ${error}`);
+    failedWrites.push(`${new Date().toISOString()} ${error}`);
   }
 
   async function keepWriting(first: number): Promise<void> {
-    for (let number = first; !isStopped; number += 1) {
+    while (!isStopped) {
+      const number = first + written.length;
       const key = `orders/${number}`;
       await client
         .put(key)
@@ -35,7 +37,8 @@ export async function startShop(url: string) {
   const lock = await client.lock("till").acquire();
   const heldLock = await readLock();
   const watcher = await client.watch().prefix("orders/").create();
-  watcher.on("put", ({ key }) => watched.add(key.toString())).on("error", noteFailure);
+  watcher.on("put", ({ key }) => watched.add(key.toString()));
+  watcher.on("error", (error) => watchErrors.push(error));
   const foundOrders = await listOrders();
   const writing = keepWriting(foundOrders.length);
 
@@ -43,11 +46,14 @@ export async function startShop(url: string) {
     /** The keys that earlier versions have left. */
     foundOrders,
     written,
+    /** For a step in which writes may fail. @returns their errors, which the next check leaves out */
+    takeFailedWrites: () => failedWrites.splice(0),
     /** Checks the time since the last call. */
     async expectUndisturbed(): Promise<void> {
       const before = [...written];
       await expect.poll(() => written.length).toBeGreaterThan(before.length);
-      expect(failures.splice(0)).toEqual([]);
+      expect(failedWrites.splice(0)).toEqual([]);
+      expect(watchErrors).toEqual([]);
       await expect.poll(() => before.filter((key) => !watched.has(key))).toEqual([]);
       const stored = new Set(await listOrders());
       expect(before.filter((key) => !stored.has(key))).toEqual([]);
