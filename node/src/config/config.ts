@@ -150,6 +150,8 @@ export type Config = {
   readonly acceptedDamageIds: readonly string[];
   /** Whether root may restore a backup while the cluster is empty. With simulated quotes it always may. */
   readonly allowsRestore: boolean;
+  /** How long workloads are served by the last view of the contract. */
+  readonly chainGraceMs: number;
   /** Writes are refused while this node's view of the chain is older than this; null for no limit. */
   readonly maxChainLagMs: number | null;
   /** How often the contract is read while no change is expected. */
@@ -303,6 +305,7 @@ function toConfig(variables: Variables): Config {
     coldStart: variables.COLD_START,
     acceptedDamageIds: variables.ACCEPT_DATA_LOSS,
     allowsRestore: variables.ALLOW_RESTORE === "on",
+    chainGraceMs: variables.CHAIN_GRACE_MS,
     maxChainLagMs: variables.MAX_CHAIN_LAG_MS ?? null,
     chainPollMs: variables.CHAIN_POLL_MS,
     quoteAgeMsMax: variables.QUOTE_AGE_MS_MAX,

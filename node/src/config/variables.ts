@@ -6,6 +6,7 @@
  */
 import { calendarExpected } from "../lib/calendar.ts";
 import { tcbGrace, tcbStatuses } from "../runtime/attestation.ts";
+import { chainGraceMsDefault, chainGraceMsMax } from "../runtime/contract/chainGrace.ts";
 import {
   readRecipients,
   readS3Credentials,
@@ -748,6 +749,14 @@ export const variables = {
       "With `on`, root may [restore a backup](docs/reference/standby.md#restore) while the cluster is empty. With simulated quotes it always may.",
     setBy: "operator",
     threat: "Let root fill an empty cluster with any rows, including those that contracts rely on.",
+  },
+  CHAIN_GRACE_MS: {
+    schema: wholeNumber(chainGraceMsDefault, chainGraceMsMax).default(chainGraceMsDefault),
+    group: "chain",
+    description:
+      "How long apps keep their access while the node cannot read the chain. A host can hide a revocation from its node for as long.",
+    setBy: "operator",
+    threat: threats.outdatedChain,
   },
   MAX_CHAIN_LAG_MS: {
     schema: wholeNumber(1_000, 86_400_000).optional(),

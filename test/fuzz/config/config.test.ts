@@ -31,6 +31,7 @@ const ranges = {
   ANCHOR_EVERY_MS: ["anchorEveryMs", 1_000, 2_592_000_000],
   REMOVE_AFTER_MS: ["removeAfterMs", 10_000, 2_592_000_000],
   SNAPSHOT_EVERY: ["snapshotEvery", 100, 10_000_000],
+  CHAIN_GRACE_MS: ["chainGraceMs", 3_600_000, 2_592_000_000],
   MAX_CHAIN_LAG_MS: ["maxChainLagMs", 1_000, 86_400_000],
   CHAIN_POLL_MS: ["chainPollMs", 50, 3_600_000],
   QUOTE_AGE_MS_MAX: ["quoteAgeMsMax", 10_000, 86_400_000],

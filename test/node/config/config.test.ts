@@ -74,6 +74,7 @@ test("only the required variables are needed, and the others have defaults", () 
     allowsRestore: false,
     privateBackupRecipients: [],
     privateBackupSigners: [],
+    chainGraceMs: 3_600_000,
     maxChainLagMs: null,
     chainPollMs: 60_000,
     quoteAgeMsMax: 600_000,
