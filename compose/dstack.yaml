@@ -70,6 +70,7 @@ services:
       ACCEPT_DATA_LOSS: ""
       # "on": root may restore a backup into this cluster, once, while it is empty.
       ALLOW_RESTORE: "off"
+      # How long apps are served without the chain. `deploy` gives a new cluster three days.
       CHAIN_GRACE_MS: "3600000"
       MAX_CHAIN_LAG_MS: ""
       CHAIN_POLL_MS: "60000"

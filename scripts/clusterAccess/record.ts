@@ -40,6 +40,8 @@ const recordSchema = z.object({
   production: z.boolean().optional(),
   /** `null` means that a block is mined for each transaction. */
   blockTimeSeconds: z.number().positive().nullable(),
+  /** The nodes' `CHAIN_GRACE_MS`. A cluster from before that setting has none, and keeps the nodes' default. */
+  chainGraceMs: z.number().int().positive().optional(),
   /** The absolute path of the container engine's socket. If it is absent, the nodes run no deployments. */
   dockerSocket: z.string().optional(),
   /** The folder with the guest agents' sockets and the supervisor's control socket. */

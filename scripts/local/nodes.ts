@@ -19,10 +19,21 @@ const reportIntervalMs = 3_000;
 
 /** @throws StartError if the contract is not deployed or the node runs already */
 export async function startNode(context: Context, number: number): Promise<void> {
-  const { basePort, tls, production = false, socketDir, deployment } = context.record();
+  const {
+    basePort,
+    tls,
+    production = false,
+    socketDir,
+    deployment,
+    chainGraceMs,
+  } = context.record();
   if (deployment === null) throw new StartError("a node needs the contract: run the set-up first");
   const { contract } = deployment;
-  const environment = { ...context.nodeEnvironment, ...context.rootEnvironment };
+  const environment = {
+    ...(chainGraceMs && { CHAIN_GRACE_MS: `${chainGraceMs}` }),
+    ...context.nodeEnvironment,
+    ...context.rootEnvironment,
+  };
   const options = { number, basePort, tls, production, socketDir, contract, environment };
   const service = nodeService(context.programs, context.layout, options);
   const command = context.adaptNode(number, service.command);

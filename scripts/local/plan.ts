@@ -1,4 +1,9 @@
 import { resolve } from "node:path";
+import {
+  chainGraceMsAdvised,
+  chainGraceMsDefault,
+  chainGraceMsMax,
+} from "../../node/src/runtime/contract/chainGrace.ts";
 import { nodeName } from "../clusterAccess/addresses.ts";
 import type { Layout } from "../clusterAccess/layout.ts";
 import { basePortMax, getInitialNodeNumbers, providerCount } from "../clusterAccess/ports.ts";
@@ -46,6 +51,7 @@ export function planCluster(
   const nodeCount = options.nodeCount ?? existing?.nodes.length ?? defaults.nodeCount;
   const nodes = resumed?.nodes ?? newNodes(nodeCount);
   const { blockTimeSeconds = existing?.blockTimeSeconds ?? defaults.blockTimeSeconds } = options;
+  const chainGraceMs = chooseChainGraceMs(resumed);
   return {
     format: 2,
     nodes,
@@ -55,11 +61,23 @@ export function planCluster(
     tls,
     production,
     blockTimeSeconds,
+    ...(chainGraceMs && { chainGraceMs }),
     ...(options.dockerSocket && { dockerSocket: resolve(options.dockerSocket) }),
     deployment: deployed,
     supervisor: null,
     processes: [],
   };
+}
+
+/** @throws StartError if the variable is invalid */
+function chooseChainGraceMs(resumed: ClusterRecord | null): number | undefined {
+  const { CHAIN_GRACE_MS: given } = process.env;
+  if (!given) return resumed === null ? chainGraceMsAdvised : resumed.chainGraceMs;
+  const graceMs = /^\d+$/.test(given) ? Number(given) : 0;
+  if (graceMs >= chainGraceMsDefault && graceMs <= chainGraceMsMax) return graceMs;
+  throw new StartError(
+    `CHAIN_GRACE_MS is ${given}; expected a whole number from ${chainGraceMsDefault} to ${chainGraceMsMax}`,
+  );
 }
 
 /** @throws StartError if a setting contradicts the production shape */

@@ -5,6 +5,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { withChainGrace } from "../../operations/deploy/chainGrace.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
@@ -48,7 +49,8 @@ export async function resolveOptions(
     previousDeployment === null && isDeployed
       ? await fetchRegisteredMembers(rpc, location.contract, chosenDeployment.members)
       : chosenDeployment.members;
-  const recorded = { ...chosenDeployment, ...location, members: knownMembers };
+  const located = { ...chosenDeployment, ...location, members: knownMembers };
+  const recorded = await withChainGrace(rpc, located, previousDeployment, options);
   const memberIdentifiers = { ...recorded.instances, ...member };
   const { members, unknown } = await findWallets(dir, recorded, memberIdentifiers);
   const unreachable = Object.entries(memberIdentifiers).filter(([name]) => name in unknown);

@@ -187,6 +187,12 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   return serialize({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
 }
 
+/** Whether a release's template has a line for this variable. */
+export function hasVariable(template: Uint8Array, name: string): boolean {
+  const { docker_compose_file: composeFile } = parseAppCompose(template);
+  return matchLine(name).test(String(composeFile));
+}
+
 /** The same app-compose.json with a changed compose file. */
 export function withComposeFile(
   appCompose: string,

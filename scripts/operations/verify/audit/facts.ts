@@ -26,6 +26,7 @@ export type Topic =
   | "rollback"
   | "guardian"
   | "RPC"
+  | "chain grace"
   | "permissions"
   | "private grants"
   | "values"
@@ -93,6 +94,8 @@ export type Settings = {
   readonly hasAnchors: boolean;
   readonly rpcHosts: readonly string[];
   readonly rpcQuorum: number;
+  /** How long a member serves apps without the chain, and so how long its host can hide a revocation from it. */
+  readonly chainGraceMs: number;
   /** The variables whose values weaken the cluster's guarantees. */
   readonly weakValues: Readonly<Record<string, string>>;
 };

@@ -1,4 +1,5 @@
 /** Reads the settings that decide whom the nodes trust, from the values in a measured file. */
+import { chainGraceMsDefault } from "../../../../node/src/runtime/contract/chainGrace.ts";
 import type { ClusterValues } from "../../release/appCompose.ts";
 import type { Settings } from "./facts.ts";
 import type { AppComposeFields } from "./recoverInputs.ts";
@@ -72,7 +73,7 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
 
 export function readSettings(fields: AppComposeFields, values: ClusterValues): Settings {
   const { ROOT_PASSWORD = "", CLIENT_CA = "", BACKUP_RECIPIENTS = "" } = values;
-  const { ANCHOR_EVERY_MS = "", RPC_URLS = "", RPC_QUORUM = "" } = values;
+  const { ANCHOR_EVERY_MS = "", RPC_URLS = "", RPC_QUORUM = "", CHAIN_GRACE_MS = "" } = values;
   const { public_logs: publicLogs } = fields;
   // The rest of a URL may contain an API key.
   const rpcHosts = splitList(RPC_URLS).map((url) => URL.parse(url)?.host ?? "an invalid URL");
@@ -88,6 +89,7 @@ export function readSettings(fields: AppComposeFields, values: ClusterValues): S
     hasAnchors: ANCHOR_EVERY_MS !== "",
     rpcHosts,
     rpcQuorum: Number(RPC_QUORUM) || Math.floor(rpcHosts.length / 2) + 1,
+    chainGraceMs: Number(CHAIN_GRACE_MS) || chainGraceMsDefault,
     weakValues: Object.fromEntries(weakValues),
   };
 }

@@ -23,6 +23,7 @@ export function summarizeFacts(facts: Facts): Rows {
     ...files.flatMap(summarizeFile),
     ...("unknown" in contract ? [] : summarizeContract(contract, members)),
     ["RPC", describeEach(({ rpcQuorum, rpcHosts }) => `${rpcQuorum} of ${rpcHosts.join(", ")}`)],
+    ["chain grace", describeEach(describeChainGrace)],
     ["permissions", describePermissions(facts, settings)],
     ["backups", describeEach(describeBackups)],
     ["anchor", describeAnchor(facts.anchor)],
@@ -137,6 +138,10 @@ function describePermissions(
   if (arePermissionsOn) return `on, as the members report${authority}`;
   const fixedCount = settings.filter(({ hasRootPassword }) => hasRootPassword).length;
   return fixedCount > 0 && fixedCount === files.length ? `always on${authority}` : "unknown";
+}
+
+function describeChainGrace({ chainGraceMs }: Settings): string {
+  return `apps are served for ${formatDuration(chainGraceMs / 1_000)} without the chain, and one host can hide a revocation at its member for that long`;
 }
 
 function describeBackups({ backupRecipients }: Settings): string {

@@ -1,14 +1,25 @@
 /** A deployment folder always resolves to its own contract, whatever else its account does. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
+import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptions.ts";
+import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
 import {
   type Address,
   type Deployment,
   writeDeployment,
 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
+import { computeComposeHash } from "../../../../scripts/operations/release/composeHash.ts";
+import {
+  readReleases,
+  readTemplate,
+  requireRelease,
+  writeReleases,
+} from "../../../../scripts/operations/release/records.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
@@ -77,3 +88,60 @@ test("a deployed contract is not recreated if an RPC endpoint does not show it",
     /shows no contract at 0x\w+, where it was/,
   );
 });
+
+function readGrace({ appCompose }: Awaited<ReturnType<typeof resolveDeployment>>) {
+  return /CHAIN_GRACE_MS\W+(\d+)/.exec(appCompose.text)?.[1];
+}
+
+/** Records 0.5.0, whose template has no `CHAIN_GRACE_MS`. */
+async function recordEarlierRelease(dir: string): Promise<void> {
+  const record = await recordPlaceholderRelease(dir, "1.0.0");
+  const release = requireRelease(await readReleases(record), "1.0.0");
+  const text = Buffer.from(await readTemplate(record, "1.0.0")).toString();
+  const bytes = Buffer.from(text.replace(/ +CHAIN_GRACE_MS: \S+\\n/, ""));
+  writeFileSync(join(dir, "earlier.template"), bytes);
+  const template = { template: "earlier.template", templateHash: computeComposeHash(bytes) };
+  await writeReleases(record, [{ ...release, ...template, version: "0.5.0" }, release]);
+}
+
+test("a new cluster gets three days without the chain, unless its operator or its release says otherwise", async () => {
+  const [dir] = await createInterruptedDeployment();
+  expect(readGrace(await resolveDeployment(dir, payer))).toBe("259200000");
+  await recordEarlierRelease(dir);
+  expect(readGrace(await resolveDeployment(dir, payer, "--release", "0.5.0"))).toBeUndefined();
+  const [other] = await createInterruptedDeployment("CHAIN_GRACE_MS=7200000");
+  expect(readGrace(await resolveDeployment(other, payer))).toBe("7200000");
+});
+
+test("a cluster of an earlier release keeps its hour through an upgrade", async () => {
+  const dir = temporaryFolder();
+  await recordEarlierRelease(dir);
+  const { deployment } = await resolveDeployment(dir, payer, ...first(), "--release", "0.5.0");
+  expect(deployment.values).toEqual({ RPC_URLS: anvil.url });
+  await writeDeployment(dir, deployment);
+  expect(readGrace(await resolveDeployment(dir, payer, "--release", "1.0.0"))).toBe("3600000");
+});
+
+test.for([
+  ["259200000", []],
+  ["3600000", ["CHAIN_GRACE_MS=3600000"]],
+] as const)(
+  "a cluster keeps its grace period of %s ms if its folder is lost",
+  async ([graceMs, values]) => {
+    const dir = temporaryFolder();
+    const record = await recordPlaceholderRelease(dir, "1.0.0");
+    const { document } = await main([
+      ...["--rpc", anvil.url, "--dir", dir, "--record", record, ...first(), ...values],
+      ...["--any-device", "--unlocked", developmentAccount, "--yes"],
+    ]);
+    const { contract } = document as { readonly contract: string };
+    const found = await resolveDeployment(
+      temporaryFolder(),
+      payer,
+      ...first(),
+      "--contract",
+      contract,
+    );
+    expect(readGrace(found)).toBe(graceMs);
+  },
+);

@@ -44,6 +44,7 @@ const commonValues = {
   ROOT_PASSWORD: fc.constantFrom("off", "none", `scrypt:${"1".repeat(32)}:${"2".repeat(64)}`),
   NODE_MEMORY_LIMIT: fc.constantFrom("2g", "3584MiB"),
   ANCHOR_EVERY_MS: fc.integer({ min: 1_000, max: 1e9 }).map(String),
+  CHAIN_GRACE_MS: fc.constant("259200000"),
   COLD_START: fc.constantFrom("all", "majority"),
   HEALTH_FILE: fc.constant("/run/health/status"),
   PROXY_PROTOCOL_FROM: fc.constant("10.0.0.0/8"),
@@ -215,3 +216,12 @@ test.each(["", "[]", "{}", '{"docker_compose_file": "services: {}"}'])(
     expect(await examineFile(file, record)).toEqual({ unknown: expect.any(String) });
   },
 );
+
+test("the grace period for the chain is a fact of the file, and three days are no weakness", async () => {
+  const examine = async (values: ClusterValues) => examineFile(await render(values), record);
+  expect(await examine({})).toHaveProperty("settings.chainGraceMs", 3_600_000);
+  const facts = await examine({ CHAIN_GRACE_MS: "259200000" });
+  expect(facts).toHaveProperty("settings.chainGraceMs", 259_200_000);
+  expect(facts).toHaveProperty("settings.weakValues", {});
+  expect(facts).toHaveProperty("release.changedFields", []);
+});

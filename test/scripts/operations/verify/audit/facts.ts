@@ -41,6 +41,7 @@ export function createFacts({ contract, file, settings, lastMember, ...rest }: C
       hasPublicLogs: false,
       backupRecipients: ["age1a", "age1b"],
       hasAnchors: true,
+      chainGraceMs: 259_200_000,
       rpcHosts: ["a.example", "b.example", "c.example"],
       rpcQuorum: 2,
       weakValues: {},
