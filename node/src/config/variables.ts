@@ -5,7 +5,7 @@
  * A node reports invalid variables in the order of this table.
  */
 import { calendarExpected } from "../lib/calendar.ts";
-import { tcbGrace, tcbStatuses } from "../runtime/attestation.ts";
+import { collateralGrace, tcbGrace, tcbStatuses } from "../runtime/attestation.ts";
 import { chainGraceMsDefault, chainGraceMsMax } from "../runtime/contract/chainGrace.ts";
 import {
   readRecipients,
@@ -322,7 +322,7 @@ export const variables = {
     threat: threats.weakAttestation,
   },
   COLLATERAL_GRACE_MS: {
-    schema: wholeNumber(0, thirtyDaysMs).default(259_200_000),
+    schema: wholeNumber(0, collateralGrace.msMax).default(collateralGrace.msDefault),
     group: "attestation",
     description: "How long expired collateral is still used while the PCCS is unreachable.",
     setBy: "operator",

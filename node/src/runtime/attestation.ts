@@ -232,3 +232,9 @@ export type TcbStatus = (typeof tcbStatuses)[number];
 
 /** The grace period after Intel raises a TCB level. Nodes and commands share the default, so that they agree. */
 export const tcbGrace = { daysDefault: 15, daysMax: 90, dayMs: 86_400_000 } as const;
+
+/** The default and the limit of `COLLATERAL_GRACE_MS`. */
+export const collateralGrace = { msDefault: 3 * 86_400_000, msMax: 30 * 86_400_000 } as const;
+
+/** A member's `CHAIN_GRACE_MS` and `COLLATERAL_GRACE_MS`. */
+export type GracePeriods = { readonly chainMs: number; readonly collateralMs: number };

@@ -14,7 +14,7 @@ import type { Bytes } from "../store/bytes.ts";
 import type { Listing } from "../store/snapshot.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
-import type { BootProof, VerifyWorkload } from "./attestation.ts";
+import type { BootProof, GracePeriods, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
 import type { EffectsReport } from "./hosting/effectsReport.ts";
@@ -261,6 +261,8 @@ export type Attestation = BootProof & {
    * only ever signs one log root, and all members sign the same root.
    */
   readonly checkpoints: readonly SignedCheckpoint[];
+  /** The quote does not cover these, so they count only over TLS with the attested key. */
+  readonly grace: GracePeriods;
 };
 
 /** Reads the store as of `at`. `lookup` reads its users, roles and permissions. */

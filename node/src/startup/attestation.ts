@@ -58,6 +58,7 @@ export function startAttestation(
   const present = createPresenter({
     cluster: { chainId: chain.chainId, contract: chain.contract },
     enclave,
+    grace: { chainMs: config.chainGraceMs, collateralMs: config.collateralGraceMs },
     prove: attestation.prove,
     collateralFor: attestation.collateralFor,
     ownCheckpoints: () => ownCheckpoints(member.runner.replica()),

@@ -19,7 +19,7 @@ export type ParsedOptions = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeout
   TimesInSeconds &
   MemberOptions;
 
-const defaults = { maxAgeSeconds: 600, timeoutSeconds: 10 };
+const defaults = { timeoutSeconds: 10 };
 
 /** Reads the options that `withVerifyOptions` added to a command, after parsing. */
 export function readVerifyOptions(verify: Command): VerifyOptions {
@@ -57,11 +57,11 @@ export function readKeys(command: Command, urls: readonly string[]): readonly st
 
 export type AttestationOptions = Omit<AttestationPolicy, "maxAgeMs" | "timeoutMs"> & TimesInSeconds;
 
-type TimesInSeconds = { readonly maxAge: number; readonly timeout: number };
+type TimesInSeconds = { readonly maxAge?: number; readonly timeout: number };
 
 /** Converts seconds to milliseconds. */
 export function toMilliseconds<Options extends TimesInSeconds>({
-  maxAge,
+  maxAge = Number.POSITIVE_INFINITY,
   timeout,
   ...rest
 }: Options) {
@@ -115,9 +115,8 @@ export function withAttestationOptions(command: Command): Command {
     )
     .option(
       "--max-age <seconds>",
-      "the maximum age of a quote, measured by its block",
+      "the maximum age of the block in a quote; by default any, because a nonce proves that the quote is fresh",
       parseSeconds,
-      defaults.maxAgeSeconds,
     )
     .option(
       "--timeout <seconds>",

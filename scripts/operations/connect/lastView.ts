@@ -2,35 +2,44 @@
  * Remembers what `connect` has read from the chain, so that it can verify a restarted member while too few RPC
  * endpoints respond or agree. Nodes do the same (tee/freshness.ts).
  *
- * Safety assumes: a revocation may take `lastViewMsMax` to reach a client whose host blocks the chain.
+ * Safety assumes: a revocation may take the members' `CHAIN_GRACE_MS` to reach a client whose host blocks the chain.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import type { Admission } from "../../../node/src/runtime/attestation.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { ClusterOnChain, Contract } from "../verify/contract.ts";
+import { startAge } from "./lastVerdicts.ts";
 
-export const lastViewMsMax = 3_600_000;
 /** A slower read goes on in the background, and serves the next verification. In a rolling restart, clients wait meanwhile. */
 const chainWaitMs = 3_000;
 
 export type LastView = {
   /** @returns the same contract, with the last results in place of those that the chain does not supply */
   wrap(contract: Contract): Contract;
+  /** For how long the last view may still be used; negative afterwards, and infinite before the first read. */
+  measureLeftMs(): number;
 };
 
 type Remembered<Value> = { readonly value: Value; readonly ageMs: () => number };
 
 /** @param report called with a message when the chain is lost, and when it is back */
-export function createLastView(report: (message: string) => void): LastView {
+export function createLastView(
+  report: (message: string) => void,
+  getGraceMs: () => number,
+): LastView {
   const views = new Map<string, Remembered<ClusterOnChain>>();
   const admissions = new Map<string, Remembered<Admission>>();
   let isChainLost = false;
+  let viewAgeMs = () => Number.NEGATIVE_INFINITY;
 
   function wrap(contract: Contract): Contract {
     async function read(): Promise<ClusterOnChain> {
-      const last = recall(views, contract.address);
-      const reading = contract.read().then((cluster) => remember(views, contract.address, cluster));
+      const last = recall(views, contract.address, getGraceMs());
+      const reading = contract.read().then((cluster) => {
+        viewAgeMs = startAge();
+        return remember(views, contract.address, cluster);
+      });
       const result = last === undefined ? await reading : await waitForChain(reading);
       if (typeof result !== "string") {
         if (isChainLost) report("The chain can be read again.");
@@ -39,7 +48,7 @@ export function createLastView(report: (message: string) => void): LastView {
       }
       if (last === undefined) throw new Error(result);
       if (!isChainLost) {
-        const minutes = Math.floor((lastViewMsMax - last.ageMs()) / 60_000);
+        const minutes = Math.floor((getGraceMs() - last.ageMs()) / 60_000);
         report(`Using the last view of the contract for up to ${minutes} minutes: ${result}`);
       }
       isChainLost = true;
@@ -49,7 +58,7 @@ export function createLastView(report: (message: string) => void): LastView {
     const readAdmission: Contract["readAdmission"] = async (machine) => {
       const { composeHash, deviceId, osImageHash } = machine;
       const key = `${contract.address} ${composeHash} ${deviceId} ${osImageHash}`;
-      const last = recall(admissions, key);
+      const last = recall(admissions, key, getGraceMs());
       const reading = contract
         .readAdmission(machine)
         .then((admission) => remember(admissions, key, admission));
@@ -61,7 +70,7 @@ export function createLastView(report: (message: string) => void): LastView {
     return { ...contract, read, readAdmission };
   }
 
-  return { wrap };
+  return { wrap, measureLeftMs: () => getGraceMs() - viewAgeMs() };
 }
 
 /** @returns the result, or why the chain has supplied none. @throws ChainError if it is the wrong contract */
@@ -79,15 +88,12 @@ function waitForChain<Value extends object>(
 }
 
 /** Also forgets whatever has expired. */
-function recall<Value>(memory: Map<string, Remembered<Value>>, key: string) {
-  for (const [known, { ageMs }] of memory) if (ageMs() > lastViewMsMax) memory.delete(known);
+function recall<Value>(memory: Map<string, Remembered<Value>>, key: string, graceMs: number) {
+  for (const [known, { ageMs }] of memory) if (ageMs() > graceMs) memory.delete(known);
   return memory.get(key);
 }
 
 function remember<Value>(memory: Map<string, Remembered<Value>>, key: string, value: Value): Value {
-  const [clockMs, dateMs] = [performance.now(), Date.now()];
-  // A host can turn back the date, and the monotonic clock stops while a machine sleeps.
-  const ageMs = () => Math.max(performance.now() - clockMs, Date.now() - dateMs);
-  memory.set(key, { value, ageMs });
+  memory.set(key, { value, ageMs: startAge() });
   return value;
 }

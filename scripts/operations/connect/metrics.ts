@@ -12,14 +12,16 @@ import { PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { MemberVerdict } from "../verify/examine.ts";
+import { judge } from "../verify/finding.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { formatRefusal, isAccepted, type Report } from "../verify/report.ts";
 import { findEnclavePin } from "../verify/survivors.ts";
 import { createChangeLog } from "./changeLog.ts";
+import { formatDeadlines } from "./ownResponses.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { listen } from "./tunnel.ts";
 import { chooseReverifyAfterMs, requirePinnedContract, retryMs } from "./verified.ts";
-import { createVerifier } from "./verifier.ts";
+import { addViewDeadline, type ConnectReport, createVerifier } from "./verifier.ts";
 
 type Target = Pick<MemberVerdict, "wallet" | "endpoint" | "pin">;
 type Response = { readonly status: number; readonly text: string; readonly type?: string };
@@ -36,7 +38,7 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   if (!isAccepted(first)) printError(formatRefusal(first));
   const logChange = createChangeLog(first);
   let targets = selectTargets(first, []);
-  let recoveryCount = countRecoveries(first.verdict.cluster);
+  let last = first;
   let waitMs = chooseReverifyAfterMs(first.verdict);
   let timer = setTimeout(reverify, waitMs).unref();
   let isVerifying = false;
@@ -50,9 +52,10 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
       const report = await verify();
       logChange(report);
       targets = selectTargets(report, targets);
-      recoveryCount = countRecoveries(report.verdict.cluster);
+      last = report;
       waitMs = chooseReverifyAfterMs(report.verdict);
     } catch (error) {
+      last = { ...last, deadlines: addViewDeadline(last) };
       printError(`could not re-verify the members: ${describeError(error)}`);
     }
     isVerifying = false;
@@ -67,7 +70,7 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   async function respond({ url = "", headers }: IncomingMessage): Promise<Response> {
     const [path] = url.split("?");
     if (path === "/readyz") return { status: 200, text: "ok\n" };
-    if (path === "/metrics") return formatOwnMetrics(recoveryCount);
+    if (path === "/metrics") return formatOwnMetrics(last);
     if (path === "/targets") return listTargets(targets, headers.host ?? "");
     const target = targets.find(({ wallet }) => path === toMetricsPath(wallet));
     if (target !== undefined) return await scrape(target, onScrapeFailed);
@@ -82,15 +85,16 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
   return server;
 }
 
-/** A member keeps its verified key while it supplies no quote, as when its guest agent is down. */
+/** A member keeps its verified key while it cannot be judged. That has no limit, because it is sent no secret. */
 function selectTargets({ verdict }: Report, previous: readonly Target[]): readonly Target[] {
   return verdict.members.map((member) => {
     const { wallet, endpoint, findings } = member;
-    const isUnjudged = findings.some(
-      ({ check, result }) => result === "failed" && ["attestation", "examination"].includes(check),
-    );
     const known = previous.find((target) => target.wallet === wallet)?.pin ?? null;
-    return { wallet, endpoint, pin: isUnjudged ? known : findEnclavePin(member) };
+    return {
+      wallet,
+      endpoint,
+      pin: findEnclavePin(member) ?? (judge(findings) === "unjudged" ? known : null),
+    };
   });
 }
 
@@ -109,11 +113,12 @@ function listTargets(targets: readonly Target[], address: string): Response {
 }
 
 /** This comes from the chain, so it is there while no member is. */
-function formatOwnMetrics(recoveryCount: number): Response {
+function formatOwnMetrics({ verdict, deadlines }: ConnectReport): Response {
+  const recoveryCount = countRecoveries(verdict.cluster);
   const name = "dstack_cluster_connect_recoveries";
   const help = "How often the contract's owner has rolled the cluster back.";
   const text = `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} ${recoveryCount}\n`;
-  return { status: 200, text };
+  return { status: 200, text: text + formatDeadlines(deadlines) };
 }
 
 function toMetricsPath(wallet: string): string {

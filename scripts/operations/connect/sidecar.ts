@@ -287,10 +287,11 @@ async function refreshAtAny(
   return errors;
 }
 
-/** A refusal says more than a member that is down. */
+/** A refusal says more than a member that cannot serve, and that member's reason says more than one that is down. */
 function selectError(errors: readonly unknown[]): unknown {
   // The order is fixed, because a problem is logged again whenever its message changes.
   const sorted = errors.toSorted((a, b) => describeError(a).localeCompare(describeError(b)));
   const refusal = sorted.find((error) => !(error instanceof UnavailableError));
-  return refusal ?? sorted[0] ?? new Error("no member passes verification");
+  const reason = sorted.find((error) => error instanceof UnavailableError && error.hasResponded);
+  return refusal ?? reason ?? sorted[0] ?? new Error("no member passes verification");
 }

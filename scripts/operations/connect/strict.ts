@@ -2,7 +2,7 @@
  * `connect --strict`: the audit of `verify --strict`, repeated with each verification.
  *
  * An outage is not a weakness. So this remembers each fact that it has found out, and uses it while the member or the
- * chain that supplied it is unreachable.
+ * chain that supplied it is unreachable. The contract's facts can change, so they last only for the grace period.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
@@ -23,17 +23,25 @@ import { findWeaknesses } from "../verify/audit/warnings.ts";
 import { simulatedAudit, toMeasured } from "../verify/auditCluster.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { Report } from "../verify/report.ts";
+import { startAge } from "./lastVerdicts.ts";
 import { createRepeatedViews } from "./repeatedViews.ts";
 import { chooseRpcQuorum } from "./rpcQuorum.ts";
+import type { ConnectReport } from "./verifier.ts";
 
 /** @throws ChainError only if it has never read the contract's facts */
-export type StrictCheck = (report: Report) => Promise<StrictVerdict>;
+export type StrictCheck = (
+  report: Report & Pick<ConnectReport, "chainGraceMs">,
+) => Promise<StrictVerdict>;
 
-type StrictVerdict = {
+export type StrictVerdict = {
   /** Why the cluster is refused, on several lines; null if it has no weakness. */
   readonly refusal: string | null;
   /** False if the contract's facts were due to be read again, and that has not succeeded yet. */
   readonly isCurrent: boolean;
+  /** The endpoints of members whose file could not be fetched yet. They must get no connections. */
+  readonly unjudged?: readonly string[];
+  /** Set if the contract's facts are older than the grace period. */
+  readonly outage?: string;
 };
 
 /** How old the contract's facts may be: while a failing member causes frequent verifications, and otherwise. */
@@ -86,13 +94,18 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
       return { refusal: formatWeaknesses(simulatedAudit.warnings), isCurrent: true };
     const members = recallMembers(report);
     const isRetry = !isWeak && report.verdict.members.some(({ passes }) => !passes);
-    const [files, { facts, isCurrent }] = await Promise.all([
+    const [allFiles, { facts, ageMs, isCurrent }] = await Promise.all([
       recallFiles(members),
       readFacts(report, members, isRetry ? factsMsMax.retry : factsMsMax.regular),
     ]);
+    // After the first contact, a member whose file does not arrive counts like one that is down.
+    const files = allFiles.filter(({ content }) => !(hasPassed && "isUnreachable" in content));
+    const judged = members.filter((each) =>
+      files.some((file) => file.composeHash === each.composeHash),
+    );
     const contract = { ...(hasPassed ? withoutRotation(facts) : facts), hasAllComposeHashes: true };
     const warnings = findWeaknesses(
-      { members, otherMembers: [], files, arePermissionsOn: null, contract, anchor: null },
+      { members: judged, otherMembers: [], files, arePermissionsOn: null, contract, anchor: null },
       trusted,
     );
     isWeak = warnings.length > 0;
@@ -102,7 +115,13 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
       acceptedOwner = owner;
       printError(`--strict accepts the contract's owner: ${owner}`);
     }
-    return { refusal: isWeak ? formatWeaknesses(warnings) : null, isCurrent };
+    const unjudged = report.verdict.members.flatMap(({ wallet, endpoint }) =>
+      judged.some((each) => each === measured.get(wallet)) ? [] : endpoint,
+    );
+    const verdict = { refusal: isWeak ? formatWeaknesses(warnings) : null, isCurrent, unjudged };
+    if (ageMs() <= report.chainGraceMs) return verdict;
+    const outage = "--strict has not read the contract's facts within the members' CHAIN_GRACE_MS";
+    return { ...verdict, outage };
   };
 }
 
@@ -127,7 +146,7 @@ function formatWeaknesses(warnings: readonly Warning[]): string {
 type Reading = {
   readonly facts: ContractFacts;
   readonly block: bigint;
-  readonly atMs: number;
+  readonly ageMs: () => number;
   /** What the members ran at that time. */
   readonly measurements: string;
 };
@@ -157,26 +176,26 @@ function createFactsReader(options: VerifyOptions, sources: AuditSources) {
       );
     }
     const measurements = listMeasurements(members);
-    last = { facts, block: cluster.block.number, atMs: performance.now(), measurements };
+    last = { facts, block: cluster.block.number, ageMs: startAge(), measurements };
     return last;
   }
 
   return async (report: Report, members: readonly MeasuredMember[], ageMsMax: number) => {
     const known = last;
     if (known !== null) {
-      const isRecent = performance.now() - known.atMs < ageMsMax;
+      const isRecent = known.ageMs() < ageMsMax;
       const isCurrent = isRecent && known.measurements === listMeasurements(members);
-      if (isCurrent || report.verdict.cluster.isLastView) return { facts: known.facts, isCurrent };
+      if (isCurrent || report.verdict.cluster.isLastView) return { ...known, isCurrent };
     }
     reading ??= read(report, members).finally(() => {
       reading = null;
     });
-    if (known === null) return { facts: (await reading).facts, isCurrent: true };
+    if (known === null) return { ...(await reading), isCurrent: true };
     const result = await Promise.race([
       reading.catch(logFailure),
       pause(readWaitMs, null, { ref: false }),
     ]);
-    return { facts: (result ?? known).facts, isCurrent: result !== null };
+    return { ...(result ?? known), isCurrent: result !== null };
   };
 }
 

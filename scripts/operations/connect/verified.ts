@@ -1,10 +1,13 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
 import { healthTimeoutMs } from "../../clusterAccess/health.ts";
 import { UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
-import type { MemberVerdict, Verdict } from "../verify/examine.ts";
+import type { Verdict } from "../verify/examine.ts";
+import { judge } from "../verify/finding.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { describeUnfinishedRecovery } from "../verify/recoveries/completion.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
@@ -12,13 +15,18 @@ import { mayPassSoon } from "../verify/verify.ts";
 import { nameFailures } from "../verify/verifyTarget.ts";
 import { createChangeLog } from "./changeLog.ts";
 import { createIdentityLoader } from "./identity.ts";
-import { lastViewMsMax } from "./lastView.ts";
 import type { ConnectOptions } from "./options.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { regularEveryMs } from "./schedule.ts";
-import type { StrictCheck } from "./strict.ts";
+import type { StrictCheck, StrictVerdict } from "./strict.ts";
 import { type Member, openTunnel, type Reverify, type TrustedMembers } from "./tunnel.ts";
-import { createVerifier, type Verifier } from "./verifier.ts";
+import {
+  addViewDeadline,
+  type ConnectReport,
+  createVerifier,
+  type Deadline,
+  type Verifier,
+} from "./verifier.ts";
 
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
 export const retryMs = 30_000;
@@ -26,8 +34,6 @@ export const retryMs = 30_000;
 const recoveryRetryMs = 5_000;
 /** Time until a verification goes on that has ended early. */
 const nextRoundMs = 500;
-/** How long a member that cannot make a new quote stays trusted. A host that blocks the chain gains as much time. */
-const withoutQuoteMsMax = lastViewMsMax;
 export const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass verification */
@@ -51,6 +57,9 @@ export type VerifiedCluster = {
   readonly contract: string;
   readonly trusted: TrustedMembers;
   readonly reverify: Reverify;
+  /** Returns which evidence is missing, if that is why no member is trusted. */
+  readonly findOutage: () => string | null;
+  readonly listDeadlines: () => readonly Deadline[];
 };
 
 type MemberVerifyOptions = VerifyOptions & Partial<Pick<ConnectOptions, "audit" | "recoveriesMax">>;
@@ -79,77 +88,101 @@ export function createMemberVerifier(
     const excess = findExcessRecoveries(report, options);
     if (excess !== null) throw new Error(excess);
     if (!isAccepted(report)) throw new Error(formatRefusal(report));
-    const trusted = { ...selectTrusted(report, [], []), ended: first.ended };
+    const trusted = { ...selectTrusted(first), ended: first.ended };
     if (trusted.members.length === 0) {
       throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
     }
     const checkStrictly = await strictCheck;
-    let { refusal: lastRefusal } = await checkStrictly(report);
-    if (lastRefusal !== null) throw new Error(lastRefusal);
-    const logChange = createChangeLog(report);
-    const selectRecent = createRecentFilter(trusted.members);
-    /** The signal of the members that were returned last. */
-    let { ended } = first;
-    /** These have lost their trust only by being silent. One that returns with its key may do without a new quote. */
-    let silentMembers: readonly Member[] = [];
+    const { refusal } = await checkStrictly({ ...first, ...report });
+    if (refusal !== null) throw new Error(refusal);
+    return {
+      summary: formatSummary(report),
+      contract: report.target.contract,
+      trusted,
+      ...followCluster({ ...first, ...report }, options, verify, checkStrictly),
+    };
+  };
+}
 
-    function logRefusal(refusal: string | null): void {
-      const accepted =
-        options.audit == null ? "The cluster is accepted" : "--strict accepts the cluster";
-      if (refusal !== lastRefusal) printError(refusal ?? `${accepted} again.`);
-      lastRefusal = refusal;
+function followCluster(
+  first: ConnectReport,
+  options: MemberVerifyOptions,
+  verify: Verifier,
+  checkStrictly: StrictCheck,
+): Pick<VerifiedCluster, "reverify" | "findOutage" | "listDeadlines"> {
+  const logChange = createChangeLog(first);
+  let last = first;
+  let lastRefusal: string | null = null;
+  let outage: string | null = null;
+
+  function logRefusal(refusal: string | null): void {
+    const accepted =
+      options.audit == null ? "The cluster is accepted" : "--strict accepts the cluster";
+    if (refusal !== lastRefusal) printError(refusal ?? `${accepted} again.`);
+    lastRefusal = refusal;
+  }
+
+  function setOutage(reason: string | null): void {
+    const message = reason && printable(`connect forwards nothing, because ${reason}`);
+    if (message !== null && outage === null) printError(message);
+    outage = message;
+  }
+
+  async function select(
+    report: ConnectReport,
+    previousMembers: readonly Member[],
+  ): Promise<TrustedMembers> {
+    const { verdict } = report;
+    const verified = selectTrusted(report);
+    const excess = findExcessRecoveries(report, options);
+    // Without members there is nothing to audit.
+    if (excess === null && verified.members.length === 0) {
+      setOutage(describeOutage(report));
+      return verified;
     }
+    const audit: StrictVerdict =
+      excess === null ? await checkStrictly(report) : { refusal: excess, isCurrent: true };
+    logRefusal(audit.refusal);
+    setOutage(audit.outage ?? null);
+    if (audit.refusal !== null || outage !== null) return { members: [], reverifyAfterMs: retryMs };
+    const members = verified.members.filter(({ endpoint }) => !audit.unjudged?.includes(endpoint));
+    const selected = { ...verified, members };
+    if (members.length < verified.members.length) return { ...selected, reverifyAfterMs: retryMs };
+    if (hasNewMember(verdict, previousMembers) && verdict.members.some(mayPassSoon))
+      return { ...selected, reverifyAfterMs: nextRoundMs };
+    return audit.isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
+  }
 
-    async function select(
-      newReport: Report,
-      previousMembers: readonly Member[],
-    ): Promise<TrustedMembers> {
-      const { verdict } = newReport;
-      const recentMembers = selectRecent(newReport, [...previousMembers, ...silentMembers]);
-      silentMembers = selectSilent(verdict, recentMembers);
-      const selected = selectTrusted(newReport, previousMembers, recentMembers);
-      const newExcess = findExcessRecoveries(newReport, options);
-      // Without members there is nothing to audit.
-      if (newExcess === null && selected.members.length === 0) return selected;
-      const { refusal, isCurrent } =
-        newExcess === null
-          ? await checkStrictly(newReport)
-          : { refusal: newExcess, isCurrent: true };
-      logRefusal(refusal);
-      if (refusal !== null) {
-        silentMembers = [];
-        return { members: [], reverifyAfterMs: retryMs };
-      }
-      if (hasNewMember(verdict, previousMembers) && verdict.members.some(mayPassSoon))
-        return { ...selected, reverifyAfterMs: nextRoundMs };
-      return isCurrent ? selected : { ...selected, reverifyAfterMs: retryMs };
-    }
-
-    async function reverify(
-      previousMembers: readonly Member[],
-      mayRepeatRounds: () => boolean,
-    ): Promise<TrustedMembers> {
-      const newReport = await verify({
+  async function reverify(
+    previousMembers: readonly Member[],
+    mayRepeatRounds: () => boolean,
+  ): Promise<TrustedMembers> {
+    try {
+      last = await verify({
         // In a rolling restart, clients need the member that is back, while the next one is still starting.
         isSufficient: (verdict) => !mayRepeatRounds() || hasNewMember(verdict, previousMembers),
         // Clients must not wait for a machine that is switched off. One that is this slow gets no connections anyway.
         silenceMsMax: healthTimeoutMs,
       });
-      logChange(newReport);
-      // A new member may have the endpoint of an old one, and must not inherit its key.
-      if (ended.aborted) silentMembers = [];
-      const selected = await select(newReport, ended.aborted ? [] : previousMembers);
-      ({ ended } = newReport);
-      if (ended.aborted) return { members: [], reverifyAfterMs: nextRoundMs };
-      return { ...selected, ended };
+    } catch (error) {
+      last = { ...last, deadlines: addViewDeadline(last) };
+      if (last.viewDeadline.leftMs() >= 0) throw error;
+      const minutes = Math.floor(last.chainGraceMs / 60_000);
+      setOutage(
+        `it has not read the chain for over ${minutes} minutes, which is the members' CHAIN_GRACE_MS: ${describeError(error)}`,
+      );
+      return { members: [], reverifyAfterMs: retryMs };
     }
+    const { ended } = last;
+    logChange(last);
+    const selected = await select(last, previousMembers);
+    return ended.aborted ? { members: [], reverifyAfterMs: nextRoundMs } : { ...selected, ended };
+  }
 
-    return {
-      summary: formatSummary(report),
-      contract: report.target.contract,
-      trusted,
-      reverify: withSlowerRetries(reverify),
-    };
+  return {
+    reverify: withSlowerRetries(reverify),
+    findOutage: () => outage,
+    listDeadlines: () => last.deadlines,
   };
 }
 
@@ -215,56 +248,22 @@ function hasNewMember({ members }: Verdict, previousMembers: readonly Member[]):
   );
 }
 
-/** @returns a function to call with each report. It selects the members that have passed within `withoutQuoteMsMax`. */
-function createRecentFilter(first: readonly Member[]) {
-  const passedMs = new Map(first.map(({ endpoint }) => [endpoint, performance.now()]));
-  return ({ verdict }: Report, members: readonly Member[]): readonly Member[] => {
-    const nowMs = performance.now();
-    for (const { endpoint, passes } of verdict.members) if (passes) passedMs.set(endpoint, nowMs);
-    return members.filter(
-      ({ endpoint }) => nowMs - (passedMs.get(endpoint) ?? 0) <= withoutQuoteMsMax,
-    );
-  };
-}
-
-/**
- * @param previousMembers the members trusted until now
- * @param recentMembers the trusted or silent members whose last quote is recent
- */
-function selectTrusted(
-  { verdict }: Report,
-  previousMembers: readonly Member[],
-  recentMembers: readonly Member[],
-): TrustedMembers {
-  const { members, logs, cluster, presentedKeys } = verdict;
-  const trusted = members.flatMap((member) => {
-    const { endpoint, pin, wallet } = member;
-    if (pin !== null) return [{ endpoint, pin }];
-    // The key of an earlier start never returns, and each client's attempt with it would cost the member a handshake.
-    const isSame = (known: Member) =>
-      known.endpoint === endpoint && presentedKeys.includes(known.pin);
-    // While a leader is replaced, members may disagree about it. Their enclaves are still the same.
-    if (mayPassSoon(member)) return previousMembers.filter(isSame);
-    // A member serves on while its guest agent is down, and its key is still that of the verified enclave.
-    const isRevoked = cluster.members.some(({ id, revoked }) => id === wallet && revoked);
-    return lacksOnlyQuote(member) && !isRevoked ? recentMembers.filter(isSame) : [];
-  });
+function selectTrusted({ verdict, trusted }: ConnectReport): TrustedMembers {
   return {
-    members: logs.forks.length === 0 ? trusted : [],
-    untrusted: members.filter(({ pin }) => pin === null).map(({ endpoint }) => endpoint),
+    members: trusted,
+    untrusted: verdict.members.filter(({ pin }) => pin === null).map(({ endpoint }) => endpoint),
     reverifyAfterMs: chooseReverifyAfterMs(verdict),
   };
 }
 
-function selectSilent({ members, logs }: Verdict, known: readonly Member[]): readonly Member[] {
-  if (logs.forks.length > 0) return [];
-  const silent = members.filter(({ answers: hasResponded }) => !hasResponded);
-  return known.filter(({ endpoint }) => silent.some((member) => member.endpoint === endpoint));
-}
-
-function lacksOnlyQuote({ answers: hasResponded, findings }: MemberVerdict): boolean {
-  const failures = findings.filter(({ result }) => result === "failed");
-  return (
-    hasResponded && failures.length > 0 && failures.every(({ check }) => check === "attestation")
-  );
+/** @returns null unless members respond, and missing evidence keeps all of them from being trusted */
+function describeOutage({ verdict, trusted }: ConnectReport): string | null {
+  if (trusted.length > 0 || describeUnfinishedRecovery(verdict) !== null) return null;
+  const finding = verdict.members
+    .filter((member) => member.answers && judge(member.findings) === "unjudged")
+    .flatMap(({ findings }) => findings)
+    .find(
+      (each) => each.missing === "chain" || (each.missing && !mayPassSoon({ findings: [each] })),
+    );
+  return finding === undefined ? null : `no member can be verified: ${finding.actual}`;
 }

@@ -1,6 +1,7 @@
 /** Verifies a cluster again and again, with a majority of the RPC endpoints, or else against the last view. */
 import { withCombinedViews } from "../../../node/src/chain/endpoints/combinedViews.ts";
 import { withSharedBlockReads } from "../../../node/src/chain/endpoints/sharedBlockReads.ts";
+import { chainGraceMsDefault } from "../../../node/src/runtime/contract/chainGrace.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import { openContract } from "../verify/contract.ts";
@@ -9,16 +10,34 @@ import type { Report } from "../verify/report.ts";
 import type { VerifyMethod } from "../verify/verify.ts";
 import { examineCluster } from "../verify/verifyTarget.ts";
 import { type ChainMemory, createChainMemory } from "./chainMemory.ts";
+import { createCollateralMemory } from "./collateralMemory.ts";
 import { createLastView } from "./lastView.ts";
+import { createMemberMemory } from "./memberMemory.ts";
 import { createRecoveryGuard } from "./recoveryGuard.ts";
 import { chooseRpcQuorum, findRpcProblem } from "./rpcQuorum.ts";
+import type { Member } from "./tunnel.ts";
 
 export type ConnectReport = Report & {
   /** Aborts once a recovery has ended the memberships that the report is about. */
   readonly ended: AbortSignal;
+  /** The members that pass, or whose last verdict holds (lastVerdicts.ts). */
+  readonly trusted: readonly Member[];
+  readonly chainGraceMs: number;
+  /** The end of the last view's grace period. Each successful read moves it. */
+  readonly viewDeadline: Deadline;
+  /** One for each outage that goes on. */
+  readonly deadlines: readonly Deadline[];
 };
 
-export type Verifier = (method?: Omit<VerifyMethod, "openContract">) => Promise<ConnectReport>;
+export type Deadline = {
+  readonly cause: "chain" | "collateral";
+  /** Negative once it has passed. */
+  readonly leftMs: () => number;
+};
+
+export type Verifier = (
+  method?: Omit<VerifyMethod, "openContract" | "memory">,
+) => Promise<ConnectReport>;
 
 /** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
 export function createVerifier(options: VerifyOptions): Verifier {
@@ -26,13 +45,31 @@ export function createVerifier(options: VerifyOptions): Verifier {
   const effect =
     options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";
   if (problem !== null) printError(`warning: --rpc: ${problem}${effect}`);
-  const lastView = createLastView(printError);
+  const collateral = createCollateralMemory(printError);
+  // The last view stands in for the chain, so a known machine's admission is missing only after its grace period.
+  const members = createMemberMemory(() =>
+    listCollateralDeadline().some(({ leftMs }) => leftMs() < 0)
+      ? ["chain", "collateral"]
+      : ["chain"],
+  );
+  const getChainGraceMs = () => members.getGrace()?.chainMs ?? chainGraceMsDefault;
+  const lastView = createLastView(printError, getChainGraceMs);
+  const viewDeadline: Deadline = { cause: "chain", leftMs: lastView.measureLeftMs };
   const guard = createRecoveryGuard(printError);
   const memories = new Map<string, ChainMemory>();
+
+  function listCollateralDeadline(): readonly Deadline[] {
+    const expiryMs = collateral.findExpiryMs();
+    if (expiryMs === null) return [];
+    const endsMs = expiryMs + (members.getGrace()?.collateralMs ?? 0);
+    return [{ cause: "collateral", leftMs: () => endsMs - Date.now() }];
+  }
+
   return async (method = {}) => {
     const report = await examineCluster(options, {
       ...method,
       isLean: true,
+      memory: { ...members, ...collateral },
       openContract({ endpoints, contract }) {
         const patient = endpoints.map((rpc) =>
           withCombinedViews(withSharedBlockReads(withRateLimitRetries(rpc, options.timeoutMs))),
@@ -47,6 +84,18 @@ export function createVerifier(options: VerifyOptions): Verifier {
     });
     const { cluster, passing } = report.verdict;
     if (passing > 0) guard.confirm(cluster);
-    return { ...report, ended: guard.watch(cluster) };
+    return {
+      ...report,
+      ended: guard.watch(cluster),
+      trusted: members.listTrusted(report.verdict),
+      chainGraceMs: getChainGraceMs(),
+      viewDeadline,
+      deadlines: [...(cluster.isLastView ? [viewDeadline] : []), ...listCollateralDeadline()],
+    };
   };
+}
+
+/** The deadlines after a verification that could not even read the contract. */
+export function addViewDeadline({ deadlines, viewDeadline }: ConnectReport): readonly Deadline[] {
+  return [...new Set([viewDeadline, ...deadlines])];
 }

@@ -1,5 +1,6 @@
 /** A workload's certificate, which is requested from verified members only. Its key never leaves this process. */
 import { z } from "zod";
+import { EnclaveError } from "../../../node/src/tee/keyProof.ts";
 import { admit } from "../../clusterAccess/admit.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { memberUrl, postPinned, UnavailableError } from "../../clusterAccess/request.ts";
@@ -25,6 +26,8 @@ export type WorkloadLogin = {
   confirm(member: Member, roles?: readonly string[]): Promise<void>;
   /** Whether the last `confirm` that has ended was rejected. */
   hasFailed(): boolean;
+  /** Why a member or the guest agent could not serve a `confirm`; null if a later one has been judged. */
+  findOutage(): string | null;
   /** Replaces the identity if it is older than this. The age does not depend on the system clock. @throws like `confirm` */
   renewIfOlder(member: Member, ageMs: number): Promise<void>;
 };
@@ -47,6 +50,7 @@ export function createWorkloadLogin(
   let identity: Identity | null = null;
   let issuedMs = 0;
   let hasFailed = false;
+  let outage: string | null = null;
   let renewal: Promise<void> | null = null;
 
   /** Concurrent callers share one quote. */
@@ -97,11 +101,17 @@ export function createWorkloadLogin(
     async confirm(member, roles) {
       await confirm(member, roles).catch((error: unknown) => {
         hasFailed = true;
+        // A member that is down must not hide the reason that another one has given.
+        if (error instanceof UnavailableError && !error.hasResponded) throw error;
+        const isOutage = error instanceof UnavailableError || error instanceof EnclaveError;
+        outage = isOutage ? `the sidecar cannot sign in: ${describeError(error)}` : null;
         throw error;
       });
       hasFailed = false;
+      outage = null;
     },
     hasFailed: () => hasFailed,
+    findOutage: () => outage,
     async renewIfOlder(member, ageMs) {
       if (performance.now() - issuedMs >= ageMs) await renew(member);
     },

@@ -15,6 +15,7 @@ import { createCollateralSource } from "../verify/collateral.ts";
 import type { Contract } from "../verify/contract.ts";
 import { appraise } from "../verify/evidence.ts";
 import type { AttestationPolicy } from "../verify/evidenceTypes.ts";
+import { judge } from "../verify/finding.ts";
 import type { Trust } from "../verify/findTarget.ts";
 import { attestationSchema, createNodeClient } from "../verify/node.ts";
 import type { VerifyOptions } from "../verify/options.ts";
@@ -36,7 +37,7 @@ const proofSchema = z.looseObject({ wallet: z.string(), tlsKey: z.string(), even
 
 /**
  * @returns the pin of the node's TLS key
- * @throws UnavailableError if the node has no proof now; Error if it fails a check, or its release is too old
+ * @throws UnavailableError if the node cannot be judged now; Error if it fails a check, or its release is too old
  */
 export async function verifyEnclave(
   expected: ExpectedMember,
@@ -57,7 +58,10 @@ export async function verifyEnclave(
     .map((finding) => `${finding.check}: expected ${finding.expected}, got ${finding.actual}`);
   if (channel.result === "skipped") problems.push(channel.actual);
   if (problems.length === 0) return channel.actual;
-  throw new Error(`${url} fails verification, so ${secret} was not sent: ${problems.join("; ")}`);
+  const outcome = `so ${secret} was not sent: ${problems.join("; ")}`;
+  if (channel.result === "ok" && judge(findings) === "unjudged")
+    throw new UnavailableError(`${url} cannot be verified, ${outcome}`, { hasResponded: true });
+  throw new Error(`${url} fails verification, ${outcome}`);
 }
 
 async function fetchProof(url: string, timeoutMs: number) {

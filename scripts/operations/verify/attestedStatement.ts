@@ -17,9 +17,10 @@ export async function requireAttested(
   policy: QuotePolicy,
 ): Promise<void> {
   const { findings, reportData } = await appraiseQuote(quoted, policy);
-  const failure = findings.find(({ result }) => result === "failed");
+  const failures = findings.filter(({ result }) => result === "failed");
+  const failure = failures.find(({ missing }) => missing === undefined) ?? failures[0];
   if (failure !== undefined) {
-    const ErrorClass = failure.check === "collateral" ? Error : DisprovedError;
+    const ErrorClass = failure.missing === undefined ? DisprovedError : Error;
     throw new ErrorClass(`${failure.check}: expected ${failure.expected}, got ${failure.actual}`);
   }
   const statementHash = createHash("sha256").update(statement).digest("hex");

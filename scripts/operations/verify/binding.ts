@@ -4,19 +4,18 @@ import { check } from "../../../node/src/tee/check.ts";
 import { ageByChain } from "../../../node/src/tee/freshness.ts";
 import { statementChecks } from "../../../node/src/tee/statement.ts";
 import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
-import { type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
+import { asUnjudged, type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
 
 /**
  * The number of hex digits in half of the report data. The statement takes the first half, and the nonce the second.
  */
 const halfReportDataDigits = 64;
 
-/** @throws ChainError if the block cannot be looked up */
-export async function checkBinding(
+export function checkBinding(
   { proof, quote }: Evidence,
   { member, nonce }: Pick<PresentedEvidence, "member" | "nonce">,
   policy: AttestationPolicy,
-): Promise<readonly Finding[]> {
+): readonly Finding[] {
   const quotedNonce = quote.reportData.slice(halfReportDataDigits);
   // The statement is recomputed from the wallet that the contract lists, and from the verifier's own chain id and
   // contract.
@@ -26,22 +25,29 @@ export async function checkBinding(
     toFinding("roster", check("wallet", member.id, proof.wallet)),
     ...statement.map((statementCheck) => toFinding("roster", statementCheck)),
     toFinding("freshness", check("nonce", nonce, quotedNonce)),
-    ...(await checkBlock(proof, policy)),
   ];
 }
 
-async function checkBlock(
+/**
+ * The nonce proves that a quote is fresh, so its block may be old unless the caller sets a limit. At a first contact, the
+ * block shows that the verifier's endpoints follow the member's chain, and are not behind.
+ *
+ * @throws ChainError if the block cannot be looked up
+ */
+export async function checkBlock(
   { blockNumber, blockHash }: Evidence["proof"],
-  { head, blockAt, maxAgeMs, isLean }: AttestationPolicy,
+  { head, blockAt, maxAgeMs, isLean, isRecheck }: AttestationPolicy,
 ): Promise<readonly Finding[]> {
   if (head === null) return [skipped("freshness", "block", "the chain cannot be read")];
+  if (isRecheck && maxAgeMs === Number.POSITIVE_INFINITY)
+    return [skipped("freshness", "block", "the nonce shows that the quote is fresh")];
   const quotedBlockNumber = BigInt(blockNumber);
   const block = await blockAt(quotedBlockNumber, blockHash);
   if (block?.hash !== blockHash) {
     const expected = `block ${blockNumber} ${block?.hash ?? "to be on the chain"}`;
-    return [
-      failed("freshness", "block", { expected, actual: `block ${blockNumber} ${blockHash}` }),
-    ];
+    // Either side may be behind, or may not have seen a reorganisation yet.
+    const actual = `block ${blockNumber} ${blockHash}`;
+    return [asUnjudged("members", failed("freshness", "block", { expected, actual }))];
   }
   // A proof is never older than its block.
   if (isLean && head.timestampMs - block.timestampMs <= maxAgeMs)
@@ -50,5 +56,5 @@ async function checkBlock(
   const actual = `block ${blockNumber}, ${ageMs === 0 ? "up to date" : `out of date for ${ageMs / 1_000} s`}`;
   if (ageMs <= maxAgeMs) return [ok("freshness", "block", actual)];
   const expected = `a block that was up to date ${maxAgeMs / 1_000} s ago`;
-  return [failed("freshness", "block", { expected, actual })];
+  return [asUnjudged("members", failed("freshness", "block", { expected, actual }))];
 }

@@ -60,7 +60,7 @@ export function createCollateralSource(
  * Returns an empty list if the collateral was tampered with, or has another root. That says nothing about the quote of
  * the member that served it.
  */
-function keepIfSignedBy(root: Certificate, served: Collateral): readonly KnownCollateral[] {
+export function keepIfSignedBy(root: Certificate, served: Collateral): readonly KnownCollateral[] {
   try {
     return [knownCollateral(served, root)];
   } catch (error) {

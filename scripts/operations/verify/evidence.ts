@@ -6,6 +6,7 @@
  * quote lacks the member's wallet or this nonce.
  */
 import { hexToBytes } from "@noble/hashes/utils";
+import { ChainError } from "../../../node/src/chain/errors.ts";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
 import {
   admissionChecks,
@@ -15,6 +16,7 @@ import {
   type Reference,
 } from "../../../node/src/tee/appraise.ts";
 import type { Check } from "../../../node/src/tee/check.ts";
+import { checkCollateral } from "../../../node/src/tee/collateral/collateral.ts";
 import { readEventLog } from "../../../node/src/tee/eventLog.ts";
 import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import {
@@ -26,13 +28,15 @@ import { type Pck, readPck } from "../../../node/src/tee/quote/pck.ts";
 import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
 import type { TcbState } from "../../../node/src/tee/quote/tcbLevels.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
-import { checkBinding } from "./binding.ts";
+import { checkBinding, checkBlock } from "./binding.ts";
 import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
 import {
+  asUnjudged,
   callerCheckName,
   type Finding,
   failed,
   type Group,
+  type MissingEvidence,
   ok,
   skipped,
   toFinding,
@@ -49,7 +53,6 @@ export type Appraisal = {
   readonly ownRoot: string | null;
 };
 
-/** @throws ChainError if the contract or a block cannot be read */
 export async function appraise(
   presented: PresentedEvidence,
   attestationPolicy: AttestationPolicy,
@@ -66,10 +69,19 @@ export async function appraise(
       presented.member,
       attestationPolicy,
       (reference) => admissionChecks(evidence, reference),
+    ).catch((error: unknown) => describeUnreadChain("chain", error))),
+    ...checkBinding(evidence, presented, attestationPolicy),
+    ...(await checkBlock(evidence.proof, attestationPolicy).catch((error: unknown) =>
+      describeUnreadChain("members", error),
     )),
-    ...(await checkBinding(evidence, presented, attestationPolicy)),
   ];
   return { findings, proof: evidence.proof, ownRoot: findRootName(evidence.pck) };
+}
+
+function describeUnreadChain(missing: MissingEvidence, error: unknown): readonly Finding[] {
+  if (!(error instanceof ChainError)) throw error;
+  const mismatch = { expected: "a chain that can be read", actual: error.message };
+  return [asUnjudged(missing, failed(trustGroup, "examination", mismatch))];
 }
 
 /** A quote over something other than the member's identity. */
@@ -109,7 +121,10 @@ export async function appraiseQuote(
 /** The findings for a member without evidence: every check that would have been made. */
 export function missingEvidenceFindings(reason: string): readonly Finding[] {
   const mismatch = { expected: "a response to GET /attestation", actual: reason };
-  return [failed(trustGroup, "attestation", mismatch), ...skipEvidenceChecks(reason)];
+  return [
+    asUnjudged("members", failed(trustGroup, "attestation", mismatch)),
+    ...skipEvidenceChecks(reason),
+  ];
 }
 
 function unreadable({ message }: QuoteError): Appraisal {
@@ -139,13 +154,16 @@ type Trust = { readonly findings: readonly Finding[]; readonly state: TcbState |
 
 async function checkChainOfTrust(
   { proof, pck }: { readonly proof: Pick<BootProof, "quote">; readonly pck: Pck },
-  { root, nowMs, collateralFor }: QuotePolicy,
+  { root, nowMs, collateralFor, collateralGraceMs = 0 }: QuotePolicy,
 ): Promise<Trust> {
   try {
     // Check the certificate before requesting collateral, because a forged quote could name any processor model.
     expectPck(pck, root);
     const collateral = await collateralFor(pck);
-    const request = { quote: proof.quote, collateral, root: root.x509.toString(), atMs: nowMs };
+    const checked = checkCollateral(collateral, root);
+    const { validToMs } = checked;
+    const atMs = nowMs <= validToMs + collateralGraceMs ? Math.min(nowMs, validToMs) : nowMs;
+    const request = { quote: proof.quote, collateral, checked, root: root.x509.toString(), atMs };
     const state = await verifyChainOfTrust(request);
     return {
       findings: [ok(trustGroup, chainCheck, `signed, up to ${formatCertificateName(root)}`)],
@@ -156,7 +174,9 @@ async function checkChainOfTrust(
     const { fault } = error;
     if (fault.code === "quote.rejected") return untrusted(fault);
     const expected = "collateral that is signed and valid now";
-    return untrusted({ check: "collateral", expected, actual: error.message });
+    const trust = untrusted({ check: "collateral", expected, actual: error.message });
+    if (fault.code !== "quote.unverifiable") return trust;
+    return { ...trust, findings: trust.findings.map((each) => asUnjudged("collateral", each)) };
   }
 }
 

@@ -14,12 +14,16 @@ export type AttestationPolicy = {
   readonly blockAt: (number: bigint, expectedHash?: string) => Promise<Block | null>;
   /** Leaves out the requests whose results cannot change a verdict. */
   readonly isLean?: boolean;
+  /** Whether the verifier has accepted this cluster before. */
+  readonly isRecheck?: boolean;
+  /** How long expired collateral still counts; by default not at all. */
+  readonly collateralGraceMs?: number;
   readonly readAdmission: ReadAdmission;
   readonly root: Certificate;
   readonly policy: Policy;
   /** Lower-case hex; empty: any hash that the contract allows. */
   readonly composeHashes: readonly string[];
-  /** Maximum time since the block in a quote was the newest block. */
+  /** Maximum time since the block in a quote was the newest block; infinite unless the caller sets it. */
   readonly maxAgeMs: number;
   /** The time at which certificates and collateral must be valid, in milliseconds since the Unix epoch. */
   readonly nowMs: number;

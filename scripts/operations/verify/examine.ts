@@ -12,7 +12,7 @@ import type { ClusterOnChain } from "./contract.ts";
 import { type CertifiedLeader, verifyElections } from "./elections.ts";
 import { type Appraisal, appraise, missingEvidenceFindings } from "./evidence.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
-import { type Finding, failed, hasFailed, skipped } from "./finding.ts";
+import { asUnjudged, type Finding, failed, hasFailed, skipped } from "./finding.ts";
 import {
   compareLogs,
   type LogComparison,
@@ -21,7 +21,7 @@ import {
 } from "./logRoot.ts";
 import { type AttestationResponse, logPageSchema } from "./node.ts";
 import type { ClusterResponses, MemberResponses } from "./queryMembers.ts";
-import { checkRoster } from "./roster.ts";
+import { checkRoster, checkStanding } from "./roster.ts";
 
 export type MemberVerdict = {
   readonly slot: number;
@@ -176,10 +176,12 @@ async function examineMember(
   responses: MemberResponses,
   context: ExaminationContext,
 ): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
-  const { attestation } = responses;
+  const { attestation, member } = responses;
+  const revocation = member.revoked ? [checkStanding(member)] : [];
   if (attestation.kind === "none") {
     const findings = [
       ...missingEvidenceFindings(attestation.reason),
+      ...revocation,
       skipped("roster", "members", attestation.reason),
       skipped("same log root", "log root", attestation.reason),
     ];
@@ -190,7 +192,8 @@ async function examineMember(
   } catch (error) {
     // A bad response fails only its own member.
     const mismatch = { expected: "responses that can be verified", actual: describeError(error) };
-    return { findings: [failed("chain of trust", "examination", mismatch)], ownRoot: null };
+    const finding = asUnjudged("members", failed("chain of trust", "examination", mismatch));
+    return { findings: [finding, ...revocation], ownRoot: null };
   }
 }
 
@@ -214,7 +217,7 @@ async function examineResponse(
   const findings = [
     ...appraised.findings,
     ...keyFindings,
-    ...checkRoster(member, responses, cluster, certified),
+    ...checkRoster(member, responses, cluster, certified, attestationPolicy.isRecheck),
     ...(logs.findings.get(member.id) ?? []),
   ];
   return { findings, ownRoot: appraised.ownRoot };
@@ -235,5 +238,7 @@ async function examineBootKey(
   };
   const node = attestationPolicy.isLean ? null : logClient;
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
-  return await checkBootKey({ member, quoted, cluster, rosters: reported, lastIndex, node });
+  const input = { member, quoted, cluster, rosters: reported, lastIndex, node };
+  // The others may be down, or this boot may not have rejoined yet.
+  return asUnjudged("members", await checkBootKey(input));
 }

@@ -22,7 +22,24 @@ export type Finding = {
   readonly result: "ok" | "failed" | "skipped";
   readonly expected: string;
   readonly actual: string;
+  /** Set if the check has failed only because it could not be judged. That says nothing against the member. */
+  readonly missing?: MissingEvidence;
 };
+
+/** `members`: a member's quote, or reports of the members that agree with one another and with the contract. */
+export type MissingEvidence = "chain" | "collateral" | "members";
+
+/** Evidence against a member counts even if other evidence is missing. */
+export function judge(findings: readonly Finding[]): "passed" | "refused" | "unjudged" {
+  const failures = findings.filter(({ result }) => result === "failed");
+  if (failures.length === 0) return "passed";
+  return failures.every(({ missing }) => missing !== undefined) ? "unjudged" : "refused";
+}
+
+/** Marks a failure as a lack of evidence. Other results are returned unchanged. */
+export function asUnjudged(missing: MissingEvidence, finding: Finding): Finding {
+  return finding.result === "failed" ? { ...finding, missing } : finding;
+}
 
 export function toFinding(group: Group, { name, ok, expected, actual }: Check): Finding {
   return { group, check: name, result: ok ? "ok" : "failed", expected, actual };

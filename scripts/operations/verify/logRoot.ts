@@ -17,7 +17,7 @@ import { type Hash, type MemberId, noHash } from "../../../node/src/consensus/st
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { RecoverCheckpointSigner } from "../../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
-import { type Finding, failed, ok, skipped } from "./finding.ts";
+import { asUnjudged, type Finding, failed, ok, skipped } from "./finding.ts";
 
 /** One member's signed checkpoint. The signature was recovered to the member's wallet. */
 export type MemberCheckpoint = SignedCheckpoint & { readonly wallet: MemberId };
@@ -162,7 +162,7 @@ function uncomparedFinding(
   const indexRange =
     indexes.length === 0 ? "none yet" : `from ${Math.min(...indexes)} to ${Math.max(...indexes)}`;
   const expected = `a signed checkpoint at an index that another member signed (${indexRange})`;
-  return failed("same log root", check, { expected, actual });
+  return asUnjudged("members", failed("same log root", check, { expected, actual }));
 }
 
 function forkFinding(group: CheckpointGroup, id: MemberId): Finding {

@@ -5,7 +5,7 @@ import { formatCertificateName } from "../../../node/src/tee/quote/certificates.
 import { columns } from "../../lib/columns.ts";
 import type { Audit } from "./audit/facts.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
-import { callerCheckName, type Finding, groups } from "./finding.ts";
+import { callerCheckName, type Finding, groups, judge } from "./finding.ts";
 import type { Trust, VerifyTarget } from "./findTarget.ts";
 import { formatGrants } from "./grants/describeGrants.ts";
 import type { PrivateGrants } from "./grants/listPrivateGrants.ts";
@@ -320,7 +320,10 @@ function summarizeMembers(report: Report): string {
 function describeFailure({ answers: hasResponded, findings }: MemberVerdict): string {
   if (!hasResponded) return "does not respond";
   const failed = findings.filter(({ result }) => result === "failed").map(({ check }) => check);
-  if (failed.includes("attestation")) return "shows no attestation";
+  if (failed.includes("attestation")) {
+    const others = failed.filter((check) => check !== "attestation").join(", ");
+    return `shows no attestation${others === "" ? "" : `, and fails at ${others}`}`;
+  }
   const unnamed = findings.find(({ check }) => check === callerCheckName);
   if (failed.length === 1 && unnamed?.result === "failed")
     return `runs the compose hash ${unnamed.actual}, which no --compose-hash names`;
@@ -362,6 +365,7 @@ export function reportToJson(report: Report): object {
     passing,
     members: members.map((member) => ({
       ...member,
+      judgement: judge(member.findings),
       node: target.nodeNames.get(member.wallet) ?? null,
     })),
     given,

@@ -3,7 +3,7 @@ import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { check } from "../../../node/src/tee/check.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import type { CertifiedLeader } from "./elections.ts";
-import { type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
+import { asUnjudged, type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
 import type { Fetched, MembersResponse, StatusResponse } from "./node.ts";
 import { checkRecovery } from "./recoveries/completion.ts";
 
@@ -12,19 +12,26 @@ export type NodeResponses = {
   readonly members: Fetched<MembersResponse>;
 };
 
-/** @param certified the result of verifying the certificates in the member's status, if it has any */
+/**
+ * A report that differs from the contract says nothing against the member, because either side may be behind.
+ *
+ * @param certified the result of verifying the certificates in the member's status, if it has any
+ * @param isRecheck whether the verifier has accepted the cluster before, and so goes on while its endpoints are stuck
+ */
 export function checkRoster(
   member: MemberRecord,
   reported: NodeResponses,
   cluster: ClusterOnChain,
   certified: CertifiedLeader | null = null,
+  isRecheck = false,
 ): readonly Finding[] {
   const findings = [
-    checkStanding(member),
     ...checkStatus(reported.status, cluster, certified),
     checkMemberList(reported.members, cluster),
-  ];
-  return cluster.isLastView ? findings.map(skipIfChangeable) : findings;
+  ].map((finding) => asUnjudged("members", finding));
+  const memberBlock = reported.status.kind === "answer" ? reported.status.value.chain.block : null;
+  const isBehind = cluster.isLastView || (isRecheck && (memberBlock ?? 0) > cluster.block.number);
+  return [checkStanding(member), ...(isBehind ? findings.map(skipIfChangeable) : findings)];
 }
 
 /** The contract may have recorded elections and changes of members since the last view was read. */
@@ -33,7 +40,7 @@ function skipIfChangeable(finding: Finding): Finding {
   return isChangeable ? skipped("roster", finding.check, "the chain cannot be read") : finding;
 }
 
-function checkStanding({ revoked, departing }: MemberRecord): Finding {
+export function checkStanding({ revoked, departing }: MemberRecord): Finding {
   const actual = revoked ? "revoked by the owner" : departing ? "a member, leaving" : "a member";
   return toFinding("roster", { name: "standing", ok: !revoked, expected: "a member", actual });
 }

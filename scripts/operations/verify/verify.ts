@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
-import { tcbGrace } from "../../../node/src/runtime/attestation.ts";
+import { type GracePeriods, tcbGrace } from "../../../node/src/runtime/attestation.ts";
 import { createCollateralSource } from "./collateral.ts";
 import { type ClusterOnChain, type Contract, openContract } from "./contract.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
@@ -24,6 +24,20 @@ export type VerifyMethod = {
   readonly silenceMsMax?: number;
   /** Reaches the same verdict at a lower cost for the members and the RPC endpoints. The findings have less detail. */
   readonly isLean?: boolean;
+  readonly memory?: Memory;
+};
+
+/** For a verifier that checks the same cluster again and again. */
+export type Memory = {
+  /** The members' grace periods; null until a quorum has passed. */
+  getGrace(): GracePeriods | null;
+  readonly createCollateralSource: typeof createCollateralSource;
+  /** Called after each round. It may add failures to the members that do not pass. */
+  review(
+    verdict: Verdict,
+    responses: ClusterResponses,
+    policy: AttestationPolicy,
+  ): Promise<Verdict>;
 };
 
 /**
@@ -37,7 +51,8 @@ export async function verifyCluster(
   method: VerifyMethod = {},
 ): Promise<Verdict> {
   const contract = method.openContract?.(target) ?? openContract(target.endpoints, target.contract);
-  const collateralFrom = createCollateralSource({ ...options, ...trust });
+  const createSource = method.memory?.createCollateralSource ?? createCollateralSource;
+  const collateralFrom = createSource({ ...options, ...trust });
   const sources = { options, trust, contract, collateralFrom };
   const signedCheckpoints: MemberCheckpoint[] = [];
   const deadlineMs = performance.now() + options.timeoutMs;
@@ -80,18 +95,25 @@ async function verifyOnce(
   sources: Sources,
   nodeUrl: string | null,
   signedCheckpoints: MemberCheckpoint[],
-  { silenceMsMax, isLean = false }: VerifyMethod,
+  { silenceMsMax, isLean = false, memory }: VerifyMethod,
 ): Promise<Verdict> {
   const { timeoutMs } = sources.options;
   const cluster = await sources.contract.read();
   const responses = await queryMembers(cluster, { nodeUrl, timeoutMs, silenceMsMax, isLean });
-  const attestationPolicy = buildAttestationPolicy(sources, cluster, responses);
-  return examine(responses, {
-    attestationPolicy: { ...attestationPolicy, isLean },
+  const grace = memory?.getGrace() ?? null;
+  const attestationPolicy = {
+    ...buildAttestationPolicy(sources, cluster, responses),
+    isLean,
+    isRecheck: grace !== null,
+    collateralGraceMs: grace?.collateralMs ?? 0,
+  };
+  const verdict = await examine(responses, {
+    attestationPolicy,
     cluster,
     nodeUrl,
     signedCheckpoints,
   });
+  return (await memory?.review(verdict, responses, attestationPolicy)) ?? verdict;
 }
 
 /** Checks that may fail temporarily, because a new mandate or checkpoint can appear after the contract was read. */

@@ -62,6 +62,7 @@ export const status: NodeStatus = {
 };
 
 export const proof: Attestation = {
+  grace: { chainMs: 3_600_000, collateralMs: 259_200_000 },
   wallet,
   bootKey: key,
   tlsKey: "75".repeat(32),

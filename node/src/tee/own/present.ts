@@ -1,8 +1,9 @@
 /** A node's attestation for clients, so that anyone can verify it as the members do. */
 
+import { setTimeout as pause } from "node:timers/promises";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
-import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
+import type { BootProof, GracePeriods, ProveBoot } from "../../runtime/attestation.ts";
 
 import type { Attestation } from "../../runtime/nodeApi.ts";
 import type { Collateral } from "../collateral/collateral.ts";
@@ -18,7 +19,11 @@ export type PresenterOptions = {
   /** @throws QuoteError */
   readonly collateralFor: (model: Model) => Promise<Collateral>;
   readonly ownCheckpoints: () => readonly SignedCheckpoint[];
+  readonly grace: GracePeriods;
 };
+
+/** A verifier must get its quote in time, even while the RPC endpoints or the PCCS hang. */
+const refreshWaitMs = 1_500;
 
 /**
  * Returns a function that takes at most 32 bytes of hex as a nonce, or null. With a nonce it makes
@@ -29,9 +34,11 @@ export type PresenterOptions = {
 export function createPresenter(
   options: PresenterOptions,
 ): (nonce: string | null) => Promise<Attestation> {
-  const { cluster, enclave, prove, ownCheckpoints } = options;
+  const { cluster, enclave, prove, ownCheckpoints, grace } = options;
+  const orLastProof = createFallback<BootProof>();
+  const orLastCollateral = createFallback<Collateral | null>();
   return async (nonce) => {
-    const proof = await prove();
+    const proof = await orLastProof(prove());
     const { wallet, bootKey, tlsKey, blockNumber, blockHash } = proof;
     const keys = { wallet, bootKey, tlsKey };
     const preimage = { domain: bootDomain, ...cluster, ...keys, blockNumber, blockHash };
@@ -43,9 +50,23 @@ export function createPresenter(
       ...presented,
       reportData: bytesToHex(reportData),
       preimage,
-      collateral: await findCollateral(presented, options),
+      collateral: await orLastCollateral(findCollateral(presented, options)),
       checkpoints: ownCheckpoints(),
+      grace,
     };
+  };
+}
+
+/** @returns a function that resolves with the last result, if there is one and the next one takes too long */
+function createFallback<Value>(): (next: Promise<Value>) => Promise<Value> {
+  let last: Value | undefined;
+  return (next) => {
+    const saved = next.then((value) => {
+      last = value;
+      return value;
+    });
+    if (last === undefined) return saved;
+    return Promise.race([saved, pause<Value>(refreshWaitMs, last, { ref: false })]);
   };
 }
 

@@ -49,14 +49,21 @@ const renewOnRefusalEveryMs = lagMsMax;
 /** Refusals with shorter gaps are one series. A peer that starts refuses briefly, which says nothing about the block. */
 const refusalGapMsMax = 30_000;
 
-type CachedProof = { readonly proof: BootProof; readonly createdMs: number; isChecked: boolean };
+type CachedProof = {
+  readonly proof: BootProof;
+  readonly createdMs: number;
+  /** Whether the endpoints showed the present when it was made. Otherwise its block may be days old. */
+  readonly hadChain: boolean;
+  isChecked: boolean;
+};
 
 /**
  * One proof serves all peers until it is `renewAfterMs` old (default 5 minutes). Whether its block is still on the
  * chain is checked in the background, so a call waits for chain and quote only when there is no fresh proof. If a peer
  * refused the proof, it may have been too old, so a new one is made at once, also in the background. If the refusals go
  * on, the blocks that the members state take turns, because one may be made up. While there is no
- * block to name, or the guest agent is unreachable, the last proof is returned.
+ * block to name, or the guest agent is unreachable, the last proof is returned. When the chain returns, a new proof is
+ * made at once, because verifiers that can read the chain may refuse an old block.
  *
  * @throws EnclaveError, ChainError while there is no proof at all
  */
@@ -74,10 +81,11 @@ export function createBootProver(prover: BootProver): ProveBoot {
     if (cached === null) return await renew();
     const isInSeries = nowMs() <= seriesEndsMs;
     if (wasRefused) seriesEndsMs = nowMs() + refusalGapMsMax;
-    if (nowMs() - cached.createdMs >= renewAfterMs) {
+    const hasChainReturned = !cached.hadChain && hasChain();
+    if (hasChainReturned || nowMs() - cached.createdMs >= renewAfterMs) {
       const { proof } = cached;
       // A block from the last regular read leaves enough of the margin.
-      return await renew(renewAfterMs / 4).catch((error: unknown) => {
+      return await renew(hasChainReturned ? 0 : renewAfterMs / 4).catch((error: unknown) => {
         logFailure(error);
         return proof;
       });
@@ -96,16 +104,23 @@ export function createBootProver(prover: BootProver): ProveBoot {
     return cached.proof;
   }
 
+  function hasChain(): boolean {
+    const progress = prover.progress?.() ?? null;
+    return progress !== null && !isBehind(progress);
+  }
+
   function renew(headAgeMsMax = 0): Promise<BootProof> {
+    let hadChain = false;
     renewal ??= findBlocks({ ...prover, head: () => prover.head(headAgeMsMax) })
       .then((blocks) => {
+        hadChain = hasChain();
         hasOtherBlocks = blocks.length > 1;
         return proveStatement(prover, blocks[turn % blocks.length] as Block);
       })
       .then((proof) => {
         if (cached === null)
           log.info({ event: "quoted" }, "got an attestation quote for this boot");
-        cached = { proof, createdMs: nowMs(), isChecked: false };
+        cached = { proof, createdMs: nowMs(), hadChain, isChecked: false };
         return proof;
       })
       .finally(() => {

@@ -17,7 +17,7 @@ export async function createSharedVerifier(options: VerifyOptions): Promise<Veri
       attestation.kind === "answer" ? formatPin(client.peers()[0]?.key ?? "") : null,
     );
     if (pins.filter((pin) => pin !== null).length < report.verdict.quorum)
-      return { ...report, verdict: failAllMembers(report.verdict) };
+      return { ...report, trusted: [], verdict: failAllMembers(report.verdict) };
     if (report.verdict.members.every(({ pin }, position) => pin === pins[position])) return report;
     verifying ??= verify(method).finally(() => {
       verifying = null;

@@ -7,6 +7,8 @@ import { computeComposeHash } from "../../release/composeHash.ts";
 import type { MeasuredMember, Unknown } from "./facts.ts";
 
 type Member = Pick<MeasuredMember, "name" | "endpoint" | "composeHash">;
+/** `isUnreachable` is set if another attempt may succeed. */
+type NoFile = Unknown & { readonly isUnreachable?: true };
 
 /**
  * A file counts only if it has the hash in the member's quote, so no member is trusted, and one is enough.
@@ -16,26 +18,29 @@ type Member = Pick<MeasuredMember, "name" | "endpoint" | "composeHash">;
 export async function fetchMeasuredFile(
   members: readonly Member[],
   timeoutMs: number,
-): Promise<string | Unknown> {
+): Promise<string | NoFile> {
   const results = await Promise.all(members.map((member) => fetchFromMember(member, timeoutMs)));
   const reasons = results.flatMap((result) => (typeof result === "string" ? [] : result.unknown));
   const file = results.find((result) => typeof result === "string");
-  return file ?? { unknown: [...new Set(reasons)].join("; ") };
+  const unknown = [...new Set(reasons)].join("; ");
+  const isUnreachable = results.every((each) => typeof each !== "string" && each.isUnreachable);
+  return file ?? (isUnreachable ? { unknown, isUnreachable } : { unknown });
 }
 
 async function fetchFromMember(
   { name, endpoint, composeHash }: Member,
   timeoutMs: number,
-): Promise<string | Unknown> {
+): Promise<string | NoFile> {
   try {
     const { status, text } = await get(new URL("/@cluster/app-compose", endpoint), timeoutMs);
     if (status === 404) return { unknown: "members of 0.3.0 and earlier do not serve their file" };
     if (status === 403) return { unknown: "the file is private, because public_tcbinfo is false" };
-    if (status !== 200) return { unknown: `${name} responds with status ${status}` };
+    if (status !== 200)
+      return { unknown: `${name} responds with status ${status}`, isUnreachable: true };
     if (`0x${computeComposeHash(Buffer.from(text))}` === composeHash) return text;
     return { unknown: `${name} serves another file than the one in its quote` };
   } catch (error) {
-    return { unknown: `${name}: ${describeError(error)}` };
+    return { unknown: `${name}: ${describeError(error)}`, isUnreachable: true };
   }
 }
 

@@ -43,6 +43,7 @@ function presenter() {
     enclave,
     prove,
     collateralFor,
+    grace: { chainMs: 3_600_000, collateralMs: 0 },
     ownCheckpoints: () => checkpoints,
   });
   return { prove, present };

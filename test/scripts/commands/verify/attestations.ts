@@ -45,6 +45,7 @@ export async function attestation(
       if (url === null) throw unverifiable("there is none");
       return fetchCollateral(model, { url, timeoutMs: patienceMs });
     },
+    grace: { chainMs: 3_600_000, collateralMs: 0 },
     ownCheckpoints: () => [],
   });
   return present(asked);

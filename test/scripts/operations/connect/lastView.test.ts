@@ -2,9 +2,10 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { wrongContract } from "../../../../node/src/chain/contract/version.ts";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
-import { createLastView, lastViewMsMax } from "../../../../scripts/operations/connect/lastView.ts";
+import { createLastView } from "../../../../scripts/operations/connect/lastView.ts";
 import type { ClusterOnChain } from "../../../../scripts/operations/verify/contract.ts";
 
+const graceMs = 3 * 86_400_000;
 const machine = { composeHash: "c1", deviceId: "d1", osImageHash: null };
 
 beforeEach(() => {
@@ -20,7 +21,10 @@ async function readOnce() {
     if (chain.failure !== null) throw chain.failure;
     return value as Value;
   };
-  const contract = createLastView((message) => reports.push(message)).wrap({
+  const contract = createLastView(
+    (message) => reports.push(message),
+    () => graceMs,
+  ).wrap({
     address: "0x5f",
     endpoints: [],
     read: () => respond<ClusterOnChain>({ chainId: 1 }),
@@ -32,11 +36,11 @@ async function readOnce() {
   return { chain, contract, reports };
 }
 
-test("the last view serves for an hour, however often it is used", async () => {
+test("the last view serves for the grace period, however often it is used", async () => {
   const { chain, contract, reports } = await readOnce();
   chain.failure = unreachable("status 503");
   for (const _ of [1, 2]) {
-    vi.advanceTimersByTime(lastViewMsMax / 2);
+    vi.advanceTimersByTime(graceMs / 2);
     expect(await contract.read()).toEqual({ chainId: 1, isLastView: true });
     expect(await contract.readAdmission(machine)).toEqual({ composeHashAllowed: true });
   }
@@ -46,7 +50,7 @@ test("the last view serves for an hour, however often it is used", async () => {
   chain.failure = null;
   expect(await contract.read()).toEqual({ chainId: 1 });
   expect(reports).toEqual([
-    expect.stringContaining("up to 30 minutes"),
+    expect.stringContaining("up to 2160 minutes"),
     "The chain can be read again.",
   ]);
 });
@@ -54,7 +58,7 @@ test("the last view serves for an hour, however often it is used", async () => {
 test("turning the date back does not prolong the last view", async () => {
   const { chain, contract } = await readOnce();
   chain.failure = unreachable("status 503");
-  vi.advanceTimersByTime(lastViewMsMax + 1);
+  vi.advanceTimersByTime(graceMs + 1);
   vi.setSystemTime(0);
   await expect(contract.read()).rejects.toThrow("status 503");
 });

@@ -68,7 +68,14 @@ function startSidecar(
     verify: async () => {
       if (members.length === 0) throw new Error("no quorum");
       const { contract } = loneCluster;
-      return { summary: "", contract, trusted: trust(), reverify };
+      return {
+        summary: "",
+        contract,
+        trusted: trust(),
+        reverify,
+        findOutage: () => null,
+        listDeadlines: () => [{ cause: "chain", leftMs: () => 90_000 }],
+      };
     },
     readStanding: async () => ({
       workload: { ...simulator, osImageHash: null, kmsRoot: simulator.kmsRoot.toLowerCase() },

@@ -4,7 +4,7 @@ import { createStrictCheck } from "../../../../scripts/operations/connect/strict
 import { examineFiles } from "../../../../scripts/operations/verify/audit/audit.ts";
 import type { ContractFacts } from "../../../../scripts/operations/verify/audit/facts.ts";
 import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
-import type { Report } from "../../../../scripts/operations/verify/report.ts";
+import type { ConnectReport } from "../../../../scripts/operations/connect/verifier.ts";
 import { type Changes, createFacts } from "../verify/audit/facts.ts";
 
 vi.mock("../../../../scripts/operations/verify/audit/audit.ts", () => ({
@@ -28,7 +28,7 @@ async function findRefusal(changes: Changes): Promise<string | null> {
     verdict: { members, cluster: { block: { number: 1n } } },
   };
   const check = createStrictCheck({ ...localVerifyOptions(), root: "root.pem" }, { record: "" });
-  return (await check(report as unknown as Report)).refusal;
+  return (await check(report as unknown as ConnectReport)).refusal;
 }
 
 test("--strict accepts a shared machine and a new CA key of the KMS, but no weakness beside them", async () => {

@@ -1,16 +1,26 @@
 /** Which members `connect` trusts while some of them fail verification. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
 import { verifyMembers } from "../../../../scripts/operations/connect/verified.ts";
 import { missingEvidenceFindings } from "../../../../scripts/operations/verify/evidence.ts";
 import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
-import { failed } from "../../../../scripts/operations/verify/finding.ts";
+import { asUnjudged, failed } from "../../../../scripts/operations/verify/finding.ts";
 import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
 import { createRecovery, onChain, records } from "../../commands/verify/samples.ts";
 
 vi.mock("../../../../scripts/operations/verify/examine.ts");
 vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
-  queryMembers: vi.fn(async () => ({ listedMembers: [], unlistedNode: null })),
+  queryMembers: vi.fn(async () => ({
+    listedMembers: records.map((member) => ({
+      member,
+      attestation: { kind: "answer", value: {} },
+    })),
+    unlistedNode: null,
+  })),
+}));
+vi.mock("../../../../scripts/operations/verify/evidence.ts", async (importOriginal) => ({
+  ...(await importOriginal<object>()),
+  appraise: async () => ({ findings: [] }),
 }));
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ address: onChain.contract, read }),
@@ -34,7 +44,7 @@ function createVerdict(...pins: readonly (string | null)[]): Verdict {
   const notNamed = failed("roster", "boot key", { expected: "the old one", actual: "a new one" });
   const members = records.map(({ slot, id: wallet, endpoint }, position) => {
     const pin = pins[position] ?? null;
-    const findings = pin === null ? [notNamed] : [];
+    const findings = pin === null ? [asUnjudged("members", notNamed)] : [];
     return {
       slot,
       wallet,
@@ -89,24 +99,6 @@ test.for([
     expect(read).toHaveBeenCalledTimes(readCount);
   },
 );
-
-test("a member whose guest agent is down stays trusted for an hour, unless it is revoked", async () => {
-  const findings = missingEvidenceFindings("503");
-  const members = createVerdict().members.map((member) => ({ ...member, findings }));
-  const cluster = {
-    ...onChain,
-    members: records.map((record, position) => ({ ...record, revoked: position === 0 })),
-  };
-  vi.mocked(examine)
-    .mockResolvedValueOnce(createVerdict("a", "b", "c"))
-    .mockResolvedValue({ ...createVerdict(), members, cluster });
-  const { trusted, reverify } = await verifyMembers(options);
-  const next = await reverify(trusted.members);
-  expect(next.members.map(({ pin }) => pin)).toEqual(["b", "c"]);
-  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 3_600_001);
-  onTestFinished(() => clock.mockRestore());
-  expect((await reverify(next.members)).members).toEqual([]);
-});
 
 test.for([
   { problem: "has not rejoined", findings: createVerdict().members[0]?.findings ?? [] },

@@ -187,6 +187,7 @@ test("a boot of another contract does not pass by claiming that contract in its 
     enclave,
     prove: createTestProver(enclave, chain, elsewhere),
     collateralFor: async () => collateral,
+    grace: { chainMs: 3_600_000, collateralMs: 0 },
     ownCheckpoints: () => [],
   });
   const honest = await present(nonce);
