@@ -271,6 +271,16 @@ groups:
 
   - name: trust
     rules:
+      # A [grace period](docs/reference/health.md#deadlines) for the chain, for collateral or for Intel's updates is running, and ends
+      # within 15 days.
+      - alert: ServiceEndsSoon
+        # A healthy member has no such series, so one limit suits a grace period of any length.
+        expr: dstack_cluster_service_remaining_seconds <= 15 * 86400
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Time left at {{ $labels.instance }} ({{ $labels.cause }}, {{ $labels.subject }}): {{ $value | humanizeDuration }}"
+          description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
       # A node rejects another node's attestation.
       - alert: AttestationRefused
         expr: dstack_cluster_refused_members > 0
@@ -304,14 +314,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
-          description: Writes go on, but it sees no changes of members or revocations. Check its RPC endpoints.
+          description: It sees no changes of members or revocations, and refuses apps after CHAIN_GRACE_MS. Check its RPC endpoints.
       # The contract has [not recorded the leader](docs/reference/elections.md#leaders-that-are-not-recorded-yet) for five minutes.
       - alert: LeaderNotRecorded
         expr: dstack_cluster_leader_unrecorded_seconds > 300
         labels: { severity: warning }
         annotations:
           summary: "The leader of {{ $labels.instance }} has not been recorded on the chain for {{ $value | humanizeDuration }}"
-          description: Writes go on, but members cannot join or leave. `unrecorded.reason` in its /status gives the cause.
+          description: Members cannot join or leave, and no leader is elected after 100 unrecorded elections. `unrecorded.reason` in its /status gives the cause.
       # A dependency other than the chain is unreachable. The label `part` names it.
       - alert: PartAway
         expr: dstack_cluster_part_away{part!="chain"} == 1

@@ -22,6 +22,8 @@ export type AdmissionResult = {
   readonly user: string;
   readonly certificate: string;
   readonly key: string;
+  /** Set if this machine lacks Intel's updates: when it will be refused, since the Unix epoch. */
+  readonly tcbGraceEndsMs?: number | undefined;
 };
 
 const challengeSchema = z.object({
@@ -29,7 +31,11 @@ const challengeSchema = z.object({
   chainId: z.number().int().positive(),
   contract: z.string().regex(/^0x[0-9a-f]{40}$/),
 });
-const certificateSchema = z.object({ user: z.string(), certificate: z.string() });
+const certificateSchema = z.object({
+  user: z.string(),
+  certificate: z.string(),
+  tcbGraceEndsMs: z.number().optional(),
+});
 
 /** @throws EnclaveError; Error if the node refuses */
 export async function admit(

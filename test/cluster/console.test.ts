@@ -343,7 +343,7 @@ test("the console reports an unreachable chain while writes continue", async () 
   await cluster.stopChain();
   await expect
     .poll(() => page.locator(".concerns").textContent(), { timeout: 90_000 })
-    .toMatch(/The chain is unreachable for node\d.* since .*: writes continue/);
+    .toMatch(/The chain is unreachable for node\d.* since .*: apps lose their access/);
   await increment(url(0));
   await cluster.startChain();
 });

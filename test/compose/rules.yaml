@@ -39,7 +39,7 @@ tests:
           - exp_labels: { severity: warning, instance: node1 }
             exp_annotations:
               summary: The leader of node1 has not been recorded on the chain for 6m 0s
-              description: Writes go on, but members cannot join or leave. `unrecorded.reason` in its /status gives the cause.
+              description: Members cannot join or leave, and no leader is elected after 100 unrecorded elections. `unrecorded.reason` in its /status gives the cause.
       - { eval_time: 8m, alertname: LeaderNotRecorded, exp_alerts: [] }
   - interval: 15s
     input_series:
@@ -322,3 +322,42 @@ tests:
             exp_annotations:
               summary: Prometheus knows no member of the cluster
               description: Start `dstack-cluster connect --metrics`, or read its log.
+  - interval: 1m
+    input_series:
+      # Grace periods of an hour, three days and 15 days begin after two healthy minutes.
+      - series: 'dstack_cluster_service_remaining_seconds{instance="node1",cause="chain",subject="member"}'
+        values: "_x2 3540-60x7 stale"
+      - series: 'dstack_cluster_service_remaining_seconds{instance="node2",cause="chain",subject="member"}'
+        values: "_x2 259140-60x7 stale"
+      - series: 'dstack_cluster_service_remaining_seconds{instance="node2",cause="tcb",subject="a1"}'
+        values: "_x2 1296000-60x7 stale"
+      - series: 'dstack_cluster_service_remaining_seconds{instance="node2",cause="collateral",subject="model"}'
+        values: "_x2 259200-60x7 stale"
+      # Two short outages of the chain, and one of the PCCS while the collateral has a month left.
+      - series: 'dstack_cluster_service_remaining_seconds{instance="node3",cause="chain",subject="member"}'
+        values: "3540-60x3 stale 3540-60x3 stale"
+      - series: 'dstack_cluster_service_remaining_seconds{instance="node3",cause="collateral",subject="model"}'
+        values: "2592000-60x12"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ServiceEndsSoon, exp_alerts: [] }
+      - { eval_time: 6m, alertname: ServiceEndsSoon, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: ServiceEndsSoon
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: node1, cause: chain, subject: member }
+            exp_annotations:
+              summary: "Time left at node1 (chain, member): 54m 0s"
+              description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
+          - exp_labels: { severity: critical, instance: node2, cause: chain, subject: member }
+            exp_annotations:
+              summary: "Time left at node2 (chain, member): 2d 23h 54m 0s"
+              description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
+          - exp_labels: { severity: critical, instance: node2, cause: tcb, subject: a1 }
+            exp_annotations:
+              summary: "Time left at node2 (tcb, a1): 14d 23h 55m 0s"
+              description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
+          - exp_labels: { severity: critical, instance: node2, cause: collateral, subject: model }
+            exp_annotations:
+              summary: "Time left at node2 (collateral, model): 2d 23h 55m 0s"
+              description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
+      - { eval_time: 10m, alertname: ServiceEndsSoon, exp_alerts: [] }

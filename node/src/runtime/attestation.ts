@@ -76,7 +76,12 @@ export type VersionStatus = "allowed" | "notAllowed" | "noContract";
 export type ReadVersionStatus = (version: AppVersion) => Promise<VersionStatus>;
 
 /** A user of the store that is identified by its code: `appId/composeHash` in hex, `appId/00…0`, or the members' own app. */
-export type AdmittedWorkload = { readonly user: string; readonly publicKey: string };
+export type AdmittedWorkload = {
+  readonly user: string;
+  readonly publicKey: string;
+  /** As in `Appraisal`. */
+  readonly tcbGraceEndsMs?: number;
+};
 
 /**
  * Throws QuoteError when the proof is not valid or `isUser` returns false, and ChainError

@@ -24,6 +24,7 @@ import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { SignedStateProof } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
 import type { ChannelsHealth } from "./report/channelsHealth.ts";
+import type { Deadline } from "./report/deadlines.ts";
 import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
 import type { FilesHealth } from "./report/filesHealth.ts";
@@ -109,6 +110,8 @@ export type NodeStatus = {
     readonly stored?: true;
     /** RPC endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
     readonly disagreeing: readonly string[];
+    /** `CHAIN_GRACE_MS`; absent until the member has started, and in releases without that setting. */
+    readonly graceMs?: number;
     /** Why the last read failed, if it did. */
     readonly problem?: string;
   };
@@ -131,6 +134,8 @@ export type NodeStatus = {
   readonly uptimeMs: number;
   /** The external dependencies that are unreachable, if there are any. */
   readonly away?: readonly Outage[];
+  /** The grace periods that are running out, if there are any. */
+  readonly deadlines?: readonly Deadline[];
   /** The variables for which the store has a value of its own; absent until the node has rejoined. */
   readonly overridden?: readonly string[];
   /** The number of values that this disk lacks and that no member has supplied, if there are any. */

@@ -11,6 +11,7 @@ import type { MemberServices } from "./hosting/memberServices.ts";
 import type { Member } from "./memberTypes.ts";
 import type { Attestation, NodeApi } from "./nodeApi.ts";
 import type { Count, Transaction } from "./ports.ts";
+import type { Deadline } from "./report/deadlines.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
 import { createTimingTracker, type TimingTracker } from "./report/timings.ts";
@@ -101,6 +102,8 @@ export type MemberParts = {
     readonly verifyWorkload: NodeApi["admit"];
     /** Why the other members would not accept this boot; null if they would, as far as this node knows. */
     readonly findOwnProblem: () => string | null;
+    readonly chainGraceMs: number;
+    readonly listDeadlines: () => readonly Deadline[];
   };
   readonly watch: {
     /** Why the last read of the contract failed; null if it succeeded. */

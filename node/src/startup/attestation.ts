@@ -4,8 +4,9 @@ import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts
 import { CallError } from "../runtime/calls/calls.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { Attestation } from "../runtime/nodeApi.ts";
-import type { MemberParts, NodeState } from "../runtime/nodeState.ts";
+import { findChainProblem, type MemberParts, type NodeState } from "../runtime/nodeState.ts";
 import { ownCheckpoints } from "../runtime/proofs/receipts.ts";
+import { listChainDeadlines } from "../runtime/report/deadlines.ts";
 import { type AttestationServices, openAttestation } from "../tee/attestation.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
@@ -63,7 +64,19 @@ export function startAttestation(
     collateralFor: attestation.collateralFor,
     ownCheckpoints: () => ownCheckpoints(member.runner.replica()),
   });
-  return { ...attestation, present, findOwnProblem: () => ownProblem };
+  return {
+    ...attestation,
+    present,
+    findOwnProblem: () => ownProblem,
+    chainGraceMs: config.chainGraceMs,
+    listDeadlines() {
+      const hasReadFailed = findChainProblem(nodeState) !== null;
+      return [
+        ...listChainDeadlines(member.chainView(), hasReadFailed, config, performance.now()),
+        ...attestation.listDeadlines(),
+      ].map((deadline) => ({ ...deadline, remainingMs: Math.floor(deadline.remainingMs) }));
+    },
+  };
 }
 
 /** @throws CallError node.unavailable while the node cannot make a quote yet */

@@ -41,9 +41,8 @@ function trackChainDependency({
     config.chainWaitMs === null
       ? "changes of leader and members"
       : "changes of members and cold starts";
-  const writes =
-    config.maxChainLagMs === null ? "writes continue, but" : "writes stop after MAX_CHAIN_LAG_MS;";
-  const affects = `${writes} ${changes} wait, and so do events and payments`;
+  const writes = config.maxChainLagMs === null ? "" : ", and writes stop after MAX_CHAIN_LAG_MS";
+  const affects = `apps lose their access after CHAIN_GRACE_MS${writes}; ${changes} wait, and so do events and payments`;
   return nodeState.dependencies.add("chain", affects);
 }
 

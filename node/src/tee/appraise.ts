@@ -130,17 +130,19 @@ export function machineChecks(
   ];
 }
 
+export const tcbCheck = "TCB status";
+
 function tcbStatusCheck(reference: Reference): Check {
   const { tcbStatus } = reference.trust;
   const statuses = reference.policy.tcbStatusesAllowed;
   const expected = statuses.join(" or ");
   const graceEndsMs = findTcbGraceEndMs(reference);
   if (graceEndsMs === null) {
-    return ruleCheck("TCB status", tcbStatus, expected, statuses.includes(tcbStatus));
+    return ruleCheck(tcbCheck, tcbStatus, expected, statuses.includes(tcbStatus));
   }
   const isInGrace = reference.nowMs < graceEndsMs;
   const grace = `the grace period ${isInGrace ? "ends" : "ended"} at ${new Date(graceEndsMs).toISOString()}`;
-  return ruleCheck("TCB status", `${tcbStatus} (${grace})`, expected, isInGrace);
+  return ruleCheck(tcbCheck, `${tcbStatus} (${grace})`, expected, isInGrace);
 }
 
 /** @returns null if the platform needs no grace period, or gets none */

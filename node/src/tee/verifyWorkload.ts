@@ -21,14 +21,17 @@ import {
   chooseWorkloadUser,
   isAnyVersionUser,
 } from "../stateMachine/etcd/anyVersion.ts";
+import { tcbCheck } from "./appraise.ts";
 import { check, requireAllPassed } from "./check.ts";
 import { readEventLog } from "./eventLog.ts";
 import type { Freshness } from "./freshness.ts";
 import { keyChecks } from "./keyProof.ts";
+import type { OutdatedApps } from "./outdatedApps.ts";
 import type { Enclave } from "./own/enclave.ts";
 import { personalHash, publicKeyToAddress, recoverPublicKey } from "./own/wallet.ts";
 import { readPck } from "./quote/pck.ts";
 import { parseQuote, rejected, unverifiable } from "./quote/quote.ts";
+import { toCheckLabel } from "./verdicts.ts";
 import { type EvidenceVerifier, verifyEvidence } from "./verifyEvidence.ts";
 import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.ts";
 
@@ -43,6 +46,7 @@ export function createWorkloadVerification(
   verifier: EvidenceVerifier & { readonly cluster: Cluster },
   ownIdentity: Pick<Enclave, "appId" | "kmsRoot" | "agentKmsRoot">,
   { listGrants, readVersionStatus }: GrantReader,
+  outdatedApps?: OutdatedApps,
 ): VerifyWorkload {
   return async (received, isUser) => {
     const proof = readWorkloadProof(received);
@@ -75,15 +79,23 @@ export function createWorkloadVerification(
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };
     const isGrantedById = isAnyVersionUser(user);
     const freshness = isGrantedById ? ignoreComposeHash(verifier.freshness) : verifier.freshness;
-    await verifyEvidence({ ...verifier, freshness }, evidence, (admission) => ({
+    const appraisal = await verifyEvidence({ ...verifier, freshness }, evidence, (admission) => ({
       admission: isOwnApp
         ? { ...admission, laterKmsRoots: [...admission.laterKmsRoots, ...laterKmsRoots] }
         : { ...admission, appId: appId ?? "", appEpochs: undefined, composeHashAllowed: true },
       record: { instanceId: instanceId ?? "" },
       kind: "workload",
-    }));
+    })).catch((error: unknown) => {
+      const { deviceId } = evidence.pck;
+      if (toCheckLabel(error) === tcbCheck)
+        outdatedApps?.noteRefused({ appId: version.appId, instanceId: instanceId ?? "", deviceId });
+      throw error;
+    });
     if (isGrantedById) requireAllowed(version, await readVersionStatus(version));
-    return { user, publicKey: proof.publicKey };
+    // The members report their own machines.
+    if (!isOwnApp) outdatedApps?.noteAccepted(appraisal);
+    const { tcbGraceEndsMs } = appraisal;
+    return { user, publicKey: proof.publicKey, ...(tcbGraceEndsMs && { tcbGraceEndsMs }) };
   };
 }
 

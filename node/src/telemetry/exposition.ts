@@ -17,6 +17,11 @@ type MetricDescriptor = {
 export type Counter = { add(by: number, labels?: Labels): void; text(): string };
 export type Histogram = { observe(value: number, labels?: Labels): void; text(): string };
 export type Gauge = { text(): string };
+/** null if there is no value at present. A gauge with labels lists the series that it has now. */
+export type GaugeReading =
+  | number
+  | null
+  | readonly { readonly labels: Labels; readonly value: number }[];
 
 /** @param type a gauge may also decrease */
 export function createCounter(descriptor: MetricDescriptor, type: "gauge" | "counter"): Counter {
@@ -33,19 +38,20 @@ export function createCounter(descriptor: MetricDescriptor, type: "gauge" | "cou
   };
 }
 
-/** @param read returns null if there is no value at present */
 export function createGauge(
   descriptor: MetricDescriptor,
   type: "gauge" | "counter",
-  read: () => number | null,
+  read: () => GaugeReading,
 ): Gauge {
+  const { name, labels: names = [] } = descriptor;
   return {
     text() {
-      const value = read();
-      return (
-        formatHeader(descriptor, type) +
-        (value === null ? "" : formatSample(descriptor.name, "", value))
+      const reading = read() ?? [];
+      const samples = typeof reading === "number" ? [{ labels: {}, value: reading }] : reading;
+      const lines = samples.map(({ labels, value }) =>
+        formatSample(name, formatLabels(names, labels), value),
       );
+      return formatHeader(descriptor, type) + lines.join("");
     },
   };
 }
@@ -124,16 +130,17 @@ function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createVal
 
   function addSeries(labels: Labels | undefined): Value {
     const seriesValue = createValue();
-    all.push([
-      names.map((name) => `${name}="${escapeLabel(labels?.[name] ?? "")}"`).join(","),
-      seriesValue,
-    ]);
+    all.push([formatLabels(names, labels), seriesValue]);
     return seriesValue;
   }
 
   // A metric without labels is 0 from the start.
   if (names.length === 0) get(undefined);
   return { get, all };
+}
+
+function formatLabels(names: readonly string[], labels: Labels | undefined): string {
+  return names.map((name) => `${name}="${escapeLabel(labels?.[name] ?? "")}"`).join(",");
 }
 
 function escapeLabel(value: string): string {

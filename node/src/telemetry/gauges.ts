@@ -50,6 +50,12 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
     const { ageMs } = status().chain;
     return ageMs === null ? null : ageMs / 1_000;
   });
+  gauge("service_remaining_seconds", () =>
+    (status().deadlines ?? []).map(({ cause, subject, remainingMs }) => ({
+      labels: { cause, subject },
+      value: remainingMs / 1_000,
+    })),
+  );
   gauge("clock_offset_seconds", () => {
     const clock = nodeState.member?.clock.status();
     return clock === undefined ? null : largestOffsetMs(clock) / 1_000;

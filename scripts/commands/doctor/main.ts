@@ -8,6 +8,7 @@ import type { Layout } from "../../clusterAccess/layout.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
 import { awaitFinality, toApp } from "../../operations/deploy/finality.ts";
@@ -25,7 +26,7 @@ import {
 import { checkFinality } from "../../operations/doctor/finality.ts";
 import { checkLocalCluster } from "../../operations/doctor/local.ts";
 import { checkEngine, checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
-import { checkMembers } from "../../operations/doctor/members.ts";
+import { checkMembers, checkMembersWithoutChain } from "../../operations/doctor/members.ts";
 import {
   type DoctorOptions,
   findTarget,
@@ -90,6 +91,7 @@ async function checkDstackCluster(
     const problem = await awaitFinality(rpc, app, { log: printError }).catch(describeError);
     if (problem !== null) printError(`warning: ${problem}`);
   }
+  const addresses = deployment && listMemberAddresses(dir, deployment);
   const checks = [
     checkChain(endpoints, rpcQuorum, timeoutMs),
     catchAsFailure(
@@ -117,22 +119,22 @@ async function checkDstackCluster(
       "PCCS",
       "check PCCS_URL, and that the network allows access to it",
     ),
-    catchAsFailure(
-      checkMembers(rpc, {
-        contract,
-        names: deployment?.members ?? {},
-        addresses: deployment && listMemberAddresses(dir, deployment),
-        composeHash,
-        composeHashes: deployment?.composeHashes ?? [],
-        record,
-        kms: deployment?.kms,
-        osImage: deployment?.osImages,
-        anchorEveryMs,
-        timeoutMs,
-      }),
-      "members",
-      "see the result of the contract check",
-    ),
+    checkMembers(rpc, {
+      contract,
+      names: deployment?.members ?? {},
+      addresses,
+      composeHash,
+      composeHashes: deployment?.composeHashes ?? [],
+      record,
+      kms: deployment?.kms,
+      osImage: deployment?.osImages,
+      anchorEveryMs,
+      formatCommand: (assignment) => `${formatDeployCommand(dir, deployment)} ${assignment}`,
+      timeoutMs,
+    }).catch(async (error: unknown) => [
+      failure("members", describeError(error), "see the result of the contract check"),
+      ...(await checkMembersWithoutChain(addresses, timeoutMs)),
+    ]),
   ];
   return (await Promise.all(checks)).flat();
 }
@@ -149,6 +151,14 @@ async function findResponsiveEndpoint(endpoints: readonly Endpoint[]): Promise<E
   const [first] = endpoints;
   if (first === undefined) throw new Error("a cluster has at least one endpoint");
   return await Promise.any(responses).catch(() => first);
+}
+
+/** The folder records neither the signer nor the URLs of VMMs. */
+function formatDeployCommand(dir: string, deployment: OnDstack["deployment"]): string {
+  const provider = { phala: " --phala", vmm: " --vmm URL", none: "" }[
+    deployment?.hosting?.provider ?? "none"
+  ];
+  return `npx dstack-cluster deploy${provider} --dir ${shellWord(dir)} --account NAME`;
 }
 
 /** A rehearsal records its made-up releases in its own folder. */

@@ -8,6 +8,7 @@ import {
   labels,
 } from "../../clusterAccess/docker/clusterContainers.ts";
 import { checkChainAccess } from "./chainAccess.ts";
+import { checkDeadlines } from "./deadlines.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
@@ -35,6 +36,7 @@ export async function checkCompose(
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, logsHint(node.name))),
     checkSuspensions(members, timeoutMs),
     checkChainAccess(rpc, members, timeoutMs),
+    checkDeadlines(members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
     checkShares(members, timeoutMs),

@@ -9,13 +9,16 @@ import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { describeError } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
+import { shellWord } from "../../lib/shellWord.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { estimateDailyCost, readPrices } from "../deploy/gas.ts";
 import { readMembership } from "../deploy/membership.ts";
 import { openContract } from "../verify/contract.ts";
 import { checkChainAccess } from "./chainAccess.ts";
+import { checkChainGrace } from "./chainGrace.ts";
 import { describeAccounts } from "./contract.ts";
+import { checkDeadlines } from "./deadlines.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
@@ -46,6 +49,9 @@ export async function checkLocalCluster(
     name: nodeName(number),
     member: { endpoint: nodeUrl(record, number) },
   }));
+  const where = `--data-dir ${shellWord(layout.dataDir)}`;
+  const formatCommand = (assignment: string) =>
+    `npx dstack-cluster stop ${where} && ${assignment} npx dstack-cluster start ${where}`;
   const checks = [
     contract === undefined
       ? [
@@ -63,6 +69,8 @@ export async function checkLocalCluster(
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`)),
     checkSuspensions(members, timeoutMs),
     checkChainAccess(rpc, members, timeoutMs),
+    checkDeadlines(members, timeoutMs),
+    checkChainGrace(members, { delayMs: 0, formatCommand, timeoutMs }),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
     checkShares(members, timeoutMs),

@@ -30,6 +30,8 @@ import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkWeaknesses } from "./audit.ts";
 import { checkChainAccess } from "./chainAccess.ts";
+import { checkChainGrace, readOwnerDelayMs } from "./chainGrace.ts";
+import { checkDeadlines } from "./deadlines.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
@@ -58,6 +60,8 @@ export type MembersOptions = AuditSources & {
   /** All hashes that the deployment has allowed. */
   readonly composeHashes: readonly Bytes32[];
   readonly anchorEveryMs: number | null;
+  /** The command that gives this cluster a value, such as `NAME=1`. */
+  readonly formatCommand: (assignment: string) => string;
   readonly timeoutMs: number;
 };
 
@@ -67,7 +71,7 @@ export async function checkMembers(
   rpc: Endpoint,
   { contract, names, addresses, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
-  const { timeoutMs } = auditOptions;
+  const { timeoutMs, formatCommand } = auditOptions;
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
@@ -77,6 +81,7 @@ export async function checkMembers(
     name: memberName(names, member.id) ?? tokenNames.get(member.id) ?? member.id,
     member,
   }));
+  const delayMs = await readOwnerDelayMs(rpc, contract);
   const checks = namedMembers.map(async (namedMember) => {
     const { member } = namedMember;
     const { id: wallet, endpoint } = member;
@@ -104,18 +109,19 @@ export async function checkMembers(
   const newcomerChecks = [...(addresses ?? [])]
     .filter(([name]) => namedMembers.every((registered) => registered.name !== name))
     .map(([name, { url }]) => checkClientEndpoint({ name, member: { endpoint: url } }, timeoutMs));
-  const [results, suspensions, chainAccess, speed, files, shares, effects, standby, grants] =
-    await Promise.all([
-      Promise.all(checks),
-      checkSuspensions(namedMembers, timeoutMs),
-      checkChainAccess(rpc, namedMembers, timeoutMs),
-      checkSpeed(namedMembers, timeoutMs),
-      checkFiles(namedMembers, timeoutMs),
-      checkShares(namedMembers, timeoutMs),
-      checkEffects(namedMembers, timeoutMs),
-      checkStandby(namedMembers, timeoutMs),
-      checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),
-    ]);
+  const [results, ...others] = await Promise.all([
+    Promise.all(checks),
+    checkSuspensions(namedMembers, timeoutMs),
+    checkChainAccess(rpc, namedMembers, timeoutMs),
+    checkDeadlines(namedMembers, timeoutMs),
+    checkChainGrace(namedMembers, { delayMs, formatCommand, timeoutMs }),
+    checkSpeed(namedMembers, timeoutMs),
+    checkFiles(namedMembers, timeoutMs),
+    checkShares(namedMembers, timeoutMs),
+    checkEffects(namedMembers, timeoutMs),
+    checkStandby(namedMembers, timeoutMs),
+    checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),
+  ]);
   const measured = results.flatMap((result) => result.measured);
   const otherMembers = namedMembers.flatMap(({ name }, index) =>
     results[index]?.measured.length === 0 ? name : [],
@@ -129,16 +135,25 @@ export async function checkMembers(
     ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
-    ...suspensions,
-    ...chainAccess,
-    ...speed,
-    ...files,
-    ...shares,
-    ...effects,
-    ...standby,
-    ...grants,
+    ...others.flat(),
     ...weaknesses,
   ];
+}
+
+/** For when the contract cannot be read: checks the members at the addresses where `deploy` has reached them. */
+export async function checkMembersWithoutChain(
+  addresses: ReadonlyMap<string, MemberAddress> | null,
+  timeoutMs: number,
+): Promise<readonly Diagnosis[]> {
+  const members = [...(addresses ?? [])].map(([name, { url }]) => ({
+    name,
+    member: { endpoint: url },
+  }));
+  const checks = [
+    ...members.map((member) => checkClientEndpoint(member, timeoutMs)),
+    checkDeadlines(members, timeoutMs),
+  ];
+  return (await Promise.all(checks)).flat();
 }
 
 export function checkGas(

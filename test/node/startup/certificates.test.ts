@@ -33,7 +33,7 @@ async function startServer(readEveryMs = 10) {
   write(first);
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
-  const gauges = new Map<string, () => number | null>();
+  const gauges = new Map<string, () => unknown>();
   const { log, lines } = recordingLog();
   const clientAuthorities = [authority.certificate];
   const { tls, reload, listStatuses } = monitorCertificates(
@@ -68,7 +68,7 @@ async function startServer(readEveryMs = 10) {
     reload,
     listStatuses,
     readServedName: async () => (await open()).getPeerX509Certificate()?.subject,
-    readDaysLeft: (name: string) => Math.round((gauges.get(name)?.() ?? 0) / daySeconds),
+    readDaysLeft: (name: string) => Math.round(Number(gauges.get(name)?.() ?? 0) / daySeconds),
   };
 }
 

@@ -29,7 +29,12 @@ export type Admission = {
     readonly caller?: Caller | null;
   }>;
   /** Rejects with RequestError; CallError command.denied, with what was wrong with the proof */
-  verifyProof(proof: unknown): Promise<{ readonly user: string; readonly certificate: string }>;
+  verifyProof(proof: unknown): Promise<{
+    readonly user: string;
+    readonly certificate: string;
+    /** Set if the machine lacks Intel's updates: when it will be refused, since the Unix epoch. */
+    readonly tcbGraceEndsMs?: number;
+  }>;
   /**
    * Moves the caller's other connections to the certificate of this one. Rejects with RequestError login.refused
    * @returns the ids of those that have moved
@@ -76,7 +81,7 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
           `the nonce: expected an unused one, issued within the last ${nonceMsMax} ms`,
         );
       }
-      const { user, publicKey } = await admit(service, proof, isUser);
+      const { user, publicKey, tcbGraceEndsMs } = await admit(service, proof, isUser);
       const key = readKey(publicKey);
       const signal = AbortSignal.timeout(callMsMax);
       const call = { service, caller: null, address: "", signal };
@@ -89,6 +94,7 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       return {
         user,
         certificate: certifyClient(deriveAuthorityKey(secret), toCertificateSubject(user), subject),
+        ...(tcbGraceEndsMs && { tcbGraceEndsMs }),
       };
     },
   };

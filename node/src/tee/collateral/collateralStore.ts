@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { writeDurably } from "../../lib/durableFile.ts";
 import { makeFolder } from "../../lib/folder.ts";
 import type { Log } from "../../runtime/ports.ts";
+import type { Deadline } from "../../runtime/report/deadlines.ts";
 import type { Certificate } from "../quote/certificates.ts";
 import { formatModel, type Model } from "../quote/pck.ts";
 import { QuoteError, unverifiable } from "../quote/quote.ts";
@@ -28,6 +29,10 @@ export type CollateralStore = {
    * @throws QuoteError quote.unverifiable
    */
   getUsable(model: Model, nowMs: number): Promise<UsableCollateral>;
+  /** One for each model in use whose collateral is not being renewed. @param nowMs as for `getUsable` */
+  listDeadlines(nowMs: number): readonly Deadline[];
+  /** Repeats the failed fetches of models in use, so that a short outage is not reported until their next quote. */
+  retryFailed(): void;
 };
 
 export type CollateralStoreOptions = {
@@ -40,6 +45,8 @@ export type CollateralStoreOptions = {
   readonly graceMs: number;
   /** Maximum age of the collateral before it is fetched again. */
   readonly refreshAfterMs: number;
+  /** A model counts as in use for this long after its last quote. */
+  readonly inUseMs?: number;
   readonly log: Log;
   /** Called after each request to the PCCS, with the reason why it failed, or with null if it succeeded. */
   readonly onAttempt?: (problem: string | null) => void;
@@ -49,7 +56,11 @@ export type CollateralStoreOptions = {
 };
 
 type CacheEntry = {
+  readonly model: Model;
   cached: KnownCollateral | null;
+  usedMs: number;
+  /** Whether the collateral had expired at its last use. */
+  wasExpired: boolean;
   triedMs: number;
   /** The error of the last attempt. */
   failure: string | null;
@@ -59,51 +70,55 @@ type CacheEntry = {
 };
 
 const retryAfterMsMin = 1_000;
-const retryAfterMsMax = 30_000;
+export const retryAfterMsMax = 30_000;
+/** A PCCS may respond with collateral that it no longer renews. That is reported at least this long before the end. */
+const noticeMsMin = 3 * 86_400_000;
 /** Maximum number of cached models. A homogeneous cluster needs only one entry, and there are few certified models. */
 const entriesMax = 64;
 
 export function createCollateralStore(options: CollateralStoreOptions): CollateralStore {
   const { root, graceMs, refreshAfterMs, log } = options;
-  const { clockMs = () => performance.now(), fetchMsMax = 8_000 } = options;
+  const { clockMs = () => performance.now(), fetchMsMax = 8_000, inUseMs = 3_600_000 } = options;
   const disk = createDisk(options);
-  const getEntry = createCache();
+  const entries = new Map<string, CacheEntry>();
+  const listInUse = () =>
+    [...entries.values()].filter(({ usedMs }) => clockMs() - usedMs <= inUseMs);
   let hasFetched = false;
 
   async function usable(platform: Model, nowMs: number): Promise<UsableCollateral> {
     // The caller may pass everything known about a platform, but only its model must appear in the log.
     const model: Model = { fmspc: platform.fmspc, authority: platform.authority };
-    const entry = getEntry(model);
+    const entry = getEntry(entries, model);
+    entry.usedMs = clockMs();
     const isNew = entry.triedMs === Number.NEGATIVE_INFINITY;
     const isExpired = entry.cached === null || nowMs > entry.cached.checked.validToMs;
     const backoffMs = Math.min(retryAfterMsMin * 2 ** (entry.failures - 1), retryAfterMsMax);
     const fetchIntervalMs = entry.failures > 0 || isExpired ? backoffMs : refreshAfterMs;
-    if (clockMs() - entry.triedMs >= fetchIntervalMs) entry.attempt ??= attempt(model, entry);
-    // Wait for the fetch only on first use, or if there is no valid collateral. Otherwise it is refreshed in the
-    // background.
-    if (isNew || isExpired) await entry.attempt;
+    if (clockMs() - entry.triedMs >= fetchIntervalMs) entry.attempt ??= attempt(entry);
+    // During a known outage, a PCCS that hangs must not hold up the callers whom the grace period covers.
+    const isInGrace = entry.cached !== null && nowMs <= entry.cached.checked.validToMs + graceMs;
+    if (isNew || (isExpired && !(isInGrace && entry.failures > 0))) await entry.attempt;
     const usable = selectUsable(entry, model, { nowMs, graceMs });
-    if (usable.atMs < nowMs)
+    if (usable.atMs < nowMs && !entry.wasExpired)
       log.warn({ ...model, failure: entry.failure }, "using expired collateral");
+    entry.wasExpired = usable.atMs < nowMs;
     return usable;
   }
 
-  async function attempt(model: Model, entry: CacheEntry): Promise<void> {
+  async function attempt(entry: CacheEntry): Promise<void> {
+    const { model } = entry;
     if (entry.cached === null) entry.cached = await disk.load(model);
     try {
       const { pccsUrl: url, pccsCertificate: certificate = null } = options;
       const source = { url, certificate, timeoutMs: fetchMsMax, root };
       const fetched = checkForModel(model, await fetchCollateral(model, source), root);
+      entry.cached = mergeFetched(entry, fetched, root);
       if (entry.failure !== null)
         log.info({ event: "resolved", ...model }, "the PCCS is reachable again");
       hasFetched = true;
       entry.failure = null;
       entry.failures = 0;
-      // A PCCS that has lost data, or lies, must not undo known revocations.
-      const candidates = entry.cached === null ? [fetched] : [entry.cached, fetched];
-      const newest = combineNewest(model, candidates) ?? fetched.collateral;
-      entry.cached = checkForModel(model, newest, root);
-      await disk.save(model, newest);
+      await disk.save(model, entry.cached.collateral);
     } catch (error) {
       const reason = describeError(error);
       if (entry.failure !== reason)
@@ -118,22 +133,68 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
     }
   }
 
-  return { getUsable: usable };
+  return {
+    getUsable: usable,
+    listDeadlines: (nowMs) =>
+      listInUse().flatMap((entry) => findDeadline(entry, nowMs, graceMs) ?? []),
+    retryFailed() {
+      for (const entry of listInUse())
+        if (entry.cached !== null && entry.failures > 0) entry.attempt ??= attempt(entry);
+    },
+  };
 }
 
-function createCache(): (model: Model) => CacheEntry {
-  const entries = new Map<string, CacheEntry>();
-  return (model) => {
-    const name = formatModel(model);
-    const existing = entries.get(name);
-    if (existing !== undefined) return existing;
-    const oldest = entries.keys().next();
-    if (entries.size >= entriesMax && oldest.done !== true) entries.delete(oldest.value);
-    const triedMs = Number.NEGATIVE_INFINITY;
-    const entry: CacheEntry = { cached: null, triedMs, failure: null, failures: 0, attempt: null };
-    entries.set(name, entry);
-    return entry;
+function getEntry(entries: Map<string, CacheEntry>, model: Model): CacheEntry {
+  const name = formatModel(model);
+  const existing = entries.get(name);
+  if (existing !== undefined) return existing;
+  const oldest = entries.keys().next();
+  if (entries.size >= entriesMax && oldest.done !== true) entries.delete(oldest.value);
+  const entry: CacheEntry = {
+    model,
+    cached: null,
+    usedMs: Number.NEGATIVE_INFINITY,
+    wasExpired: false,
+    triedMs: Number.NEGATIVE_INFINITY,
+    failure: null,
+    failures: 0,
+    attempt: null,
   };
+  entries.set(name, entry);
+  return entry;
+}
+
+/**
+ * A PCCS that has lost data, or lies, must not undo known revocations.
+ *
+ * @throws QuoteError quote.unverifiable
+ */
+function mergeFetched(
+  { model, cached }: CacheEntry,
+  fetched: KnownCollateral,
+  root: Certificate,
+): KnownCollateral {
+  if (cached === null) return fetched;
+  const merged = checkForModel(
+    model,
+    combineNewest(model, [cached, fetched]) ?? fetched.collateral,
+    root,
+  );
+  // Such parts are never valid together, so keeping them would end the grace period at once.
+  if (merged.checked.validFromMs > merged.checked.validToMs)
+    throw unverifiable("the PCCS has renewed only some parts of the expired collateral");
+  return merged;
+}
+
+function findDeadline(
+  { model, cached, failure }: CacheEntry,
+  nowMs: number,
+  graceMs: number,
+): Deadline | null {
+  if (cached === null) return null;
+  const remainingMs = cached.checked.validToMs + graceMs - nowMs;
+  if (failure === null && remainingMs >= Math.max(graceMs, noticeMsMin)) return null;
+  return { cause: "collateral", subject: formatModel(model), remainingMs };
 }
 
 /** @throws QuoteError quote.unverifiable */

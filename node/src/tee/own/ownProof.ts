@@ -9,6 +9,8 @@ export type OwnProofOptions = {
   readonly verify: VerifyBoot;
   /** Called after each verification with the problem, or null if there is none. */
   readonly onResult: (problem: string | null) => void;
+  /** Called after each verification that has passed. */
+  readonly onAppraisal?: (appraisal: Appraisal) => void;
   readonly log: Log;
   readonly everyMs: number;
   readonly signal: AbortSignal;
@@ -27,6 +29,7 @@ export async function watchOwnProof(options: OwnProofOptions): Promise<void> {
     // A shutdown interrupts the verification, so its result says nothing about the proof.
     if (signal.aborted) return;
     options.onResult(problem);
+    if (appraisal !== undefined) options.onAppraisal?.(appraisal);
     if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");
     if (problem !== null && problem !== lastReason) log.error({ fault }, `own proof ${problem}`);
     lastReason = problem;

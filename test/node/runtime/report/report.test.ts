@@ -118,7 +118,7 @@ function createNodeState(
 function withChainProblem(nodeState: NodeState, problem: string): NodeState {
   const parts = {
     watch: { findProblem: () => problem },
-    attestation: { findOwnProblem: () => null },
+    attestation: { findOwnProblem: () => null, listDeadlines: () => [] },
   };
   return { ...nodeState, parts: parts as unknown as MemberParts };
 }

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { createCollateralStore } from "../../../../node/src/tee/collateral/collateralStore.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
@@ -29,6 +30,7 @@ function createTestStore(pccs: Pccs, directory: string, of = pki) {
     clockMs: () => clock.ms,
   });
   return {
+    store,
     clock,
     lines,
     usable: (asked: Parameters<typeof store.getUsable>[0] = model) =>
@@ -174,4 +176,50 @@ test("a PCCS that responds with 101 Switching Protocols is retried", async () =>
   isLying = false;
   clock.ms += 60_000;
   expect((await usable()).atMs).toBe(clock.dateMs);
+});
+
+test("a PCCS that hangs holds up nobody during the grace period, which is logged once", async () => {
+  const pccs = await startPccs(pki);
+  const { usable, clock, lines } = createTestStore(pccs, temporaryFolder());
+  const { validToMs } = (await usable()).checked;
+  pccs.state.faults = ["unavailable"];
+  Object.assign(clock, { ms: hourMs, dateMs: validToMs + hourMs });
+  await usable();
+  pccs.state.isMute = true;
+  clock.ms += hourMs;
+  expect(await Promise.race([usable(), setImmediate("held up")])).toHaveProperty("atMs", validToMs);
+  expect(lines.filter(({ sentence }) => sentence === "using expired collateral")).toHaveLength(1);
+});
+
+test("a PCCS that renews only its revocation lists does not cut the grace period short", async () => {
+  const stuckAt = new Date();
+  const pccs = await startPccs(pki, (request, forward) =>
+    forward(request.path.includes("crl") ? request : { ...request, now: stuckAt }),
+  );
+  const { usable, clock, store } = createTestStore(pccs, temporaryFolder());
+  const { validToMs } = (await usable()).checked;
+  Object.assign(clock, { ms: hourMs, dateMs: validToMs + dayMs });
+  pccs.state.now = new Date(clock.dateMs);
+  const { checked, atMs } = await usable();
+  expect(checked.validFromMs).toBeLessThan(atMs);
+  expect(store.listDeadlines(clock.dateMs)).toMatchObject([{ remainingMs: 2 * dayMs }]);
+});
+
+test("a model has a deadline only while it is in use, and its collateral is not renewed", async () => {
+  const pccs = await startPccs(pki);
+  const { usable, clock, store } = createTestStore(pccs, temporaryFolder());
+  const { validToMs } = (await usable()).checked;
+  const pollDeadlines = () =>
+    expect.poll(() => store.listDeadlines(validToMs), { timeout: patienceMs });
+  pccs.state.faults = ["unavailable"];
+  clock.ms += hourMs;
+  await usable();
+  await pollDeadlines().toMatchObject([{ remainingMs: 3 * dayMs }]);
+  pccs.state.faults = [];
+  store.retryFailed();
+  await pollDeadlines().toEqual([]);
+  // The PCCS responds, but has nothing newer.
+  expect(store.listDeadlines(validToMs + 1)).toHaveLength(1);
+  clock.ms += 2 * hourMs;
+  expect(store.listDeadlines(validToMs + 1)).toEqual([]);
 });

@@ -1,0 +1,43 @@
+/**
+ * The deadlines at which a member stops serving somebody, unless the operator acts or an outage ends.
+ *
+ * A deadline is listed only while its time is running out, so a healthy member has none. That lets one alert cover a
+ * grace period of an hour and one of 15 days.
+ */
+import { measureGraceLeftMs } from "../contract/chainGrace.ts";
+import type { LatestView } from "../contract/contractStatus.ts";
+
+export type Deadline = {
+  readonly cause: "chain" | "collateral" | "tcb";
+  /** For the chain, `member` or `writes`. For collateral, a model of machines. For the TCB, `member` or an app id. */
+  readonly subject: string;
+  /** Negative once the deadline has passed. */
+  readonly remainingMs: number;
+  /** The machines that lack Intel's updates. */
+  readonly deviceIds?: readonly string[];
+};
+
+type ChainLimits = {
+  readonly chainGraceMs: number;
+  readonly maxChainLagMs: number | null;
+  readonly chainPollMs: number;
+};
+
+/** A read that hangs does not fail, so it counts as failed once it is this late. */
+const readLateMs = 60_000;
+
+export function listChainDeadlines(
+  latest: Pick<LatestView, "readAtMs"> | null,
+  hasReadFailed: boolean,
+  { chainGraceMs, maxChainLagMs, chainPollMs }: ChainLimits,
+  nowMs: number,
+): readonly Deadline[] {
+  if (latest === null) return [];
+  if (!hasReadFailed && nowMs - latest.readAtMs <= chainPollMs + readLateMs) return [];
+  return Object.entries({ member: chainGraceMs, writes: maxChainLagMs }).flatMap(
+    ([subject, limitMs]) =>
+      limitMs === null
+        ? []
+        : { cause: "chain", subject, remainingMs: measureGraceLeftMs(latest, limitMs, nowMs) },
+  );
+}
