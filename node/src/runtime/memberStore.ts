@@ -19,7 +19,7 @@ import { type MemberFormats, trackMemberFormats } from "./state/memberFormats.ts
 import { createReplicated, type Replicated } from "./state/replicated.ts";
 
 export type MemberStoreOptions = MemberOptions &
-  Pick<Member, "chainView" | "recovery" | "peers"> & {
+  Pick<Member, "chainView" | "grants" | "recovery" | "peers"> & {
     readonly onInternalError: (error: unknown) => void;
     /**
      * The runner needs the state, but the state's files, leases and formats also need the runner. They call this only
@@ -68,7 +68,11 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     files: memberFiles.files,
     areDisksFull: memberFiles.diskSpace.areFull,
     readSpareDiskBytes: memberFiles.diskSpace.spareBytes,
-    contractRoles: createContractRoleLookup(options.chain.contract, chainView, now),
+    contractRoles: createContractRoleLookup({
+      ...options,
+      contract: options.chain.contract,
+      nowMs: now,
+    }),
     onWritesApplied(writes, position, revision) {
       forwardedWrites.onWritesApplied(writes, position, revision);
       queuedCalls.onWritesApplied(writes, position, revision);

@@ -56,6 +56,7 @@ export type MemberOptions = {
   readonly recoverCheckpointSigner: RecoverCheckpointSigner;
   readonly sha256: Sha256;
   readonly makeSalt: MakeSalt;
+  readonly chainGraceMs: number;
   readonly rootPassword: string | null;
   readonly services: readonly AnyService[];
   /** Alternative names for the services' calls. */
@@ -134,6 +135,10 @@ export type Member = {
   /** Boots that have a channel, are in the roster, wait to be admitted, or currently represent a member. */
   bootsInUse(): ReadonlySet<BootKey>;
   readonly chainView: ContractStatus["chainView"];
+  readonly grants: ContractStatus["grants"];
+  readonly borrowGrants: ContractStatus["borrowGrants"];
+  /** Why this member no longer serves workloads; null within its grace period. */
+  describeEndedGrace(): string | null;
   readonly removal: ContractStatus["removal"];
   readonly recovery: ContractStatus["recovery"];
   /** Whether this member's log belongs to a cluster that a recovery has ended. */

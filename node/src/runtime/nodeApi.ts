@@ -239,6 +239,7 @@ export type HealthCondition =
   | "noLeader"
   | "recovering"
   | "restoring"
+  | "chain"
   | "daemon";
 
 /** Everything needed to verify this boot as the members do. Apart from the chain, this works offline. */

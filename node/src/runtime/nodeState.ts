@@ -133,6 +133,11 @@ export function findChainProblem({ parts }: Pick<NodeState, "parts">): string | 
   return parts?.watch.findProblem() ?? null;
 }
 
+/** Whether the last read of the contract has succeeded. */
+export function canReadChain({ member, parts }: NodeState): boolean {
+  return findChainProblem({ parts }) === null && member?.chainView()?.isStored !== true;
+}
+
 /** The cluster time, in milliseconds since the Unix epoch. Until the member has started, this is the wall clock. */
 export function getClusterTime({ member }: NodeState): number {
   return member === null ? Date.now() : member.clock.nowMs();

@@ -2,9 +2,15 @@ import type { ClusterChain } from "../chain/chain.ts";
 import { ChainError } from "../chain/errors.ts";
 import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
+import type { WorkloadReads } from "../runtime/contract/workloadReads.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { Attestation } from "../runtime/nodeApi.ts";
-import { findChainProblem, type MemberParts, type NodeState } from "../runtime/nodeState.ts";
+import {
+  canReadChain,
+  findChainProblem,
+  type MemberParts,
+  type NodeState,
+} from "../runtime/nodeState.ts";
 import { ownCheckpoints } from "../runtime/proofs/receipts.ts";
 import { listChainDeadlines } from "../runtime/report/deadlines.ts";
 import { type AttestationServices, openAttestation } from "../tee/attestation.ts";
@@ -26,6 +32,7 @@ export function startAttestation(
   chain: ClusterChain,
   member: Member,
   { timeMsMin, viewLagMs, admissions, fetchStatements }: Knowledge,
+  workloadReads: WorkloadReads,
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
   let ownProblem: string | null = null;
@@ -44,6 +51,8 @@ export function startAttestation(
     progress: chain.progress,
     dateMs: () => Math.max(member.clock.nowMs(), timeMsMin()),
     latestView: member.chainView,
+    grants: member.grants,
+    workloadReads,
     viewLagMs,
     admissions,
     fetchStatements,
@@ -85,26 +94,37 @@ export async function getAttestation(
   nonce: string | null,
 ): Promise<Attestation> {
   if (parts !== null) return await parts.attestation.present(nonce);
-  const reason = `there is no quote yet: the node waits for ${waitingFor}`;
-  throw new CallError({ code: "node.unavailable", reason }, reason);
+  throw unavailable(`there is no quote yet: the node waits for ${waitingFor}`);
 }
 
-/** @throws CallError command.denied; node.unavailable while the node cannot verify yet, or cannot read the chain */
+/** @throws CallError command.denied if there is evidence against the workload; node.unavailable if evidence is missing */
 export async function admitWorkload(
-  { parts, waitingFor }: NodeState,
-  ...args: Parameters<VerifyWorkload>
+  nodeState: NodeState,
+  ...[proof, isUser]: Parameters<VerifyWorkload>
 ): Promise<AdmittedWorkload> {
+  const { parts, member, waitingFor } = nodeState;
+  if (parts === null || member === null)
+    throw unavailable(`it cannot verify quotes yet: the node waits for ${waitingFor}`);
+  const endedGrace = member.describeEndedGrace();
+  if (endedGrace !== null) throw unavailable(endedGrace);
+
+  async function judgeUser(user: string): Promise<boolean> {
+    const isKnown = await isUser(user);
+    if (isKnown || canReadChain(nodeState)) return isKnown;
+    throw unavailable(`this member cannot read the chain, which may have a new grant for ${user}`);
+  }
+
   try {
-    if (parts !== null) return await parts.attestation.verifyWorkload(...args);
+    return await parts.attestation.verifyWorkload(proof, judgeUser);
   } catch (error) {
-    if (error instanceof ChainError) {
-      const reason = `it cannot judge the workload now: ${error.message}`;
-      throw new CallError({ code: "node.unavailable", reason }, reason, { cause: error });
-    }
-    if (!(error instanceof QuoteError)) throw error;
+    if (!(error instanceof ChainError || error instanceof QuoteError)) throw error;
     const reason = error.message;
+    if (error instanceof ChainError || error.fault.code === "quote.unverifiable")
+      throw unavailable(`it cannot judge the workload now: ${reason}`, { cause: error });
     throw new CallError({ code: "command.denied", reason }, reason, { cause: error });
   }
-  const reason = `it cannot verify quotes yet: the node waits for ${waitingFor}`;
-  throw new CallError({ code: "node.unavailable", reason }, reason);
+}
+
+function unavailable(reason: string, options?: ErrorOptions): CallError {
+  return new CallError({ code: "node.unavailable", reason }, reason, options);
 }

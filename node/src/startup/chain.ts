@@ -11,6 +11,7 @@ import { trackMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
 import { registerWithNft } from "../runtime/contract/nftRegistration.ts";
 import { startReattestation } from "../runtime/contract/reattest.ts";
+import type { WorkloadReads } from "../runtime/contract/workloadReads.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import { retry } from "../runtime/lib/retry.ts";
 import type { Member } from "../runtime/memberTypes.ts";
@@ -138,6 +139,7 @@ export function watchContract(
   member: Member,
   verdicts: Verdicts,
   knowledge: Knowledge,
+  { machines, versions }: WorkloadReads,
 ): ContractWatch {
   const { config, log, nodeState, signal } = context;
   const { promise: firstRead, resolve: onRead } = Promise.withResolvers<void>();
@@ -173,7 +175,11 @@ export function watchContract(
   const watch = watchChain({
     chain,
     // Writes are refused when the view is too old, so read often enough.
-    pollMs: Math.min(config.chainPollMs, (config.maxChainLagMs ?? Number.POSITIVE_INFINITY) / 2),
+    pollMs: Math.min(
+      config.chainPollMs,
+      config.chainGraceMs / 2,
+      (config.maxChainLagMs ?? Number.POSITIVE_INFINITY) / 2,
+    ),
     isCalm: () => isStable(member.runner.replica()),
     onView: (view) => {
       if (problem !== null) log.info({ event: "resolved" }, "the contract can be read again");
@@ -195,6 +201,7 @@ export function watchContract(
       reportProblem(behind);
       // The view's read has included all machines that this process has asked about, so only the others cost a call.
       void admissions.refresh(chain.readAdmission, stateAgeMsMax).then(reattest.onView);
+      void Promise.all([machines.refresh(), versions.refresh()]);
       onRead();
     },
     onError: ({ fault, message }) => {

@@ -5,6 +5,7 @@
  * result as soon as it exists.
  */
 import { fillPlaceholders } from "../config/placeholders.ts";
+import { readsService } from "../runtime/contract/memberReads.ts";
 import { startDaemons } from "../runtime/hosting/daemons.ts";
 import type { MemberServices } from "../runtime/hosting/memberServices.ts";
 import type { WritableNodeState } from "../runtime/nodeState.ts";
@@ -14,6 +15,7 @@ import { secretsService } from "../runtime/secrets/secretExchange.ts";
 import { awaitedRecoveryKey } from "../stateMachine/backup/recovery.ts";
 import { startAttestation } from "./attestation.ts";
 import { findContract, register, watchContract } from "./chain.ts";
+import { prepareForChainOutages } from "./chainOutage.ts";
 import type { Clients } from "./clients.ts";
 import { monitorClock } from "./clock.ts";
 import { connectToGuestAgent, describeMeasuredMismatch, isControlledByHost } from "./enclave.ts";
@@ -57,7 +59,8 @@ export async function join(
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
   const knowledge = trackKnowledge(context, enclave, chain, member, { stored, confirmed });
   const chainWithRoots = { ...chain, readAdmission: secrets.readAdmission };
-  const attestation = startAttestation(context, enclave, chainWithRoots, member, knowledge);
+  const reads = prepareForChainOutages(context, chainWithRoots, member, knowledge);
+  const attestation = startAttestation(context, enclave, chainWithRoots, member, knowledge, reads);
   const { peers, streams } = await connectToPeers(
     context,
     enclave,
@@ -69,15 +72,16 @@ export async function join(
 
   // Await nothing before `attach`, because the peers' first events may come in the next turn.
   const services = connectServices(context, enclave, chain, member, secrets, clients, streams);
-  const watch = watchContract(context, chain, member, attestation.verdicts, knowledge);
+  const watch = watchContract(context, chain, member, attestation.verdicts, knowledge, reads);
   member.attach({
     peers,
     refreshView: watch.refresh,
     pollViewFaster: watch.speedUp,
-    handleMemberRequest: async (service, payload, from) =>
-      service === secretsService
-        ? secrets.handleRequest(from, payload)
-        : services.handleRequest(service, payload),
+    async handleMemberRequest(service, payload, from) {
+      if (service === secretsService) return secrets.handleRequest(from, payload);
+      if (service === readsService) return reads.encodeOwn();
+      return await services.handleRequest(service, payload);
+    },
   });
   nodeState.member = member;
   nodeState.parts = { services, attestation, watch, elections, getDiskSpace };

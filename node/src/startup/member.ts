@@ -59,6 +59,7 @@ export async function createMember(
     recoverCheckpointSigner: createCheckpointSignerRecoverer(chain),
     sha256: sha256Bytes,
     makeSalt,
+    chainGraceMs: config.chainGraceMs,
     rootPassword: config.rootPassword,
     services,
     aliases: await loadAliases(services),

@@ -5,16 +5,19 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { bootKey, hash, mandate, memberId } from "../consensus/state/ids.ts";
+import { bootKey, hash, mandate } from "../consensus/state/ids.ts";
 import { getErrorMessage } from "../errors.ts";
 import { writeDurably } from "../lib/durableFile.ts";
 import {
+  admissionSchema,
   blockSchema,
   decimalSchema,
+  machineSchema,
   readSignedJson,
   type Signer,
   signJson,
   stringifyWithBigints,
+  walletSchema,
 } from "../runtime/contract/signedJson.ts";
 import type { StoredView } from "../runtime/contract/storedView.ts";
 import type { Unconfirmed } from "../runtime/contract/witnesses.ts";
@@ -28,7 +31,6 @@ export type StoredViewFile = {
 
 const purpose = "dstack-cluster/stored-view";
 
-const walletSchema = z.string().transform(memberId);
 const hashSchema = z.string().transform(hash);
 const mandateSchema = z.number().transform(mandate);
 const memberSchema = z.object({
@@ -86,25 +88,6 @@ const viewSchema = z.object({
   workloads: z.array(z.object({ user: z.string(), role: z.string() })),
   block: blockSchema,
 });
-const admissionSchema = z.object({
-  machine: z.object({
-    composeHash: z.string(),
-    deviceId: z.string(),
-    osImageHash: z.string().nullable(),
-  }),
-  admission: z.object({
-    appId: z.string(),
-    kmsRoot: walletSchema,
-    laterKmsRoots: z.array(walletSchema),
-    kmsGeneration: z.number(),
-    appEpochs: z.object({ oldest: z.number(), current: z.number() }).optional(),
-    composeHashAllowed: z.boolean(),
-    deviceAllowed: z.boolean(),
-    osImageAllowed: z.boolean(),
-    osImagesRestricted: z.boolean(),
-    tcbUpToDateRequired: z.boolean(),
-  }),
-});
 const fileSchema = z.object({
   /** Format 2 has a recovery, which earlier releases would ignore. */
   format: z.literal([1, 2]),
@@ -113,7 +96,7 @@ const fileSchema = z.object({
   contractVersion: z.number(),
   composeHash: z.string(),
   view: viewSchema,
-  admissions: z.array(admissionSchema),
+  admissions: z.array(z.object({ machine: machineSchema, admission: admissionSchema })),
 });
 
 export function openStoredViewFile(options: {

@@ -39,6 +39,11 @@ export type Freshness = {
   /** @throws ChainError when there is no earlier result, or the chain is unreachable for too long */
   readonly admission: ReadAdmission;
   /**
+   * For a boot that is accepted already. It uses an earlier result of any age, so that evidence from Intel against the
+   * boot still counts during a long outage of the chain.
+   */
+  readonly admissionAgain: ReadAdmission;
+  /**
    * The later of `dateMs` and the newest block's timestamp, because a host can turn back `dateMs` but not the chain's
    * clock.
    */
@@ -133,13 +138,17 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     heights.record(headBlock.number);
   }
 
-  async function admission(machine: Machine, readAgeMsMax?: number): Promise<Admission> {
+  async function readOrRecall(
+    machine: Machine,
+    recallMsMax: number,
+    readAgeMsMax?: number,
+  ): Promise<Admission> {
     try {
       return await admissions.readThrough(machine, readAdmission, readAgeMsMax);
     } catch (error) {
       const known = admissions.get(machine);
       if (!(error instanceof ClusterError) || known === null) throw error;
-      if (Math.max(viewAgeMs() + viewLagMs(), measureAgeMs(known, clockMs())) > graceMs)
+      if (Math.max(viewAgeMs() + viewLagMs(), measureAgeMs(known, clockMs())) > recallMsMax)
         throw error;
       return known.admission;
     }
@@ -147,7 +156,9 @@ export function createFreshness(options: FreshnessOptions): Freshness {
 
   return {
     expectFresh,
-    admission,
+    admission: (machine, readAgeMsMax) => readOrRecall(machine, graceMs, readAgeMsMax),
+    admissionAgain: (machine, readAgeMsMax) =>
+      readOrRecall(machine, Number.POSITIVE_INFINITY, readAgeMsMax),
     timeMs: () => Math.max(dateMs(), newest?.timestampMs ?? 0),
     refresh: async (readAgeMsMax) => {
       const headBlock = await tryRead(() => head(readAgeMsMax)).catch(() => null);

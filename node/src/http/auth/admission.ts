@@ -6,7 +6,7 @@ import { createPublicKey, type KeyObject } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { readRoles } from "../../stateMachine/etcd/rights.ts";
+import { haveRolesExpired, readRoles } from "../../stateMachine/etcd/rights.ts";
 import { findCertificateUser, isAnonymous, moveConnection } from "../credentials/certificate.ts";
 import { credentialLifetimeMs } from "../credentials/lifetime.ts";
 import {
@@ -17,6 +17,7 @@ import {
 import { callMsMax } from "../etcd/context.ts";
 import { ensureSharedSecret } from "../etcd/tokens.ts";
 import { isDeclared, RequestError } from "../message/problem.ts";
+import { asCallError } from "./caller.ts";
 import { createNonces } from "./nonces.ts";
 
 export type Admission = {
@@ -105,10 +106,11 @@ export async function findCaller(service: NodeApi, socket: unknown): Promise<Cal
   service.requireOpen?.();
   const user = await findCertificateUser(service, socket);
   if (user === null) return null;
-  return service.store.read("local", (_store, _revisions, lookup) => ({
-    user,
-    roles: readRoles(lookup, user),
-  }));
+  return service.store.read("local", (_store, _revisions, lookup) => {
+    // A sidecar that is told of no roles would ask the owner for a grant.
+    if (haveRolesExpired(lookup, user)) throw asCallError(new EtcdError("rolesExpired"));
+    return { user, roles: readRoles(lookup, user) };
+  });
 }
 
 /** Marks the refusal of a workload that is not a user, because a sidecar waits until it is one. */

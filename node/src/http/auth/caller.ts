@@ -4,7 +4,7 @@ import type { AnyService } from "../../framework/anyService.ts";
 import { hasPrivateFields } from "../../framework/privateTables.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import type { Consistency, MayRead, NodeApi } from "../../runtime/nodeApi.ts";
-import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
+import { codes, EtcdError, findStatusCode, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { isWallet, type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import { singleKey } from "../../store/bytes.ts";
@@ -48,11 +48,23 @@ export async function identifyServiceCaller(
   throw new RequestError({ code: "request.unauthorized" }, message);
 }
 
-/** If the store's permissions deny a query, converts the error into the one that a denied command throws. */
+/**
+ * If the store's permissions deny a query, converts the error into the one that a denied command throws. A denial
+ * because of expired roles becomes `node.unavailable`, since another member may allow the call.
+ */
 export function asCallError(error: unknown): unknown {
-  if (!(error instanceof EtcdError) || !isDenial(error)) return error;
-  const { message: reason } = error;
+  const reason = findDenialReason(error);
+  if (reason === null) return error;
+  if (findStatusCode(reason) === codes.unavailable)
+    return new CallError({ code: "node.unavailable", reason }, reason, { cause: error });
+  if (error instanceof CallError) return error;
   return new CallError({ code: "command.denied", reason }, reason, { cause: error });
+}
+
+function findDenialReason(error: unknown): string | null {
+  if (error instanceof EtcdError) return isDenial(error) ? error.message : null;
+  const isDenied = error instanceof CallError && error.fault.code === "command.denied";
+  return isDenied ? error.fault.reason : null;
 }
 
 /** Rejects with RequestError request.unauthorized */

@@ -28,6 +28,7 @@ import { issuePasswordlessToken } from "../etcd/tokens.ts";
 import type { JobQueue } from "../load/jobQueue.ts";
 import { invalid } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
+import { asCallError } from "./caller.ts";
 import { createNonces } from "./nonces.ts";
 
 export type Login = {
@@ -122,8 +123,8 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
     const signal = AbortSignal.timeout(callMsMax);
     const call = { service, caller: null, address: "", signal };
     return await issuePasswordlessToken(call, user, endsMs).catch((error: unknown) => {
-      if (error instanceof EtcdError) throw loginRefused(`${user}: ${error.message}`);
-      throw error;
+      if (!(error instanceof EtcdError) || error.kind === "rolesExpired") throw asCallError(error);
+      throw loginRefused(`${user}: ${error.message}`);
     });
   }
 }

@@ -4,7 +4,7 @@ import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { encodeLeaseId } from "../../stateMachine/etcd/keyValues.ts";
 import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";
 import type { ValueOf } from "../../stateMachine/etcd/message.ts";
-import { resolveRights } from "../../stateMachine/etcd/rights.ts";
+import { requireCurrentRoles, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import { leaseKeepAliveRequest, leaseKeepAliveResponse } from "../../stateMachine/etcd/schema.ts";
 import { readLeaseOwner } from "../../stateMachine/private/privateLeases.ts";
 import type { Bytes } from "../../store/bytes.ts";
@@ -114,9 +114,10 @@ function createOwnerCheck({ service, credentials }: Call): RequireOwner {
   let caller: string | null = null;
   return async (owner) => {
     if (credentials !== undefined) caller ??= await identify(service, credentials);
-    const { privatePrefix } = await service.store.read("local", (_store, _moment, lookup) =>
-      resolveRights(lookup, caller),
-    );
+    const { privatePrefix } = await service.store.read("local", (_store, _moment, lookup) => {
+      requireCurrentRoles(lookup, caller);
+      return resolveRights(lookup, caller);
+    });
     if (privatePrefix !== owner) throw new EtcdError("permissionDenied");
   };
 }

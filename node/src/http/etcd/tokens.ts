@@ -12,6 +12,7 @@ import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
 import { isAnyVersionUser, isOutdatedName } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
+  haveRolesExpired,
   isEnabled,
   isWorkload,
   type Lookup,
@@ -58,7 +59,8 @@ export async function issuePasswordlessToken(
 ): Promise<string> {
   const lookup = await readLatest(call);
   if (!isEnabled(lookup)) throw new EtcdError("authNotEnabled");
-  if (readRoles(lookup, name) === null) throw new EtcdError("authFailed");
+  if (readRoles(lookup, name) === null)
+    throw new EtcdError(haveRolesExpired(lookup, name) ? "rolesExpired" : "authFailed");
   return signToken(call, {
     name: normalizeName(name),
     fingerprint: getPasswordlessFingerprint(lookup, name),
@@ -152,7 +154,8 @@ function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
   if (isAnyVersionUser(name)) return null;
   if (isOutdatedName(lookup, name)) return null;
   const isValid = fingerprint.startsWith(passwordlessPrefix)
-    ? fingerprint === getPasswordlessFingerprint(lookup, name) && readRoles(lookup, name) !== null
+    ? fingerprint === getPasswordlessFingerprint(lookup, name) &&
+      (readRoles(lookup, name) !== null || haveRolesExpired(lookup, name))
     : fingerprint === getPasswordFingerprint(readUser(lookup, name)?.password ?? "");
   return isValid ? claims : null;
 }

@@ -35,7 +35,10 @@ export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {
   return true;
 }
 
-/** @returns null if the watch is allowed */
+/**
+ * @returns null if the watch is allowed
+ * @throws EtcdError rolesExpired, which ends the stream, so that the client resumes its watches at another member
+ */
 export function findDenialReason(
   { rights }: WatchRights,
   { key, range_end }: WatchCreateRequest,
@@ -44,7 +47,7 @@ export function findDenialReason(
     rights.requireRead(toInterval(key, range_end));
     return null;
   } catch (error) {
-    if (error instanceof EtcdError) return error.message;
+    if (error instanceof EtcdError && error.kind !== "rolesExpired") return error.message;
     throw error;
   }
 }

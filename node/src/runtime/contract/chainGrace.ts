@@ -23,3 +23,14 @@ export function measureGraceLeftMs(
 ): number {
   return readAtMs + graceMs - nowMs;
 }
+
+/** @returns null while the period lasts */
+export function describeEndedGrace(
+  latest: LatestView | null,
+  graceMs: number,
+  nowMs: number,
+): string | null {
+  if (latest === null || measureGraceLeftMs(latest, graceMs, nowMs) >= 0) return null;
+  const hours = Number((graceMs / 3_600_000).toFixed(1));
+  return `this member has not read the chain within CHAIN_GRACE_MS (${hours} h), and serves no workload until its RPC endpoints respond again`;
+}

@@ -11,9 +11,16 @@ export type LatestView = {
   readonly isStored?: true;
 };
 
+/** The roles that the contract gave to workloads at a block. */
+export type Grants = Pick<ChainView, "block" | "workloads">;
+
 export type ContractStatus = {
   record(latest: LatestView): void;
   chainView(): LatestView | null;
+  /** Those of the view, unless later ones are borrowed. */
+  grants(): Grants | null;
+  /** Takes another member's grants if they are of a later block, until this member reads the chain again. */
+  borrowGrants(grants: Grants): void;
   /** null while the contract lists this member, and also if it has never listed it. */
   removal(): Removal | null;
   /** The contract's newest recovery; null if it has none. */
@@ -30,6 +37,7 @@ export type Removal = {
 
 export function createContractStatus(self: MemberId): ContractStatus {
   let newest: LatestView | null = null;
+  let grants: Grants | null = null;
   let removal: Removal | null = null;
   let joined: KnownRecovery | null = null;
   let recovery: KnownRecovery | null = null;
@@ -43,6 +51,11 @@ export function createContractStatus(self: MemberId): ContractStatus {
       recovery = isLater ? { ...declared, isJoined: false } : joined;
       removal = detectRemoval(removal, newest?.view ?? null, latest.view, self);
       newest = latest;
+      grants = latest.view;
+    },
+    grants: () => grants,
+    borrowGrants(later) {
+      if (grants !== null && later.block.number > grants.block.number) grants = later;
     },
     chainView: () => newest,
     removal: () => removal,

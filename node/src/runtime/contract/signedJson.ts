@@ -1,7 +1,7 @@
 /** JSON that a member's wallet has signed for one purpose: the signature, a line break, and the text. */
 import { hash } from "node:crypto";
 import { z } from "zod";
-import type { MemberId } from "../../consensus/state/ids.ts";
+import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 
 export type Signer = {
   /** The address of the wallet that `sign` uses. */
@@ -17,6 +17,24 @@ export const decimalSchema = z
   .regex(/^\d{1,78}$/)
   .transform(BigInt);
 
+export const walletSchema = z.string().transform(memberId);
+export const machineSchema = z.object({
+  composeHash: z.string(),
+  deviceId: z.string(),
+  osImageHash: z.string().nullable(),
+});
+export const admissionSchema = z.object({
+  appId: z.string(),
+  kmsRoot: walletSchema,
+  laterKmsRoots: z.array(walletSchema),
+  kmsGeneration: z.number(),
+  appEpochs: z.object({ oldest: z.number(), current: z.number() }).optional(),
+  composeHashAllowed: z.boolean(),
+  deviceAllowed: z.boolean(),
+  osImageAllowed: z.boolean(),
+  osImagesRestricted: z.boolean(),
+  tcbUpToDateRequired: z.boolean(),
+});
 export const blockSchema = z.object({
   number: decimalSchema,
   hash: z.string().regex(/^0x[0-9a-f]{64}$/i),

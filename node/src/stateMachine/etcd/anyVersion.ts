@@ -5,7 +5,7 @@
  * The name is not a wildcard in the lookup of roles. Otherwise root could create the user of a removed version, which
  * would inherit the role `private`.
  */
-import { isWorkload, type Lookup, readContractRoles } from "./rights.ts";
+import { haveRolesExpired, isWorkload, type Lookup, readContractRoles } from "./rights.ts";
 
 export const anyVersionHash = "0".repeat(64);
 const suffix = `/${anyVersionHash}`;
@@ -41,6 +41,6 @@ export function chooseWorkloadUser(
  */
 export function isOutdatedName(lookup: Lookup, user: string): boolean {
   const isGranted = (name: string) => readContractRoles(lookup, name) !== "[]";
-  if (!isWorkload(user) || isGranted(user)) return false;
+  if (!isWorkload(user) || isGranted(user) || haveRolesExpired(lookup, user)) return false;
   return isAnyVersionUser(user) || isGranted(toAnyVersionUser(user.slice(0, appIdLength)));
 }

@@ -99,6 +99,11 @@ export const errors = {
   invalidToken: ["etcdserver: invalid auth token", codes.unauthenticated],
   /** Not in etcd. Clients reopen the stream, with a new token if they can get one. */
   tokenEnded: ["etcdserver: the stream's auth token has ended", codes.unavailable],
+  /** Not in etcd. */
+  rolesExpired: [
+    "etcdserver: this member or its leader has not read the chain for too long, so it cannot confirm the roles that the contract grants: use another member, or restore its RPC endpoints",
+    codes.unavailable,
+  ],
   invalidManagement: ["etcdserver: invalid auth management", codes.invalidArgument],
   /** Not in etcd, so no client compares it. */
   keptEnabled: [
@@ -194,12 +199,14 @@ export type EtcdErrorName = keyof typeof errors;
 /** Thrown while a request is checked, before anything is written. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";
+  readonly kind: EtcdErrorName;
   readonly code: number;
 
   /** @param detail follows the error's text, after a colon */
   constructor(error: EtcdErrorName, detail?: string) {
     const [text, code] = errors[error];
     super(detail === undefined ? text : `${text}: ${detail}`);
+    this.kind = error;
     this.code = code;
   }
 }
@@ -215,7 +222,11 @@ export function findStatusCode(text: string): number {
 
 /** Whether this is an authentication or permission error, as opposed to an error in the request itself. */
 export function isDenial({ message }: Error): boolean {
-  return [errors.permissionDenied, errors.guardedKey, errors.foreignLease, errors.userEmpty].some(
-    ([text]) => text === message,
-  );
+  return [
+    errors.permissionDenied,
+    errors.guardedKey,
+    errors.foreignLease,
+    errors.userEmpty,
+    errors.rolesExpired,
+  ].some(([text]) => text === message);
 }

@@ -14,7 +14,7 @@ import {
   encodeAwaitedRecovery,
   type KnownRecovery,
 } from "../backup/recovery.ts";
-import { EtcdError } from "./errors.ts";
+import { EtcdError, type EtcdErrorName } from "./errors.ts";
 
 export type PermissionType = "READ" | "WRITE" | "READWRITE";
 export type Permission = {
@@ -80,6 +80,13 @@ export const rootKey = toBytes(userPrefix + JSON.stringify(rootRole));
 
 export const isEnabled = (lookup: Lookup): boolean => lookup(enabledKey) !== null;
 
+/**
+ * The roles that the contract grants, in this node's current view; "expired" if that view is too old to tell. Names are
+ * in the form that `normalizeName` returns.
+ */
+export type ContractRoles = (name: string, stored: Lookup) => readonly string[] | "expired";
+const expiredRoles = toBytes("expired");
+
 /** Permissions that are set outside of the store. */
 export type ExternalAuth = {
   /**
@@ -88,11 +95,7 @@ export type ExternalAuth = {
    * everybody may do everything until permissions are enabled.
    */
   readonly rootPassword?: string | null;
-  /**
-   * The roles that the contract grants, in this node's current view. Names are in the form that `normalizeName`
-   * returns.
-   */
-  readonly contractRoles?: (name: string, stored: Lookup) => readonly string[];
+  readonly contractRoles?: ContractRoles;
   /** The contract's newest recovery, which suspends all permissions until the store has completed it. */
   readonly recovery?: () => KnownRecovery | null;
 };
@@ -106,6 +109,7 @@ export function withExternalAuth(
     if (key === awaitedRecoveryKey) return encodeAwaitedRecovery(recovery?.() ?? null, lookup);
     if (key.startsWith(contractRolesPrefix)) {
       const roles = contractRoles(parseContractRolesKey(key), lookup);
+      if (roles === "expired") return expiredRoles;
       return roles.length === 0 ? null : toBytes(asciiJson(roles));
     }
     const stored = lookup(key);
@@ -169,7 +173,23 @@ export function readRoles(lookup: Lookup, name: string): readonly string[] | nul
 
 /** The roles that the contract grants, as text that can be compared to detect changes. */
 export function readContractRoles(lookup: Lookup, name: string): string {
-  return lookup(toContractRolesKey(name)) ?? "[]";
+  const roles = lookup(toContractRolesKey(name));
+  return roles === null || roles === expiredRoles ? "[]" : roles;
+}
+
+/** Such a user has no role from the contract, but is not refused for good: another member may serve it. */
+export function haveRolesExpired(lookup: Lookup, name: string | null): boolean {
+  return name !== null && lookup(toContractRolesKey(name)) === expiredRoles;
+}
+
+/** Call this before a user is refused. @throws EtcdError rolesExpired */
+export function requireCurrentRoles(lookup: Lookup, name: string | null): void {
+  if (haveRolesExpired(lookup, name)) throw new EtcdError("rolesExpired");
+}
+
+function deny(lookup: Lookup, caller: string | null, error: EtcdErrorName): never {
+  requireCurrentRoles(lookup, caller);
+  throw new EtcdError(error);
 }
 
 /** Names may contain any text. As ASCII JSON they can be used in keys. */
@@ -250,7 +270,7 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
       ownPrefix !== null &&
       interval.from.startsWith(ownPrefix) &&
       covers(toPrefixIntervals(ownPrefix), interval);
-    if (!isOwn) throw new EtcdError("permissionDenied");
+    if (!isOwn) deny(lookup, caller, "permissionDenied");
   };
   return {
     isUnrestricted: granted.isUnrestricted,
@@ -287,9 +307,7 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   if (!isEnabled(lookup)) return allRights;
   const roles = caller === null ? null : readRoles(lookup, caller);
   if (roles === null) {
-    const refuse = (): never => {
-      throw new EtcdError("userEmpty");
-    };
+    const refuse = (): never => deny(lookup, caller, "userEmpty");
     return {
       isUnrestricted: false,
       privatePrefix: null,
@@ -307,7 +325,7 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   }
   const granted = joinIntervals(parts);
   const require = (intervals: readonly Interval[]) => (interval: Interval) => {
-    if (!covers(intervals, interval)) throw new EtcdError("permissionDenied");
+    if (!covers(intervals, interval)) deny(lookup, caller, "permissionDenied");
   };
   return {
     isUnrestricted: false,
@@ -315,9 +333,7 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
     requireRead: require(granted.readable),
     requireWrite: require(granted.writable),
     requireUser: allow,
-    requireRoot() {
-      throw new EtcdError("permissionDenied");
-    },
+    requireRoot: () => deny(lookup, caller, "permissionDenied"),
   };
 }
 

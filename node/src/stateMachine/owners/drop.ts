@@ -20,7 +20,7 @@ import type { Steps } from "../../store/steps.ts";
 import { toChargeKey } from "../anonymousShare.ts";
 import { readCompletedRecovery } from "../backup/recovery.ts";
 import { detach, revoke } from "../etcd/leases.ts";
-import { readContractRoles } from "../etcd/rights.ts";
+import { readContractRoles, requireCurrentRoles } from "../etcd/rights.ts";
 import type { Outcome } from "../handlerTypes.ts";
 import { eraseOwnerHistory } from "../private/eraseHistory.ts";
 import { parseOwnerKey } from "../private/privateLeases.ts";
@@ -103,6 +103,7 @@ function usePermit(transaction: Transaction, { owner, scope, after }: DropRound)
   if (after !== null) return `another request has finished this drop for ${owner}`;
   const recoveryCount = readCompletedRecovery(transaction.lookup)?.number ?? 0;
   const number = Math.max(count, recoveryCount * permitsPerRecovery) + 1;
+  requireCurrentRoles(transaction.lookup, permitHolder);
   const permits = JSON.parse(readContractRoles(transaction.lookup, permitHolder)) as string[];
   if (!permits.includes(toPermitRole(owner, scope, number))) {
     const command = `dstack-cluster permit-drop ${owner} ${scope} --number ${number}`;

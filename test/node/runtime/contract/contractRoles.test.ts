@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { createContractRoleLookup } from "../../../../node/src/runtime/contract/contractRoles.ts";
+import type { LatestView } from "../../../../node/src/runtime/contract/contractStatus.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
+import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
 
 const owner = `0x${"17".repeat(20)}`;
 const user = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
@@ -8,25 +10,37 @@ const workloads = [
   { user, role: "shop" },
   { user: user.replace("a1", "a2"), role: "stock" },
   { user, role: "audit" },
+  { user: permitHolder, role: "drop" },
 ];
 const hourMs = 3_600_000;
 
-test("the contract's owner has the root role, unless the contract could not be read for an hour", () => {
-  let nowMs = 5;
-  let known: { view: ChainView; readAtMs: number } | null = null;
-  const lookUp = createContractRoleLookup(
-    `0x${"c1".repeat(20)}`,
-    () => known,
-    () => nowMs,
-  );
-  const lookUpRoles = (name: string) => lookUp(name, () => null);
-  expect(lookUpRoles(owner)).toEqual([]);
-  known = { view: { owner, workloads } as unknown as ChainView, readAtMs: 5 };
-  expect(lookUpRoles(owner)).toEqual(["root"]);
-  expect(lookUpRoles("root")).toEqual([]);
-  expect(lookUpRoles(user)).toEqual(["shop", "audit"]);
-  nowMs += hourMs;
-  expect(lookUpRoles(owner)).toEqual(["root"]);
-  nowMs += 1;
-  expect(lookUpRoles(owner)).toEqual([]);
+const view = { owner, workloads } as unknown as ChainView;
+
+function lookUpRoles(nowMs: number, latest: LatestView | null, grants = latest?.view ?? null) {
+  const lookUp = createContractRoleLookup({
+    contract: `0x${"c1".repeat(20)}`,
+    chainView: () => latest,
+    grants: () => grants,
+    chainGraceMs: 72 * hourMs,
+    nowMs: () => nowMs,
+  });
+  return [owner, permitHolder, user, "root"].map((name) => lookUp(name, () => null));
+}
+
+test("nobody has a role before the contract is read", () => {
+  expect(lookUpRoles(0, null)).toEqual([[], [], [], []]);
+});
+
+test.each([
+  [hourMs, [["root"], ["drop"], ["shop", "audit"], []]],
+  [hourMs + 1, ["expired", "expired", ["shop", "audit"], []]],
+  [72 * hourMs, ["expired", "expired", ["shop", "audit"], []]],
+  [72 * hourMs + 1, ["expired", "expired", "expired", []]],
+])("the owner and permits have an hour, and workloads the grace period: %i ms", (ageMs, roles) => {
+  expect(lookUpRoles(5 + ageMs, { view, readAtMs: 5 })).toEqual(roles);
+});
+
+test("borrowed grants change the roles of workloads, but no permit", () => {
+  const borrowed = { ...view, workloads: [{ user: permitHolder, role: "other" }] };
+  expect(lookUpRoles(0, { view, readAtMs: 0 }, borrowed)).toEqual([["root"], ["drop"], [], []]);
 });

@@ -6,7 +6,7 @@ import { stateAgeMsMax } from "../../../../node/src/chain/contract/recentReads.t
 import { reverted, unreachable } from "../../../../node/src/chain/errors.ts";
 import { type MemberId, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Member } from "../../../../node/src/consensus/state/roster.ts";
-import type { Admission } from "../../../../node/src/runtime/attestation.ts";
+import type { Admission, VersionStatus } from "../../../../node/src/runtime/attestation.ts";
 import { retry } from "../../../../node/src/runtime/lib/retry.ts";
 import type {
   Block,
@@ -38,7 +38,6 @@ const unusedParts = {
   reportEquivocation: notModelled,
   call: notModelled,
   callContract: notModelled,
-  readVersionStatus: notModelled,
   openSharedWallet: notModelled,
   readMandates: notModelled,
   findTokenNames: notModelled,
@@ -82,6 +81,11 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
   const chain = {
     /** No endpoint responds. */
     isDown: false,
+    /** The wallets of the members that alone cannot read the chain. */
+    blind: new Set<string>(),
+    workloads: [] as ChainView["workloads"],
+    /** What every app's contract says about every version. */
+    versionStatus: "allowed" as VersionStatus,
     /** The name of each transaction that a node has tried to send. */
     sent: [] as string[],
     /** The options with which nodes have opened the chain. */
@@ -124,7 +128,10 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     });
   }
 
-  const readView = () => toView(ledger, listings, blocks.at(-1) as Block);
+  const readView = () => ({
+    ...toView(ledger, listings, blocks.at(-1) as Block),
+    workloads: chain.workloads,
+  });
   const findMember = (slot: number) => (ledger.roster.members[slot] as Member).id;
 
   async function open(options: ChainOptions): Promise<ClusterChain> {
@@ -138,19 +145,22 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
       { signal, onFailure: (error) => onWaiting?.((error as Error).message) },
     );
     const sender = options.wallet.address;
+    const read: typeof call = (get) =>
+      chain.blind.has(sender) ? Promise.reject(unreachable("it is blocked")) : call(get);
     const record = (name: string) => () => send(name, (before) => before);
     return {
       chainId: 1,
       contract: options.contract,
       contractVersion: 2,
-      read: () => call(readView),
-      head: () => call(() => readView().block),
-      blockAt: (number) => call(() => blocks[Number(number)] ?? null),
+      read: () => read(readView),
+      head: () => read(() => readView().block),
+      blockAt: (number) => read(() => blocks[Number(number)] ?? null),
       readAdmission: (_, ageMsMax = 0) =>
-        call(() => {
+        read(() => {
           if (ageMsMax < stateAgeMsMax) lastRead = admission;
           return lastRead;
         }),
+      readVersionStatus: () => read(() => chain.versionStatus),
       progress: () => ({ height: readView().block.number, lagMs: 0 }),
       policyVersion: () => policyVersion,
       readRegistrationStatus: () =>
@@ -181,7 +191,11 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
   return chain;
 }
 
-function toView(ledger: Ledger, listings: ReadonlyMap<MemberId, Listing>, block: Block): ChainView {
+function toView(
+  ledger: Ledger,
+  listings: ReadonlyMap<MemberId, Listing>,
+  block: Block,
+): Omit<ChainView, "workloads"> {
   function toRecord(member: Member): MemberRecord {
     const { tokenId, instanceId, endpoint, peerEndpoint } = listings.get(member.id) as Listing;
     return {
@@ -199,7 +213,6 @@ function toView(ledger: Ledger, listings: ReadonlyMap<MemberId, Listing>, block:
     members: ledger.roster.members.map(toRecord),
     pending: ledger.pending.map(toRecord),
     owner: `0x${"0e".repeat(20)}`,
-    workloads: [],
     block,
   };
 }

@@ -32,7 +32,13 @@ function createCluster(options: BackupClusterOptions = {}, contract = firstContr
   ];
   let view = { owner, workloads, block: { number: 7n } } as unknown as ChainView;
   const chainView = () => ({ view, readAtMs: 0 });
-  const contractRoles = createContractRoleLookup(contract, chainView, () => 0);
+  const contractRoles = createContractRoleLookup({
+    contract,
+    chainView,
+    grants: () => view,
+    chainGraceMs: 1,
+    nowMs: () => 0,
+  });
   const cluster = createBackupCluster({ ...options, contractRoles });
   let nowMs = 0;
   const { read, commit: propose } = cluster;

@@ -166,6 +166,7 @@ async function join(
     recoverCheckpointSigner: recoverSigner,
     sha256: sha256Bytes,
     makeSalt: () => toBytes(randomBytes(16).toString("latin1")),
+    chainGraceMs: 3_600_000,
     rootPassword: hosting.rootPassword,
     services,
     ...(hosting.comparesFormats && {
