@@ -30,8 +30,14 @@ export function createCollateralMemory(report: (message: string) => void): Colla
   const stale = new Set<string>();
   const inUse = new Set<string>();
 
-  function merge(pck: Pck, root: Certificate, added: readonly KnownCollateral[]) {
-    const combined = combineNewest(pck, [...newest.values(), ...added]);
+  /** Of two parts with the same date, `preferred` replaces the known one, and `others` does not. */
+  function merge(
+    pck: Pck,
+    root: Certificate,
+    preferred: readonly KnownCollateral[],
+    others: readonly KnownCollateral[] = [],
+  ) {
+    const combined = combineNewest(pck, [...others, ...newest.values(), ...preferred]);
     if (combined === null) return null;
     const last = newest.get(formatModel(pck));
     const isSame = last && JSON.stringify(last.collateral) === JSON.stringify(combined);
@@ -61,7 +67,8 @@ export function createCollateralMemory(report: (message: string) => void): Colla
         const signed = served.flatMap((each) => keepIfSignedBy(root, each));
         return async (pck) => {
           const model = formatModel(pck);
-          const known = merge(pck, root, signed);
+          const known =
+            pccs === undefined ? merge(pck, root, signed) : merge(pck, root, [], signed);
           if (pccs === undefined && known !== null && !isExpired(known))
             return use(model, known, null);
           const fetching = fetchFromPccs(pck).then((collateral) => {

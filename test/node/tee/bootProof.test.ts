@@ -369,6 +369,27 @@ test("14.5 a proof that is made while the chain is unreachable names the block t
   await expect(verifier()(proof)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 });
 
+test("a proof that was made without the chain is replaced once, as soon as the chain returns", async () => {
+  const block = await chain.head();
+  chain.state.away = true;
+  const prove = createBootProver({
+    ...chain,
+    enclave,
+    bootKey: key,
+    tlsKey,
+    cluster,
+    log: recordingLog().log,
+    fetchStatedBlocks: async () => [block],
+    progress: () => (chain.state.away ? null : { height: block.number + 1_000n, lagMs: 0 }),
+  });
+  expect(await prove()).toBe(await prove());
+  chain.extend(1_000);
+  chain.state.away = false;
+  const renewed = await prove();
+  expect(BigInt(renewed.blockNumber)).toBeGreaterThan(block.number);
+  expect(await prove()).toBe(renewed);
+});
+
 test("the caller gets the reason if there is no proof and none can be made", async () => {
   chain.state.away = true;
   await expect(prover()()).rejects.toThrow("the chain is away");

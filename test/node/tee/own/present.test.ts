@@ -36,8 +36,9 @@ beforeEach(() => {
   collateralFor.mockReset().mockResolvedValue(collateral);
 });
 
-function presenter() {
-  const prove = createTestProver(enclave, createTestChain(10, permissiveAdmission(simulator)));
+function presenter(
+  prove = createTestProver(enclave, createTestChain(10, permissiveAdmission(simulator))),
+) {
   const present = createPresenter({
     cluster,
     enclave,
@@ -89,4 +90,12 @@ test("the quote is returned even without collateral", async () => {
 test("an unexpected error is not treated as missing collateral", async () => {
   collateralFor.mockRejectedValue(new TypeError("no such thing"));
   await expect(presenter().present(null)).rejects.toThrow("no such thing");
+});
+
+test("a new quote does not wait for RPC endpoints that hang", async () => {
+  const prove = vi.fn(presenter().prove);
+  const { present } = presenter(prove);
+  await present(null);
+  prove.mockReturnValue(new Promise(() => undefined));
+  expect(readReportData((await present(nonce)).quote)).toContain(nonce);
 });

@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
 import { createStrictCheck } from "../../../../scripts/operations/connect/strict.ts";
 import { examineFiles } from "../../../../scripts/operations/verify/audit/audit.ts";
@@ -18,17 +18,22 @@ vi.mock("../../../../scripts/operations/verify/auditCluster.ts", () => ({
   toMeasured: (member: unknown) => member,
 }));
 
-async function findRefusal(changes: Changes): Promise<string | null> {
+function createAudit(changes: Changes = {}) {
   const facts = createFacts(changes);
   vi.mocked(examineFiles).mockResolvedValue(facts.files);
   vi.mocked(readContractFacts).mockResolvedValue(facts.contract as ContractFacts);
   const members = facts.members.map((member) => ({ ...member, wallet: member.name, passes: true }));
   const report = {
+    chainGraceMs: 3_600_000,
     target: { endpoints: [] },
     verdict: { members, cluster: { block: { number: 1n } } },
   };
   const check = createStrictCheck({ ...localVerifyOptions(), root: "root.pem" }, { record: "" });
-  return (await check(report as unknown as ConnectReport)).refusal;
+  return { members, check: () => check(report as unknown as ConnectReport) };
+}
+
+async function findRefusal(changes: Changes): Promise<string | null> {
+  return (await createAudit(changes).check()).refusal;
 }
 
 test("--strict accepts a shared machine and a new CA key of the KMS, but no weakness beside them", async () => {
@@ -39,4 +44,28 @@ test("--strict accepts a shared machine and a new CA key of the KMS, but no weak
   };
   expect(await findRefusal(changes)).toBeNull();
   expect(await findRefusal({ ...changes, settings: { rpcQuorum: 1 } })).toContain("single RPC");
+});
+
+test("--strict leaves out only the member whose new file does not arrive, but refuses a private file", async () => {
+  const { members, check } = createAudit();
+  await check();
+  const file = { composeHash: "0xff", members: [] } as const;
+  Object.assign(members[0] ?? {}, { composeHash: file.composeHash, endpoint: "upgraded" });
+  const content = { unknown: "no response", isUnreachable: true };
+  vi.mocked(examineFiles).mockResolvedValue([{ ...file, content }]);
+  expect(await check()).toMatchObject({ refusal: null, unjudged: ["upgraded"] });
+  vi.mocked(examineFiles).mockResolvedValue([{ ...file, content: { unknown: "it is private" } }]);
+  expect((await check()).refusal).toContain("it is private");
+});
+
+test("--strict keeps the contract's facts only for the grace period", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { check } = createAudit();
+  await check();
+  vi.mocked(readContractFacts).mockRejectedValue(new Error("status 503"));
+  vi.advanceTimersByTime(3_000_000);
+  expect(await check()).toEqual({ refusal: null, isCurrent: false, unjudged: [] });
+  vi.advanceTimersByTime(700_000);
+  expect((await check()).outage).toContain("CHAIN_GRACE_MS");
 });
