@@ -2,12 +2,13 @@
  * What a node's process leaves for the next one: how it has ended, and the hash of root's password. A process that is
  * killed cannot write anything, so each one records itself as running first.
  */
+
 import { hash } from "node:crypto";
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
-import { totalmem } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
 import type { Environment } from "../config/values.ts";
+import { memoryLimitBytes } from "../lib/memoryLimit.ts";
 import { type ExitReport, exitReportSchema } from "../runtime/report/memberLog.ts";
 
 export type ProcessRecord = {
@@ -86,8 +87,7 @@ export function openProcessRecord(folder: string | null, environment: Environmen
 }
 
 function describeKill(): string {
-  const limitBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem());
-  return `it was killed, probably for lack of memory: it may use ${Math.round(limitBytes / 2 ** 20)} MiB`;
+  return `it was killed, probably for lack of memory: it may use ${Math.round(memoryLimitBytes / 2 ** 20)} MiB`;
 }
 
 /** The kernel's random boot id never leaves the CVM, so nobody can test a guessed secret against this hash. */

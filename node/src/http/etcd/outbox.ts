@@ -1,5 +1,6 @@
 /** Keeps the responses of a streaming call in order while a long one is being sent. */
 
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import type { CallSignal } from "./callSignal.ts";
 import type { ResponseConsumer } from "./context.ts";
 import { createResponseBudget } from "./responseBudget.ts";
@@ -23,7 +24,7 @@ export type Outbox = Required<Pick<ResponseStream<unknown>, "send" | "sendLong" 
 
 /** The memory budget for streams. It is separate from the budget for range requests, which have deadlines. */
 const streamBudget = createResponseBudget({
-  bytesMax: 32 * 1_024 * 1_024,
+  bytesMax: sizeBudget(32),
   waitingMax: 10_000,
   stallTimeoutMs: 4_000,
 });

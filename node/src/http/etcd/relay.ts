@@ -2,18 +2,26 @@
 
 import type { CommandResult } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { type Header, header } from "../../stateMachine/etcd/schema.ts";
+import { type Header, header, type TxnRequest } from "../../stateMachine/etcd/schema.ts";
 import { headerEnd } from "../../stateMachine/etcd/singlePut.ts";
 import { encode } from "../../stateMachine/etcd/wire.ts";
 import { commandBytesMax } from "../../stateMachine/limits.ts";
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { decodeLatin1 } from "../../store/codec.ts";
 import { type Call, getMemberHeader, retryWithoutLeader } from "./context.ts";
+import { executeWithinBudget, listReturned } from "./transactionBudget.ts";
 
-/** @param request an encoded `TxnRequest`, as a view that is valid until this returns */
-export function relayTransaction(call: Call, request: Uint8Array): Promise<Uint8Array> {
-  const command = toBytes(decodeLatin1(request, 0, request.length));
-  return sendTransaction(call, command).then(({ result }) => withMemberHeader(call, result));
+/** @param encoded a view that is valid until this returns */
+export function relayTransaction(
+  call: Call,
+  request: TxnRequest,
+  encoded: Uint8Array,
+): Promise<Uint8Array> {
+  const command = toBytes(decodeLatin1(encoded, 0, encoded.length));
+  const sent = executeWithinBudget(call, listReturned(request), () =>
+    sendTransaction(call, command),
+  );
+  return sent.then(({ result }) => withMemberHeader(call, result));
 }
 
 export function sendTransaction(call: Call, command: Bytes): Promise<CommandResult> {

@@ -6,6 +6,7 @@
  * megabytes, so a very slow client cannot be told apart from one that has stalled. A client that trickles is
  * disconnected too, once it has had its memory for five minutes.
  */
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
 import { largeResponseBytes } from "../../stateMachine/etcd/range.ts";
@@ -117,7 +118,7 @@ export function createResponseBudget({
 }
 
 const rangeBudget = createResponseBudget({
-  bytesMax: 48 * 1_024 * 1_024,
+  bytesMax: sizeBudget(48),
   waitingMax: 1_000,
   stallTimeoutMs: 4_000,
 });

@@ -4,7 +4,9 @@
  * When the limit is exceeded, the address with the most buffered bytes has its longest-lagging call closed. etcd's
  * clients then resume their watch from the last revision they received, so they miss nothing.
  */
+
 import type { ServerResponse } from "node:http";
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 
@@ -22,9 +24,10 @@ export type SendBacklog = {
   track(client: object, entry: BacklogEntry): boolean;
   /**
    * Like `track`, but it makes room only at the cost of addresses that hold more than the client's would.
+   * @param usableBytes a lower limit on the total, for this entry
    * @returns false if there is no room, and the client's entry is unchanged
    */
-  admit(client: object, entry: BacklogEntry): boolean;
+  admit(client: object, entry: BacklogEntry, usableBytes?: number): boolean;
   /** Call this when the client has caught up, or has disconnected. */
   release(client: object): void;
 };
@@ -79,10 +82,10 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     return previousEntry === undefined;
   }
 
-  function admit(client: object, entry: BacklogEntry): boolean {
+  function admit(client: object, entry: BacklogEntry, usableBytes = bytesMax): boolean {
     const addedBytes = entry.bytes - (entries.get(client)?.bytes ?? 0);
     const ownBytes = (addresses.get(entry.address)?.bytes ?? 0) + addedBytes;
-    while (totalBytes + addedBytes > bytesMax) {
+    while (totalBytes + addedBytes > usableBytes) {
       if (findLargest().bytes <= ownBytes) return false;
       disconnectSlowest();
     }
@@ -93,7 +96,7 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
   return { release, track, admit };
 }
 
-export const sendBacklog = createSendBacklog(64 * 1_024 * 1_024);
+export const sendBacklog = createSendBacklog(sizeBudget(64));
 
 /**
  * Sends a piece of a response.

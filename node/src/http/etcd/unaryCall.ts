@@ -29,6 +29,7 @@ import {
 } from "./grpcReply.ts";
 import type { AdmittedCaller, GrpcOptions } from "./grpcTypes.ts";
 import {
+  admitOpenRequest,
   countedRequestBytesMin,
   createMessageReader,
   isOneMessage,
@@ -112,7 +113,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     try {
       if (message.length >= countedRequestBytesMin) {
         const entry = { address, bytes: message.length, disconnect: () => this.disconnect() };
-        if (!openRequests.admit(this, entry)) throw new EtcdError("tooManyRequests");
+        admitOpenRequest(this, entry);
       }
       const pending =
         method.relay === undefined ? run(method, call, message) : method.relay(call, message);

@@ -4,13 +4,15 @@
  *
  * Liveness assumes: a client that reads nothing loses its stream when other clients need the memory.
  */
+
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 
 /** Maximum number of unsent bytes, for all streams together. */
-const unsentBytesMax = 32 * 1_024 * 1_024;
+const unsentBytesMax = sizeBudget(32);
 /** Close codes (RFC 6455 §7.4.1). */
 const [normalClosure, goingAway] = [1000, 1001];
 

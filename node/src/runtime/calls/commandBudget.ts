@@ -1,9 +1,9 @@
 /** Limits the bytes of commands in progress. A limit on their number alone would allow gigabytes. */
-import { commandBytesMax } from "../../stateMachine/limits.ts";
+import { findUsableBytes, sizeBudget } from "../../lib/memoryLimit.ts";
 import { overloaded } from "./calls.ts";
 
-/** There is always room for 64 of the largest commands. */
-export const budgetBytes = 64 * commandBytesMax;
+/** At its full size, there is room for 64 of the largest commands. */
+const budgetBytes = sizeBudget(98);
 
 export type CommandBudget = {
   /** @throws CallError overloaded if the budget is used up; in that case no bytes are reserved */
@@ -15,7 +15,7 @@ export function createCommandBudget(): CommandBudget {
   let usedBytes = 0;
   return {
     reserve(bytes) {
-      if (usedBytes >= budgetBytes) {
+      if (usedBytes + bytes > findUsableBytes(budgetBytes, bytes)) {
         throw overloaded(`${budgetBytes / 2 ** 20} MiB of writes are already in progress`);
       }
       usedBytes += bytes;

@@ -275,7 +275,7 @@ test("a request that waits for a lock counts towards the limit on open requests 
   expect(await call(session, "v3lockpb.Lock/Lock", lock)).toMatchObject({ status: "0" });
   const waiter = openStream(session, "v3lockpb.Lock/Lock").end(lock);
   expect(await call(session, "v3lockpb.Lock/Lock", lock)).toMatchObject({ status: "8" });
-  const body = JSON.stringify({ key: btoa("k".repeat(9_000)) });
+  const body = JSON.stringify({ key: btoa("k".repeat(6_000)) });
   const read = async () => (await fetch(`${url}/v3/kv/range`, { method: "POST", body })).status;
   expect(await read()).toBe(429);
   waiter.close(8);
