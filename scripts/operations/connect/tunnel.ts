@@ -17,6 +17,7 @@ import { printError } from "../../lib/terminal.ts";
 import { computeSpreadMs, createRoundRobin, drawBackOffMs } from "./crowd.ts";
 import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
+import { keepBytes, type Shares } from "./keptBytes.ts";
 import { createMemberHealth, type MemberHealth } from "./memberHealth.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
 import { createRenewal, type Renewal } from "./renewal.ts";
@@ -62,14 +63,19 @@ export type Forwarding = {
   readonly memberHealth?: MemberHealth;
   /** Whether the members accepted the identity when they were last asked. */
   readonly isSignedIn?: () => boolean;
+  /** Responds in the place of a member. */
+  readonly ownResponses?: {
+    /** @returns whether it has taken the client */
+    serve(client: Socket, firstBytes: Buffer): boolean;
+    /** Gets a paused client for which there is no member, and must close it. */
+    refuse(client: Socket, protocol: HttpProtocol): void;
+  };
 };
 
 /** Pause between two checks for a renewed certificate. */
 const renewalEveryMs = 1_000;
 /** Once clients have found no member for `afterMs`, they cause fewer verifications, because each costs RPC calls. */
 const outage = { afterMs: 60_000, pauseMsMax: 600_000 } as const;
-/** How much is read from a client before it has a member. The largest request of etcd's API fits. */
-const keptBytesMax = 4 * 1_024 * 1_024;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
 const http2Preface = "PRI";
 /** The image's health check. While all is well it is not forwarded, because that would cost a member a handshake. */
@@ -95,6 +101,7 @@ export async function openTunnel(
     hasNamespace = false,
     memberHealth = createMemberHealth(),
     isSignedIn,
+    ownResponses,
   }: Forwarding = {},
 ): Promise<Server> {
   const openConnections = new Map<Socket, Member>();
@@ -196,7 +203,7 @@ export async function openTunnel(
   const connectOrVerify = createConnector(schedule.verifyNow, memberHealth.crowdSize);
   const isReady = () =>
     members.length > 0 && rotation.countHealthy() > 0 && (isSignedIn?.() ?? true);
-  const server = createForwarder(isReady, async (protocol, port) => {
+  const server = createForwarder(isReady, ownResponses, async (protocol, port) => {
     return await connectOrVerify(() => connectToMember({ protocol, port, hasNamespace }));
   });
   updateTrusted(initialMembers);
@@ -238,28 +245,31 @@ async function keepRenewing(server: Server, renewal: Renewal, identity: () => Id
 /** @param connect resolves with null if no member can be reached, which closes the client's connection */
 function createForwarder(
   isReady: () => boolean,
+  ownResponses: Forwarding["ownResponses"],
   connect: (protocol: HttpProtocol, localPort: number) => Promise<Socket | null>,
 ): Server {
+  const shares: Shares = { holders: new Map(), waiting: new Map() };
+
   async function forwardClient(client: Socket, firstBytes: Buffer): Promise<void> {
+    if (ownResponses?.serve(client, firstBytes)) return;
     const isProbe = firstBytes.toString("latin1", 0, probe.request.length) === probe.request;
     if (isProbe && isReady()) return void client.end(probe.response);
     const isHttp2 = firstBytes.toString("latin1", 0, http2Preface.length) === http2Preface;
-    // Only a socket that is being read notices that its client has given up. That client may have repeated its request
-    // since, so the request must not reach a member late.
-    const received = [firstBytes];
-    function keep(bytes: Buffer): void {
-      received.push(bytes);
-      if (client.bytesRead > keptBytesMax) client.pause();
+    const protocol = isHttp2 ? "h2" : "http/1.1";
+    const kept = keepBytes(shares, client, firstBytes);
+    // A member closes a connection that stays silent, so none is opened for a client that has to wait.
+    await kept.waitForTurn();
+    const member = client.readable ? await connect(protocol, client.localPort ?? 0) : null;
+    if (member === null && client.readable && ownResponses !== undefined) {
+      kept.putBack();
+      return ownResponses.refuse(client, protocol);
     }
-    client.on("data", keep);
-    const member = await connect(isHttp2 ? "h2" : "http/1.1", client.localPort ?? 0);
-    client.off("data", keep).pause();
-    if (member === null || !client.readable) {
+    member?.setNoDelay().on("error", () => member.destroy());
+    if (member === null || !(await kept.sendTo(member))) {
       client.destroy();
       member?.destroy();
       return;
     }
-    client.unshift(Buffer.concat(received));
     pipeSockets(client, member);
     pipeSockets(member, client);
   }
