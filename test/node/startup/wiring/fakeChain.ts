@@ -174,7 +174,9 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
         await send("register", register({ ...registration, id: sender }, sha256Chain));
       },
       handOver: ({ mandate, successorSlot }) =>
-        send("handOver", handOver({ sender, mandate, successor: findMember(successorSlot) })),
+        read(() => null).then(() =>
+          send("handOver", handOver({ sender, mandate, successor: findMember(successorSlot) })),
+        ),
       submitNoConfidence: ({ mandate, successorSlot }) =>
         send("submitNoConfidence", (before) =>
           mandate === before.mandate ? startTerm(before, findMember(successorSlot)) : null,
