@@ -4,6 +4,8 @@
  * A key is trusted once its member passes every check. Evidence against the member ends that at once, whatever else is
  * missing. While evidence is only missing, the last verdict holds for a grace period.
  */
+import type { GracePeriods } from "../../../node/src/runtime/attestation.ts";
+import { chainGraceMsAdvised } from "../../../node/src/runtime/contract/chainGrace.ts";
 import { type Finding, judge, type MissingEvidence } from "../verify/finding.ts";
 
 export type LastVerdict = {
@@ -29,6 +31,11 @@ export function updateVerdict<Kept extends LastVerdict>(
   if (judgement === "passed") return current;
   if (judgement === "refused" || last === null || last.ageMs() > graceMs) return null;
   return findings.some(({ missing }) => missing && expired.includes(missing)) ? null : last;
+}
+
+/** Releases up to 0.5.0 kept accepted members without a limit, so a cluster without the setting must not lose them after its hour. */
+export function chooseVerdictGraceMs(grace: GracePeriods | null): number {
+  return Math.max(grace?.chainMs ?? 0, chainGraceMsAdvised);
 }
 
 /** @returns a function that measures the milliseconds since now */

@@ -2,7 +2,7 @@
  * Remembers what `connect` has read from the chain, so that it can verify a restarted member while too few RPC
  * endpoints respond or agree. Nodes do the same (tee/freshness.ts).
  *
- * Safety assumes: a revocation may take the members' `CHAIN_GRACE_MS` to reach a client whose host blocks the chain.
+ * Safety assumes: a revocation may take the grace period to reach a client whose host blocks the chain.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
@@ -19,6 +19,8 @@ export type LastView = {
   wrap(contract: Contract): Contract;
   /** For how long the last view may still be used; negative afterwards, and infinite before the first read. */
   measureLeftMs(): number;
+  /** The age of the oldest result that has stood in for the chain since the last `read` began. */
+  getUsedAgeMs(): number;
 };
 
 type Remembered<Value> = { readonly value: Value; readonly ageMs: () => number };
@@ -31,10 +33,12 @@ export function createLastView(
   const views = new Map<string, Remembered<ClusterOnChain>>();
   const admissions = new Map<string, Remembered<Admission>>();
   let isChainLost = false;
+  let usedAgeMs = 0;
   let viewAgeMs = () => Number.NEGATIVE_INFINITY;
 
   function wrap(contract: Contract): Contract {
     async function read(): Promise<ClusterOnChain> {
+      usedAgeMs = 0;
       const last = recall(views, contract.address, getGraceMs());
       const reading = contract.read().then((cluster) => {
         viewAgeMs = startAge();
@@ -52,6 +56,7 @@ export function createLastView(
         report(`Using the last view of the contract for up to ${minutes} minutes: ${result}`);
       }
       isChainLost = true;
+      usedAgeMs = last.ageMs();
       return { ...last.value, isLastView: true };
     }
 
@@ -64,13 +69,15 @@ export function createLastView(
         .then((admission) => remember(admissions, key, admission));
       if (last === undefined) return await reading;
       const result = await waitForChain(reading, isChainLost ? 0 : chainWaitMs);
-      return typeof result === "string" ? last.value : result;
+      if (typeof result !== "string") return result;
+      usedAgeMs = Math.max(usedAgeMs, last.ageMs());
+      return last.value;
     };
 
     return { ...contract, read, readAdmission };
   }
 
-  return { wrap, measureLeftMs: () => getGraceMs() - viewAgeMs() };
+  return { wrap, measureLeftMs: () => getGraceMs() - viewAgeMs(), getUsedAgeMs: () => usedAgeMs };
 }
 
 /** @returns the result, or why the chain has supplied none. @throws ChainError if it is the wrong contract */

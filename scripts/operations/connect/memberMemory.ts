@@ -13,10 +13,10 @@ import {
 import { appraise } from "../verify/evidence.ts";
 import type { AttestationPolicy, PresentedEvidence } from "../verify/evidenceTypes.ts";
 import type { MemberVerdict, Verdict } from "../verify/examine.ts";
-import { judge, type MissingEvidence } from "../verify/finding.ts";
+import { asUnjudged, failed, judge, type MissingEvidence } from "../verify/finding.ts";
 import type { MemberResponses } from "../verify/queryMembers.ts";
 import type { Memory } from "../verify/verify.ts";
-import { type LastVerdict, startAge, updateVerdict } from "./lastVerdicts.ts";
+import { chooseVerdictGraceMs, type LastVerdict, startAge, updateVerdict } from "./lastVerdicts.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import type { Member } from "./tunnel.ts";
 
@@ -34,8 +34,14 @@ type Verified = LastVerdict & {
 /** Members of 0.5.0 and earlier report none. */
 const graceDefault = { chainMs: chainGraceMsDefault, collateralMs: collateralGrace.msDefault };
 
-/** @param listExpired see `Recheck.expired` */
-export function createMemberMemory(listExpired: () => readonly MissingEvidence[]): MemberMemory {
+/**
+ * @param listExpired see `Recheck.expired`
+ * @param getViewAgeMs the age of what this round has used in place of the chain
+ */
+export function createMemberMemory(
+  listExpired: () => readonly MissingEvidence[],
+  getViewAgeMs: () => number,
+): MemberMemory {
   let verified = new Map<MemberId, Verified>();
   let grace: GracePeriods | null = null;
   let recoveryCount = 0;
@@ -46,26 +52,40 @@ export function createMemberMemory(listExpired: () => readonly MissingEvidence[]
     return last !== undefined && presentedKeys.includes(last.pin) ? last : null;
   }
 
+  /** A new key needs a view within the members' own grace period, even if that is shorter than the one for verdicts. */
+  function checkNewKey(member: MemberVerdict): MemberVerdict {
+    const isNew = member.pin !== null && member.pin !== verified.get(member.wallet)?.pin;
+    if (!isNew || getViewAgeMs() <= (grace ?? graceDefault).chainMs) return member;
+    const finding = failed("roster", "last view", {
+      expected: "a recent view of the contract",
+      actual: "a member has a new key, and the chain was not read within CHAIN_GRACE_MS",
+    });
+    const findings = [...member.findings, asUnjudged("chain", finding)];
+    return { ...member, findings, passes: false, pin: null };
+  }
+
   return {
     getGrace: () => grace,
     async review(verdict, { listedMembers }, policy) {
       if (countRecoveries(verdict.cluster) !== recoveryCount) verified.clear();
       recoveryCount = countRecoveries(verdict.cluster);
       const members = await Promise.all(
-        verdict.members.map((member) => checkLastQuote(member, findInUse(member, verdict), policy)),
+        verdict.members
+          .map(checkNewKey)
+          .map((member) => checkLastQuote(member, findInUse(member, verdict), policy)),
       );
       const entries = members.flatMap(({ wallet, findings, pin }, position) => {
         const next = updateVerdict(verified.get(wallet) ?? null, {
           findings,
           current: toVerified(pin, listedMembers[position]),
-          graceMs: (grace ?? graceDefault).chainMs,
+          graceMs: chooseVerdictGraceMs(grace),
           expired: listExpired(),
         });
         return next === null ? [] : [[wallet, next] as const];
       });
       verified = new Map(verdict.logs.forks.length === 0 ? entries : []);
       if (verified.size >= verdict.quorum) grace = selectShortest([...verified.values()]);
-      return { ...verdict, members };
+      return { ...verdict, members, passing: members.filter(({ passes }) => passes).length };
     },
     listTrusted: (verdict) =>
       verdict.members.flatMap((member) => {

@@ -28,6 +28,7 @@ import { createExplainer, waitingForMembers } from "./explainRefusal.ts";
 import { createMemberHealth } from "./memberHealth.ts";
 import { createStandingReader, type Standing } from "./obstacles.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
+import { createOwnResponses } from "./ownResponses.ts";
 import { shareChecks } from "./sharedChecks.ts";
 import { type Member, openTunnel, type Reverify } from "./tunnel.ts";
 import { createMemberVerifier, healthEveryMs, type VerifiedCluster } from "./verified.ts";
@@ -123,12 +124,8 @@ export async function openSidecar(
       `Waiting for dstack's socket, or the one that --agent names: ${describeError(error)}`,
   );
   const user = `${appId}/${composeHash}`;
-  const login = createWorkloadLogin(
-    agent,
-    cluster.contract,
-    hasNamespace ? [privateRole] : [],
-    memberHealth.askCaller,
-  );
+  const roles = hasNamespace ? [privateRole] : [];
+  const login = createWorkloadLogin(agent, cluster.contract, roles, memberHealth.askCaller, report);
   let { trusted } = cluster;
   let verifiedMs = performance.now();
   let firstAcceptedMs: number | null = null;
@@ -196,12 +193,14 @@ export async function openSidecar(
   }
 
   await retry(signIn, describeProblem);
+  const findOutage = () => (trusted.members.length === 0 ? cluster : login).findOutage();
   const health = { everyMs: healthEveryMs, report };
   const server = await openTunnel(port, trusted, reverify, login.identity, health, {
     prepare: shareChecks(login.confirm),
     hasNamespace,
     memberHealth,
     isSignedIn: () => !login.hasFailed(),
+    ownResponses: createOwnResponses(findOutage, cluster.listDeadlines),
   });
   isOpen = true;
   explainer.reset();

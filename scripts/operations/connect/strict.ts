@@ -120,7 +120,8 @@ export function createStrictCheck(options: VerifyOptions, sources: AuditSources)
     );
     const verdict = { refusal: isWeak ? formatWeaknesses(warnings) : null, isCurrent, unjudged };
     if (ageMs() <= report.chainGraceMs) return verdict;
-    const outage = "--strict has not read the contract's facts within the members' CHAIN_GRACE_MS";
+    const outage =
+      "--strict has not read the contract's facts within its grace period (see CHAIN_GRACE_MS)";
     return { ...verdict, outage };
   };
 }

@@ -19,6 +19,7 @@ import { createDialer } from "./dialer.ts";
 import type { Identity } from "./identity.ts";
 import { keepBytes, type Shares } from "./keptBytes.ts";
 import { createMemberHealth, type MemberHealth } from "./memberHealth.ts";
+import type { OwnResponses } from "./ownResponses.ts";
 import { createRecoveryWatch } from "./recoveryWatch.ts";
 import { createRenewal, type Renewal } from "./renewal.ts";
 import { createRotation } from "./rotation.ts";
@@ -64,12 +65,7 @@ export type Forwarding = {
   /** Whether the members accepted the identity when they were last asked. */
   readonly isSignedIn?: () => boolean;
   /** Responds in the place of a member. */
-  readonly ownResponses?: {
-    /** @returns whether it has taken the client */
-    serve(client: Socket, firstBytes: Buffer): boolean;
-    /** Gets a paused client for which there is no member, and must close it. */
-    refuse(client: Socket, protocol: HttpProtocol): void;
-  };
+  readonly ownResponses?: OwnResponses;
 };
 
 /** Pause between two checks for a renewed certificate. */

@@ -16,6 +16,7 @@ import { nameFailures } from "../verify/verifyTarget.ts";
 import { createChangeLog } from "./changeLog.ts";
 import { createIdentityLoader } from "./identity.ts";
 import type { ConnectOptions } from "./options.ts";
+import { createOwnResponses } from "./ownResponses.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { regularEveryMs } from "./schedule.ts";
 import type { StrictCheck, StrictVerdict } from "./strict.ts";
@@ -43,10 +44,10 @@ export async function connectToVerified({
   ...options
 }: ConnectOptions): Promise<string> {
   const identity = files === null ? () => null : createIdentityLoader(files);
-  const { summary, trusted, reverify } = await verifyMembers(options);
-  await openTunnel(port, trusted, reverify, identity, {
-    everyMs: healthEveryMs,
-    report: printError,
+  const { summary, trusted, reverify, findOutage, listDeadlines } = await verifyMembers(options);
+  const health = { everyMs: healthEveryMs, report: printError };
+  await openTunnel(port, trusted, reverify, identity, health, {
+    ownResponses: createOwnResponses(findOutage, listDeadlines),
   });
   return summary;
 }
@@ -167,9 +168,9 @@ function followCluster(
     } catch (error) {
       last = { ...last, deadlines: addViewDeadline(last) };
       if (last.viewDeadline.leftMs() >= 0) throw error;
-      const minutes = Math.floor(last.chainGraceMs / 60_000);
+      const hours = Math.floor(last.chainGraceMs / 3_600_000);
       setOutage(
-        `it has not read the chain for over ${minutes} minutes, which is the members' CHAIN_GRACE_MS: ${describeError(error)}`,
+        `it has not read the chain for over ${hours} hours, which is its grace period (see CHAIN_GRACE_MS): ${describeError(error)}`,
       );
       return { members: [], reverifyAfterMs: retryMs };
     }

@@ -1,16 +1,17 @@
 /** Verifies a cluster again and again, with a majority of the RPC endpoints, or else against the last view. */
 import { withCombinedViews } from "../../../node/src/chain/endpoints/combinedViews.ts";
 import { withSharedBlockReads } from "../../../node/src/chain/endpoints/sharedBlockReads.ts";
-import { chainGraceMsDefault } from "../../../node/src/runtime/contract/chainGrace.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import { openContract } from "../verify/contract.ts";
+import type { MissingEvidence } from "../verify/finding.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { Report } from "../verify/report.ts";
 import type { VerifyMethod } from "../verify/verify.ts";
 import { examineCluster } from "../verify/verifyTarget.ts";
 import { type ChainMemory, createChainMemory } from "./chainMemory.ts";
 import { createCollateralMemory } from "./collateralMemory.ts";
+import { chooseVerdictGraceMs } from "./lastVerdicts.ts";
 import { createLastView } from "./lastView.ts";
 import { createMemberMemory } from "./memberMemory.ts";
 import { createRecoveryGuard } from "./recoveryGuard.ts";
@@ -22,6 +23,7 @@ export type ConnectReport = Report & {
   readonly ended: AbortSignal;
   /** The members that pass, or whose last verdict holds (lastVerdicts.ts). */
   readonly trusted: readonly Member[];
+  /** How long verdicts and the last view are kept. */
   readonly chainGraceMs: number;
   /** The end of the last view's grace period. Each successful read moves it. */
   readonly viewDeadline: Deadline;
@@ -46,17 +48,18 @@ export function createVerifier(options: VerifyOptions): Verifier {
     options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";
   if (problem !== null) printError(`warning: --rpc: ${problem}${effect}`);
   const collateral = createCollateralMemory(printError);
-  // The last view stands in for the chain, so a known machine's admission is missing only after its grace period.
-  const members = createMemberMemory(() =>
-    listCollateralDeadline().some(({ leftMs }) => leftMs() < 0)
-      ? ["chain", "collateral"]
-      : ["chain"],
-  );
-  const getChainGraceMs = () => members.getGrace()?.chainMs ?? chainGraceMsDefault;
-  const lastView = createLastView(printError, getChainGraceMs);
+  const getGraceMs = (): number => chooseVerdictGraceMs(members.getGrace());
+  const lastView = createLastView(printError, getGraceMs);
+  const members = createMemberMemory(listExpired, lastView.getUsedAgeMs);
   const viewDeadline: Deadline = { cause: "chain", leftMs: lastView.measureLeftMs };
   const guard = createRecoveryGuard(printError);
   const memories = new Map<string, ChainMemory>();
+
+  /** The last view stands in for the chain, so a known machine's admission is missing only after its grace period. */
+  function listExpired(): readonly MissingEvidence[] {
+    const isExpired = listCollateralDeadline().some(({ leftMs }) => leftMs() < 0);
+    return isExpired ? ["chain", "collateral"] : ["chain"];
+  }
 
   function listCollateralDeadline(): readonly Deadline[] {
     const expiryMs = collateral.findExpiryMs();
@@ -88,7 +91,7 @@ export function createVerifier(options: VerifyOptions): Verifier {
       ...report,
       ended: guard.watch(cluster),
       trusted: members.listTrusted(report.verdict),
-      chainGraceMs: getChainGraceMs(),
+      chainGraceMs: getGraceMs(),
       viewDeadline,
       deadlines: [...(cluster.isLastView ? [viewDeadline] : []), ...listCollateralDeadline()],
     };

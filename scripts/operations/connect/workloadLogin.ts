@@ -46,9 +46,11 @@ export function createWorkloadLogin(
   contract: string,
   requiredRoles: readonly string[],
   askCaller: MemberHealth["askCaller"],
+  report: (message: string) => void,
 ): WorkloadLogin {
   let identity: Identity | null = null;
   let issuedMs = 0;
+  let reportedEndsMs: number | undefined;
   let hasFailed = false;
   let outage: string | null = null;
   let renewal: Promise<void> | null = null;
@@ -57,9 +59,14 @@ export function createWorkloadLogin(
   function renew({ endpoint, pin }: Member): Promise<void> {
     const signal = AbortSignal.timeout(admissionTimeoutMs);
     renewal ??= admit(new URL(endpoint), { agent, contract, pin, signal })
-      .then(({ certificate, key }) => {
+      .then(({ certificate, key, tcbGraceEndsMs }) => {
         identity = parseIdentity(certificate, key);
         issuedMs = performance.now();
+        if (tcbGraceEndsMs === undefined || tcbGraceEndsMs === reportedEndsMs) return;
+        reportedEndsMs = tcbGraceEndsMs;
+        report(
+          `warning: this machine lacks Intel's security updates, and cannot sign in after ${new Date(tcbGraceEndsMs).toISOString()}. Have its host install them, then restart it.`,
+        );
       }, classifyRefusal)
       .finally(() => {
         renewal = null;

@@ -38,7 +38,7 @@ test("a verdict holds exactly if it is the newest pass, is recent, and only unex
         const holds =
           since.reduce((sum, each) => sum + each.pauseMs, 0) <= graceMs &&
           since.every((each) => !each.isAccused) &&
-          since.every((each) => new Set(each.missing).isDisjointFrom(new Set(each.expired)));
+          since.every((each) => !each.expired.some((kind) => each.missing.includes(kind)));
         expect(kept?.index ?? -1).toBe(holds ? passed : -1);
       }
     }),

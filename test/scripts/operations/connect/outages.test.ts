@@ -129,12 +129,23 @@ test.for([
 );
 
 test.for([
-  { grace: null, hours: 1 },
+  { grace: null, hours: 72 },
   { grace: { ...threeDays, chainMs: 10_000 * hourMs }, hours: 720 },
 ])("a member that reports $grace gets $hours hours", async ({ grace, hours }) => {
   const { network, isTrustedAfter } = await createWorld(grace);
   network.hasChain = false;
   expect([await isTrustedAfter(hours - 0.1), await isTrustedAfter(0.2)]).toEqual([true, false]);
+});
+
+test.for([
+  { grace: null, isTrusted: false },
+  { grace: threeDays, isTrusted: true },
+])("a key without a verdict is accepted by an old view only within $grace", async (each) => {
+  const { network, isTrustedAfter } = await createWorld(each.grace);
+  network.tlsKey = "00".repeat(32);
+  expect(await isTrustedAfter(0)).toBe(false);
+  Object.assign(network, { tlsKey, hasChain: false });
+  expect(await isTrustedAfter(70)).toBe(each.isTrusted);
 });
 
 test("an intermediary cannot set the grace period", async () => {

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import { Client, credentials } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
@@ -25,6 +26,7 @@ import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 
 let simulator: Simulator;
 let user = "";
+const blind = "this member has not read the chain for 72 hours";
 const never = 1_000_000;
 
 beforeAll(async () => {
@@ -38,9 +40,12 @@ async function startMember(roles = ["root"]) {
   const contractRoles = (name: string) => (name === user ? roles : []);
   const store = loneStore({ rootPassword: "", contractRoles });
   const quotes: unknown[] = [];
+  const state = { isBlind: false, appraisal: {} };
   const admit: NodeApi["admit"] = async (proof, isUser) => {
     quotes.push(proof);
-    if (await isUser(user)) return { user, publicKey: (proof as WorkloadProof).publicKey };
+    if (state.isBlind) throw new CallError({ code: "node.unavailable", reason: blind }, blind);
+    if (await isUser(user))
+      return { ...state.appraisal, user, publicKey: (proof as WorkloadProof).publicKey };
     const reason = `${user} is unknown`;
     throw new CallError({ code: "command.denied", reason }, reason);
   };
@@ -49,7 +54,7 @@ async function startMember(roles = ["root"]) {
   const tls = { certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities } as const;
   const { server } = await start({ store, admit }, { tls, drainMs: 0 });
   const member = { endpoint: `https://${host}:${server.port}`, pin: formatPin(tlsKey) };
-  return { member, quotes, server, asRoot: client({ store }, "root").ask };
+  return { member, quotes, server, state, asRoot: client({ store }, "root").ask };
 }
 
 /** @param members what verification finds; it may change */
@@ -136,6 +141,45 @@ test("the sidecar signs in at members with new keys and a new secret, as after a
   expect(await put()).toBe("stored");
   // The tunnel decides whether the verification may repeat its rounds.
   expect(reverify).toHaveBeenCalledWith([old.member], expect.any(Function));
+});
+
+test("the sidecar signs in at another member if one is past its grace period", async () => {
+  const [first, second] = [await startMember(), await startMember()];
+  first.state.isBlind = true;
+  const { put, log } = startSidecar([first.member, second.member]);
+  expect([await put(), await put()]).toEqual(["stored", "stored"]);
+  expect(log()).not.toContain("--role");
+});
+
+test("the app, /health and the log get the reason why no member signs the sidecar in, until one does", async () => {
+  const { member, state, asRoot } = await startMember();
+  const { put, log, opened } = startSidecar([member], { checkEveryMs: 10 });
+  const address = `${host}:${portOf((await opened).server)}`;
+  state.isBlind = true;
+  await asRoot("etcdserverpb.Auth/UserChangePassword", { name: "root", password: "another" });
+  expect(await put()).toContain(blind);
+  const health = await fetch(`http://${address}/health`);
+  expect([health.status, await health.text()]).toEqual([503, expect.stringContaining(blind)]);
+  const grpc = new Client(address, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
+  onTestFinished(() => grpc.close());
+  const same = (bytes: Buffer) => bytes;
+  const error = await new Promise((resolve) => {
+    grpc.makeUnaryRequest("/etcdserverpb.KV/Put", same, same, Buffer.alloc(0), resolve);
+  });
+  expect(error).toMatchObject({ code: 14, details: expect.stringContaining(blind) });
+  await expect.poll(log, patience).toContain(blind);
+  expect(log()).not.toContain("--role");
+  state.isBlind = false;
+  await expect.poll(put, patience).toBe("stored");
+});
+
+test("the sidecar serves its own deadlines as metrics, and logs that of its machine", async () => {
+  const { member, state } = await startMember();
+  state.appraisal = { tcbGraceEndsMs: Date.UTC(2040, 0) };
+  const { opened, log } = startSidecar([member]);
+  const response = await fetch(`http://${host}:${portOf((await opened).server)}/@connect/metrics`);
+  expect(await response.text()).toContain('_seconds{cause="chain",subject="sidecar"} 90\n');
+  expect(log()).toContain("cannot sign in after 2040-01-01");
 });
 
 test("an old certificate is renewed although no client connects", async () => {

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
 import { createStrictCheck } from "../../../../scripts/operations/connect/strict.ts";
+import type { ConnectReport } from "../../../../scripts/operations/connect/verifier.ts";
 import { examineFiles } from "../../../../scripts/operations/verify/audit/audit.ts";
 import type { ContractFacts } from "../../../../scripts/operations/verify/audit/facts.ts";
 import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
-import type { ConnectReport } from "../../../../scripts/operations/connect/verifier.ts";
 import { type Changes, createFacts } from "../verify/audit/facts.ts";
 
 vi.mock("../../../../scripts/operations/verify/audit/audit.ts", () => ({
