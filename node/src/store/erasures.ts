@@ -4,6 +4,7 @@
  */
 import { type Bytes, prefixInterval, toBytes } from "./bytes.ts";
 import { changeAt, replaceAt } from "./changes.ts";
+import { eraseNames, recordErasedDeletion } from "./compactedDeletions.ts";
 import {
   forgetDeletion,
   forgetReplaced,
@@ -13,7 +14,7 @@ import {
   versionAt,
   visitKeys,
 } from "./keyspace.ts";
-import { isPrivateKey, privatePrefix } from "./privateKeys.ts";
+import { isPrivateKey, parseKeyOwner } from "./privateKeys.ts";
 import type { Steps } from "./steps.ts";
 import type { Moment, Store } from "./store.ts";
 import type { Version } from "./version.ts";
@@ -43,11 +44,6 @@ const changesAtOnce = 500;
 
 export function toErasureKey(owner: string): Bytes {
   return toBytes(recordPrefix + owner);
-}
-
-/** @returns an empty text if the key is not private */
-export function parseKeyOwner(key: Bytes): string {
-  return isPrivateKey(key) ? key.slice(privatePrefix.length).split("/", 2).join("/") : "";
 }
 
 /** The last erasure by the owner of this key. Its revisions are 0 if there was none. */
@@ -88,8 +84,9 @@ export function isErased(erasures: Erasures, key: Bytes, replacedAt: number): bo
  * keyspace may be written, but it must not be compacted, and no snapshot may read it.
  */
 export function* dropErased(data: Keyspace, erasures: Erasures): Steps<void> {
-  const { changes, purged } = data;
-  for (const { revision, recordedAt } of erasures.values()) {
+  const { changes, purged, compactedDeletions } = data;
+  for (const [owner, { revision, recordedAt }] of erasures) {
+    eraseNames(compactedDeletions, owner, revision);
     purged.data = Math.max(purged.data, revision);
     purged.system = Math.max(purged.system, recordedAt);
   }
@@ -100,6 +97,7 @@ export function* dropErased(data: Keyspace, erasures: Erasures): Steps<void> {
     const version = changeAt(changes, position);
     if (typeof version !== "object" || !isErased(erasures, version.key, version.modRevision))
       continue;
+    if (isDeletion(version)) recordErasedDeletion(compactedDeletions, version);
     forgetReplaced(data, version);
     if (!seenKeys.has(version.key)) {
       seenKeys.add(version.key);

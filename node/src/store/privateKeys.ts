@@ -20,6 +20,11 @@ export function isPrivateKey(key: Bytes): boolean {
   return key.startsWith(privatePrefix);
 }
 
+/** @returns an empty text if the key is not private */
+export function parseKeyOwner(key: Bytes): string {
+  return isPrivateKey(key) ? key.slice(privatePrefix.length).split("/", 2).join("/") : "";
+}
+
 /** Internal keys that end in a client's key, with the position at which that key begins. */
 const embeddingPrefixes = [
   // It is followed by the lease's id.

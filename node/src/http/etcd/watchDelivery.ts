@@ -7,13 +7,20 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { isUnread, readValues } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";
+import { resumeWatch } from "../../stateMachine/private/resumeWatch.ts";
 import { noBytes } from "../../store/bytes.ts";
 import { type Erasure, findErasure } from "../../store/erasures.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type Moment, runUnlessCompacted, type Store } from "../../store/store.ts";
 import { createResponseHeader } from "./context.ts";
 import { splitIntoFragments } from "./fragments.ts";
-import { changesPerStep, collectEvents, type EventBatch, isLong } from "./watchEvents.ts";
+import {
+  changesPerStep,
+  collectEvents,
+  type EventBatch,
+  isLong,
+  toPutEvents,
+} from "./watchEvents.ts";
 import { reportProgress } from "./watchProgress.ts";
 import { cancel, isEnded, readForStream, type Watch, type WatchStream } from "./watchStream.ts";
 
@@ -97,8 +104,9 @@ function* deliver(
   const erasure = findErasure(store, revisions, intervals[0]?.from ?? noBytes);
   const compacted = findFirstRevision(watch, revisions, erasure);
   if (readRevision + 1 < compacted) {
-    cancel(stream, watch, revisions, errors.compacted[0], compacted);
-    return changesPerResponse;
+    if (!(yield* skipCompacted(stream, watch, store, revisions)))
+      cancel(stream, watch, revisions, errors.compacted[0], compacted);
+    return changesPerStep;
   }
   const { responses, hiddenPrefix } = stream;
   const cursor = {
@@ -134,6 +142,33 @@ function* deliver(
   } finally {
     reservation?.release();
   }
+}
+
+/** Moves a watch past compacted revisions in which it has missed nothing. @returns false if it must be cancelled */
+function* skipCompacted(
+  stream: WatchStream,
+  watch: Watch,
+  store: Store,
+  revisions: Moment,
+): Steps<boolean> {
+  const { feed, watches, hiddenPrefix } = stream;
+  // A watch of private keys has one interval.
+  const [interval] = watch.intervals;
+  if (interval === undefined) return false;
+  feed.leave(watch);
+  const resumption = yield* resumeWatch(store, revisions, {
+    interval,
+    start: watch.readRevision + 1,
+    wantsPuts: !watch.options.filters.includes("NOPUT"),
+  });
+  if (watches.get(watch.id) !== watch || isEnded(stream)) return true;
+  // After a purge, the next pass decides again.
+  if (revisions.system < store.data.purged.system) return true;
+  if (resumption === null) return false;
+  const { puts, upTo } = resumption;
+  sendEvents(stream, watch, toPutEvents(puts, upTo, hiddenPrefix), revisions);
+  feed.advance(watch, upTo);
+  return true;
 }
 
 /** A watch that is up to date still gets the deletions at the revision of an erasure. */

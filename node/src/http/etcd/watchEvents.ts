@@ -88,6 +88,17 @@ export function* collectEvents(
   return { events, count, bytes, upTo: Math.max(upTo, revision), scanned };
 }
 
+/** The events of puts whose previous versions are compacted. */
+export function toPutEvents(
+  puts: readonly Version[],
+  upTo: number,
+  hiddenPrefix: Bytes,
+): EventBatch {
+  const events = puts.map((version) => toEvent(version, null, hiddenPrefix));
+  const bytes = events.reduce((sum, event) => sum + measureEvent(event), 0);
+  return { events, count: events.length, bytes, upTo, scanned: events.length };
+}
+
 function toEvent(version: Version, previous: Version | null, hiddenPrefix: Bytes): Event {
   return {
     type: version.version === 0 ? "DELETE" : "PUT",

@@ -127,7 +127,8 @@ function writeRecord({ put }: Transaction, tenant: Tenant, record: DropRecord): 
 function* deleteKeys(transaction: Transaction, tenant: Tenant): Steps<void> {
   const name = findServiceName(tenant);
   const privateKeys = prefixInterval(toPrivatePrefix(tenant));
-  const hadPrivateKeys = transaction.count("data", privateKeys) > 0;
+  // The members remember names of an app's keys even after their deletion is compacted.
+  const hasHistory = name === null || transaction.count("data", privateKeys) > 0;
   const tables = name === null ? [] : [toServiceKeys(name), ...listOwnTables(transaction, tenant)];
   for (const keys of [privateKeys, ...tables]) {
     yield* transaction.deleteInSteps("data", keys, ({ key, lease }) => {
@@ -138,7 +139,7 @@ function* deleteKeys(transaction: Transaction, tenant: Tenant): Steps<void> {
     const to = toChargeKey({ space: "data", key: keys.to ?? keys.from });
     yield* transaction.deleteInSteps("system", { from, to });
   }
-  if (hadPrivateKeys) eraseOwnerHistory(transaction, privateKeys.from);
+  if (hasHistory) eraseOwnerHistory(transaction, privateKeys.from);
 }
 
 /** The service's guarded tables among the ordinary keys, unless another service guards them too. */

@@ -4,11 +4,10 @@ import {
   type Erasure,
   type ErasureRecord,
   findErasure,
-  parseKeyOwner,
   toErasureKey,
 } from "../../store/erasures.ts";
 import { isDeletion } from "../../store/keyspace.ts";
-import { privatePrefix, privateStateKey } from "../../store/privateKeys.ts";
+import { parseKeyOwner, privatePrefix, privateStateKey } from "../../store/privateKeys.ts";
 import { changesBetween } from "../../store/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
 import { currentMoment } from "../../store/store.ts";

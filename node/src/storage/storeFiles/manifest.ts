@@ -21,6 +21,21 @@ export const pieceBytesMax = 16_777_216;
  * their later versions, in order.
  */
 const pieceKind = z.enum(["system", "keys", "changes"]);
+const deletedRange = z.object({
+  first: z.string(),
+  last: z.string(),
+  revision: nonNegativeInt,
+  namedAt: nonNegativeInt,
+});
+/** See store/compactedDeletions.ts. */
+const deletionRecord = z.object({
+  version: z.literal(1),
+  unknownUpTo: nonNegativeInt,
+  apps: z.record(
+    z.string(),
+    z.object({ unknownUpTo: nonNegativeInt, ranges: z.array(deletedRange) }),
+  ),
+});
 const manifestShape = z.object({
   at: z.object({ data: nonNegativeInt, system: nonNegativeInt, compacted: nonNegativeInt }),
   /**
@@ -35,6 +50,8 @@ const manifestShape = z.object({
   ),
   /** The value files. The index refers to them by their position in this list. */
   values: z.array(z.object({ name, bytes: nonNegativeInt })),
+  /** Releases before 0.6.0 omit it. The state is complete without it, so a later version of it is ignored. */
+  deletions: deletionRecord.optional().catch(undefined),
 });
 
 export type Manifest = z.output<typeof manifestShape>;

@@ -1,6 +1,7 @@
 /** Builds the store from a manifest's index. No value in a file is read. */
 import { hash } from "node:crypto";
 import { reader } from "../../store/codec.ts";
+import { copyDeletionRecord, startDeletionRecord } from "../../store/compactedDeletions.ts";
 import { compactTo, replayAll, setBaseVersion } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { emptyStore, historyBegin, type Store } from "../../store/store.ts";
@@ -76,6 +77,8 @@ export function* readIndex(
   store.data.revision = manifest.at.data;
   store.system.revision = manifest.at.system;
   store.compacted = manifest.at.compacted;
+  const { deletions = startDeletionRecord(store.compacted) } = manifest;
+  store.data.compactedDeletions = copyDeletionRecord(deletions);
   return store;
 }
 

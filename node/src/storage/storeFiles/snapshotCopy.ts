@@ -297,7 +297,7 @@ async function relocateManifest(manifest: Manifest, attempt: Attempt): Promise<M
     }
   }
   return {
-    at: manifest.at,
+    ...manifest,
     index: manifest.index.flatMap(({ name }) => relocated.get(name) ?? []),
     values: [...valueFiles].map(([name, { bytes }]) => ({ name, bytes })),
   };

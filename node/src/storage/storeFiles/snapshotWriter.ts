@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import type { Position } from "../../consensus/state/log.ts";
 import type { SealKeys } from "../../runtime/state/storeFiles.ts";
+import { listCompactedDeletions } from "../../store/snapshot.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { historyBegin, type Moment, type Store } from "../../store/store.ts";
 import type { Disk } from "../disk.ts";
@@ -45,6 +46,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
   function* writeFiles(name: string, index: WriteIndexOptions): Steps<Manifest | null> {
     const file = yield* waitFor(disk.open(join(directory, name), "empty"));
     try {
+      const deletions = yield* listCompactedDeletions(index.store.data, index.moment);
       const { pieces, valueFiles } = yield* writeIndex(file, index);
       const lengths = valueFiles.map((fileName) => ({
         name: fileName,
@@ -52,7 +54,12 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       }));
       if (!(yield* waitFor(values.appender.flush()))) return null;
       const files = [...(index.base?.index ?? []), { name, pieces }];
-      return { at: index.moment, index: files, values: lengths };
+      return {
+        at: index.moment,
+        index: files,
+        values: lengths,
+        deletions: { version: 1, ...deletions },
+      };
     } finally {
       yield file.close().catch(() => undefined);
     }
