@@ -26,6 +26,8 @@ export const events = [
   "store full of ordinary keys",
   "guess evaluated again",
   "vault locked",
+  "app's watch resumed",
+  "app's watch compacted",
 ] as const;
 
 export type CoveredEvent = (typeof events)[number];

@@ -1,6 +1,13 @@
 /** Faults that releases have had or could have, as edits that bring them about. The simulation must find each of them. */
 import type { Edit } from "../rules/rule.ts";
-import { guardsHold, nothingLeaks, ownersAreApart, threeGuesses } from "./tenants/invariants.ts";
+import {
+  guardsHold,
+  nothingLeaks,
+  ownersAreApart,
+  threeGuesses,
+  watchMissesNothing,
+  watchResumes,
+} from "./tenants/invariants.ts";
 
 export type Fix = {
   /** The rule that the fix keeps. */
@@ -245,6 +252,67 @@ export const fixes: readonly Fix[] = [
         file: "framework/command.ts",
         find: "const isPublic = !hasPrivateFields(service);",
         replace: "const isPublic = true;",
+      },
+    ],
+  },
+  {
+    name: "an app's watch skips the compacted changes of other keys",
+    protects: watchResumes,
+    needsTenants: true,
+    edits: [
+      {
+        file: "stateMachine/private/resumeWatch.ts",
+        find: "!isAppKey(interval.from)",
+        replace: "true",
+      },
+    ],
+  },
+  {
+    name: "an app's watch resumes at a member that has fetched a snapshot",
+    protects: watchResumes,
+    needsTenants: true,
+    edits: [
+      {
+        file: "storage/storeFiles/snapshotCopy.ts",
+        find: "...manifest,",
+        replace: "at: manifest.at,",
+      },
+    ],
+  },
+  {
+    name: "an app's watch does not skip a compacted put",
+    protects: watchMissesNothing,
+    needsTenants: true,
+    edits: [
+      {
+        file: "stateMachine/private/resumeWatch.ts",
+        find: "else next = Math.min",
+        replace:
+          "else if (isDeletion(version) || version.modRevision >= compacted) next = Math.min",
+      },
+    ],
+  },
+  {
+    name: "an app's watch does not skip a compacted deletion",
+    protects: watchMissesNothing,
+    needsTenants: true,
+    edits: [
+      {
+        file: "store/keyspace.ts",
+        find: "recordDeletion(space.compactedDeletions, version);",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "an app's watch does not skip a deletion from before a snapshot",
+    protects: watchMissesNothing,
+    needsTenants: true,
+    edits: [
+      {
+        file: "storage/storeFiles/readIndex.ts",
+        find: "store.data.compactedDeletions = copyDeletionRecord(deletions);",
+        replace: "",
       },
     ],
   },

@@ -10,7 +10,8 @@ import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { leaseRevokeRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
-import { decodeOpenWrites } from "../../../../node/src/store/writes.ts";
+import { sha256Bytes } from "../../../../node/src/storage/digest.ts";
+import { decodeOpenWrites, decodeWrites, type Write } from "../../../../node/src/store/writes.ts";
 import { Violation } from "../../oracle/violation.ts";
 import { outside, post } from "../system/scheduler.ts";
 
@@ -20,6 +21,8 @@ export type Committed = {
   readonly call: number | null;
   /** Null if no command made the entry. */
   readonly request: Request | null;
+  /** Includes the private ones. Call it at once, because the entry may be freed later. */
+  readWrites(): readonly Write[];
   readonly changesKeys: boolean;
   /** Whether it puts or deletes anything, including the cluster's own keys. */
   readonly hasWrites: boolean;
@@ -80,6 +83,7 @@ function describeEntry({ index, body }: Entry, request: Request | null): Committ
     index,
     call: request?.caller ? Number(request.caller) : null,
     request,
+    readWrites: () => (body.kind === "command" ? decodeWrites(body.payload, sha256Bytes) : []),
     changesKeys: writes.some((write) => "space" in write && write.space === "data"),
     hasWrites: writes.some((write) => "space" in write),
     expiredLease: isExpiry

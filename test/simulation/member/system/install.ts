@@ -33,6 +33,7 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "store/sortedRuns.ts": { itemsMax: 8 },
   "store/keyCount.ts": { keysAtOnce: 8 },
   "store/changes.ts": { blockLength: 16 },
+  "store/compactedDeletions.ts": { rangesMax: 8 },
   "store/steps.ts": { sortedAtOnce: 8 },
   "store/store.ts": { writtenAtOnce: 4, changesAtOnce: 64 },
   "store/snapshot.ts": { recordsAtOnce: 8, visitedAtOnce: 8 },
@@ -63,6 +64,7 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "store/storedValues.ts": { loadedBytesMax: 1_024 },
   "runtime/state/replicated.ts": { commitMsMax: 1, gatheredBytesMax: 4_096 },
   "stateMachine/stateMachine.ts": { notedAtOnce: 8 },
+  "stateMachine/private/resumeWatch.ts": { versionsPerStep: 2 },
   "stateMachine/etcd/range.ts": { keysAtOnce: 16 },
   "stateMachine/etcd/leases.ts": { revokedAtOnce: 2 },
   // All processes share the count of copies, and one that is killed never subtracts its own.

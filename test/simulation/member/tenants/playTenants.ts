@@ -22,6 +22,7 @@ import {
   random,
   sleep,
 } from "../system/scheduler.ts";
+import { AppHistory } from "./appHistory.ts";
 import { type Action, etcdCall, insist, root, send, serviceCall, type Tenants } from "./calls.ts";
 import { createGuessCheck } from "./guessCheck.ts";
 import { forgeRows, inspectAtRandom, inspectEverything } from "./inspections.ts";
@@ -40,6 +41,7 @@ import {
 import { Restrictions } from "./restrictions.ts";
 import { createCatalog, createShop, createVault, type Evaluation, timerMark } from "./services.ts";
 import { appendToLedger, createDeposit, guessPins } from "./vaultClients.ts";
+import { watchAcrossCompactions } from "./watchers.ts";
 import { type Flood, flood, floods, holdLeasedKeys, writeSecrets } from "./writers.ts";
 
 /** Which services each process was started with. */
@@ -50,10 +52,14 @@ export async function playTenants() {
   note(() => JSON.stringify(scenario));
   const chosenFloods = floods.filter(({ chance }) => random().chance(chance));
   const restrictions = new Restrictions();
+  const history = new AppHistory(modestApp);
   const hosting = createHosting(() => tenants.onEvaluate?.());
   const cluster = startCluster(
     scenario,
-    createWitness((committed) => restrictions.commit(committed)),
+    createWitness((committed) => {
+      restrictions.commit(committed);
+      history.commit(committed.readWrites());
+    }),
     hosting,
   );
   const tenants: Tenants = {
@@ -77,6 +83,7 @@ export async function playTenants() {
     checks,
     holdLeasedKeys(tenants, modestApp, modestApp.prefix + mark("lock")),
     holdLeasedKeys(tenants, ordinaryClient, "lock"),
+    watchAcrossCompactions(tenants, history),
     inspectAtRandom(tenants),
     forgeRows(tenants, ["vault/settings", ".private/tables/vault/misses"]),
     contendOnceUpgraded(tenants, chosenFloods),
