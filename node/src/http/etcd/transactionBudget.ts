@@ -44,15 +44,19 @@ export function executeWithinBudget<Result>(
 }
 
 /** Both branches count, because the guards are evaluated later. */
-export function listReturned({ success, failure }: TxnRequest): readonly Returned[] {
+export function listReturned(
+  { success, failure }: TxnRequest,
+  listed: Returned[] = [],
+): readonly Returned[] {
   // A longer branch is refused anyway.
-  if (Math.max(success.length, failure.length) > opsMax) return [];
-  return [...success, ...failure].flatMap((op) => {
-    if (op.request_txn !== null) return listReturned(op.request_txn);
-    if (op.request_range !== null) return op.request_range.count_only ? [] : [op.request_range];
+  if (Math.max(success.length, failure.length) > opsMax) return listed;
+  for (const op of [...success, ...failure]) {
     const write = op.request_put ?? op.request_delete_range;
-    return write?.prev_kv ? [write] : [];
-  });
+    if (write?.prev_kv) listed.push(write);
+    if (op.request_range?.count_only === false) listed.push(op.request_range);
+    if (op.request_txn !== null) listReturned(op.request_txn, listed);
+  }
+  return listed;
 }
 
 async function estimateBytes(call: Call, returned: readonly Returned[]): Promise<number> {
