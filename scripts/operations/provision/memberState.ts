@@ -21,12 +21,16 @@ export type MemberState = {
   readonly problem: string | null;
   /** Whether the node cannot start or keeps exiting, so that waiting does not help. `problem` has the reason. */
   readonly cannotStart: boolean;
+  /** `lost`: its reads have failed for several minutes. */
+  readonly chain: "read" | "lost" | "unknown";
 };
 
 const responseTimeoutMs = 10_000;
+const chainLostAfterMs = 300_000;
 const statusSchema = z.object({
   node: z.object({ wallet: address.nullable(), bootKey: z.string().regex(/^\w+$/) }),
   role: z.string(),
+  chain: z.object({ ageMs: z.number().nullish(), problem: z.string().optional() }).optional(),
   waitingFor: z.string().optional(),
   attestation: z.string().optional(),
   lastExit: exitReportSchema.optional(),
@@ -37,7 +41,13 @@ const healthSchema = z.object({
 
 /** @param url null if the member's CVM has not booted yet */
 export async function fetchMemberState(url: string | null): Promise<MemberState> {
-  const silent = { wallet: null, bootKey: null, isLeader: false, cannotStart: false };
+  const silent = {
+    wallet: null,
+    bootKey: null,
+    isLeader: false,
+    cannotStart: false,
+    chain: "unknown",
+  } as const;
   if (url === null) return { ...silent, problem: "its CVM boots" };
   const client = createFailureAwareClient(url, responseTimeoutMs);
   const status = await client.fetchJson(statusSchema, "/status");
@@ -58,7 +68,14 @@ export async function fetchMemberState(url: string | null): Promise<MemberState>
         ? files.reason
         : null;
   const bootKey = lastExit?.startId ?? node.bootKey;
-  return { ...node, bootKey, isLeader: role === "leader", problem, cannotStart: false };
+  const chain = judgeChainAccess(status.value);
+  return { ...node, bootKey, isLeader: role === "leader", problem, cannotStart: false, chain };
+}
+
+function judgeChainAccess({ chain }: z.infer<typeof statusSchema>): MemberState["chain"] {
+  if (chain?.ageMs == null) return "unknown";
+  if (chain.problem === undefined) return "read";
+  return chain.ageMs >= chainLostAfterMs ? "lost" : "unknown";
 }
 
 function addReasons(

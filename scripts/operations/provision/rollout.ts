@@ -3,6 +3,7 @@
  * stopped goes on where it was.
  */
 
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
@@ -167,17 +168,22 @@ export async function updateMembers(
         await rollout.provider.start(member.cvm);
     const startedMs = performance.now();
     let next: Member | undefined;
-    let isServing = true;
+    let canRejoin = true;
     await waitUntilSolved("the next member to restart", async () => {
       const observed = await observeMembers(rollout, placed);
-      const rank = ({ state }: (typeof observed)[number]) =>
-        state.problem !== null ? 0 : state.isLeader ? 2 : 1;
+      const rank = ({ state }: Observed) => (state.problem !== null ? 0 : state.isLeader ? 2 : 1);
       next = observed
         .filter(({ member }) => mustRestart(member))
         .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
       if (next === undefined) return null;
       if (next.cvm.state === "changing") return `the CVM of ${next.name} is still changing`;
-      isServing = observed.some(({ state }) => state.problem === null);
+      canRejoin = observed.some(({ state }) => state.problem === null) && !isQuorumBlind(observed);
+      if (needsColdStart(observed)) {
+        printLine(
+          "  The old members cannot read the chain, so they cannot accept the new file. Writes pause until all have restarted.",
+        );
+        return null;
+      }
       const obstacle = findRestartObstacle(
         next.name,
         new Map(observed.map(({ member, state }) => [member.name, state])),
@@ -198,13 +204,34 @@ export async function updateMembers(
     await (image === undefined
       ? updateMember(rollout, placed, next)
       : changeImage(rollout, placed, next, image));
-    if (!isServing) continue;
+    if (!canRejoin) continue;
     await awaitHealth(rollout, placed, next.name);
     printLine(`  ${next.name} is healthy again`);
   }
 }
 
-async function observeMembers(rollout: Rollout, placed: Placed) {
+type Observed = { readonly member: Member; readonly state: MemberState };
+
+/** Such a quorum cannot learn that the contract allows the new file, so no restarted member can rejoin. */
+function isQuorumBlind(observed: readonly Observed[]): boolean {
+  const blind = observed.filter(
+    ({ member, state }) => member.hasOtherFile && state.chain === "lost",
+  );
+  return blind.length >= quorumSize(observed.length);
+}
+
+/**
+ * Endpoints that are gone for good can only be replaced by a cold start. The serving members restart only once another
+ * one has shown that the new endpoints work, and while all are there for that cold start.
+ */
+function needsColdStart(observed: readonly Observed[]): boolean {
+  const isReady = ({ member, state }: Observed) =>
+    member.hasOtherFile ? state.problem === null : state.chain === "read";
+  const hasTried = observed.some(({ member }) => !member.hasOtherFile);
+  return isQuorumBlind(observed) && hasTried && observed.every(isReady);
+}
+
+async function observeMembers(rollout: Rollout, placed: Placed): Promise<readonly Observed[]> {
   return await Promise.all(
     (await listMembers(rollout, placed)).map(async (member) => {
       const state = await fetchMemberState(member.url);

@@ -127,3 +127,42 @@ test("the leader restarts last, so that a rollout causes one election", async ()
   await updateMembers(rollout, placed);
   expect(restarted).toEqual(["node1", "node3", "node2"]);
 });
+
+test("members that have lost the chain all restart, but only once the new endpoints work", async () => {
+  const members = ["node1", "node2", "node3"];
+  const restarted: string[] = [];
+  const newEndpoints = { areWorking: false, checkCount: 0 };
+  const listCvms = async () =>
+    members.map((id) => ({
+      ...cvm,
+      id,
+      instanceId: "ab".repeat(20),
+      composeHash: restarted.includes(id) ? composeHash : (`0x${"cd".repeat(32)}` as const),
+    }));
+  const rollout = {
+    ...makeRollout({ listCvms, update: async (_app, name) => void restarted.push(name) }),
+    members,
+  };
+  for (const name of members) {
+    const ENDPOINT = await serveHttp(({ url }, response) => {
+      const isNew = restarted.includes(name);
+      if (url !== "/status") {
+        if (isNew) newEndpoints.checkCount += 1;
+        response.statusCode = isNew || restarted.length > 1 ? 503 : 200;
+      }
+      const chain = isNew
+        ? { ageMs: newEndpoints.areWorking ? 0 : null }
+        : { ageMs: 3_600_000, problem: "unreachable" };
+      const node = { wallet: address, bootKey: isNew ? "new" : "old" };
+      response.end(JSON.stringify({ node, role: "follower", chain }));
+    });
+    writeFileSync(join(rollout.dir, `${name}.env`), `ENDPOINT=${ENDPOINT}\n`);
+  }
+  const placed = Object.fromEntries(members.map((name) => [name, { machine: "m1", cvm: name }]));
+  const updating = updateMembers(rollout, placed);
+  await expect.poll(() => newEndpoints.checkCount).toBeGreaterThan(4);
+  expect(restarted).toEqual(["node1"]);
+  newEndpoints.areWorking = true;
+  await updating;
+  expect(restarted).toEqual(members);
+});
