@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { MemberStatus } from "../../../../node/src/runtime/nodeApi.ts";
 import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { admit } from "../../../../scripts/clusterAccess/admit.ts";
+import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";
 import { checkDeadlines } from "../../../../scripts/operations/doctor/deadlines.ts";
 import { fmspc } from "../../../../simulator/src/pki/device.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -61,13 +62,16 @@ test("the time left without the chain is reported from the first failed read unt
   expect((await node.status()).chain.graceMs).toBe(3 * dayMs);
   bed.chain.isDown = true;
   await expectHoursLeft(node, { "chain member": 72, "chain writes": 24 });
+  bed.chain.isDown = false;
+  await expectHoursLeft(node, {});
+
+  bed.chain.isDown = true;
+  await expectHoursLeft(node, { "chain member": 72, "chain writes": 24 });
   skip(bed, 70 * hourMs);
   await expectHoursLeft(node, { "chain member": 2, "chain writes": -46 });
   expect(await runDoctor(node)).toMatch(
     /^ill: .* apps ends in 1\d\d minutes\nill: .* ended 46 hours ago$/,
   );
-  bed.chain.isDown = false;
-  await expectHoursLeft(node, {});
 });
 
 test("Intel's deadline is reported for a member, and for an app until it is updated or gone", async () => {
@@ -167,6 +171,7 @@ test("members serve for 70 hours with expired collateral, and return by themselv
   await until(() =>
     expect(signIn(restarted, app)).rejects.toThrow(/collateral .* expired at .* 503/),
   );
+  await expect(signIn(restarted, app)).rejects.toThrow(UnavailableError);
   await expectHoursLeft(restarted, hoursLeft(-1));
   await until(async () =>
     expect(await runDoctor(first)).toMatch(/^ill: .* ended 6\d minutes ago$/),
