@@ -222,7 +222,12 @@ test("an error while checking one member fails only that member", async () => {
     const rpc = ["--rpc", endpoint.url, "--contract", contract(), "--timeout", "5"];
     const document = await verify(url(0), ...rpc, "--quorum");
     expect(document.verified).toBe(true);
-    expect(listFailures(memberAt(document, proxy.url))).toEqual(["examination"]);
+    // The error does not hide that the quote is for another block.
+    expect(listFailures(memberAt(document, proxy.url))).toEqual([
+      "report data",
+      "wallet signature",
+      "examination",
+    ]);
   } finally {
     await endpoint.stop();
   }

@@ -61,11 +61,15 @@ type TimesInSeconds = { readonly maxAge?: number; readonly timeout: number };
 
 /** Converts seconds to milliseconds. */
 export function toMilliseconds<Options extends TimesInSeconds>({
-  maxAge = Number.POSITIVE_INFINITY,
+  maxAge,
   timeout,
   ...rest
 }: Options) {
-  return { ...rest, maxAgeMs: maxAge * 1_000, timeoutMs: timeout * 1_000 };
+  return {
+    ...rest,
+    maxAgeMs: maxAge === undefined ? null : maxAge * 1_000,
+    timeoutMs: timeout * 1_000,
+  };
 }
 
 /** The options that select a cluster and its attestation policy. */

@@ -39,7 +39,7 @@ export async function checkBlock(
   { head, blockAt, maxAgeMs, isLean, isRecheck }: AttestationPolicy,
 ): Promise<readonly Finding[]> {
   if (head === null) return [skipped("freshness", "block", "the chain cannot be read")];
-  if (isRecheck && maxAgeMs === Number.POSITIVE_INFINITY)
+  if (isRecheck && maxAgeMs === null)
     return [skipped("freshness", "block", "the nonce shows that the quote is fresh")];
   const quotedBlockNumber = BigInt(blockNumber);
   const block = await blockAt(quotedBlockNumber, blockHash);
@@ -49,12 +49,13 @@ export async function checkBlock(
     const actual = `block ${blockNumber} ${blockHash}`;
     return [asUnjudged("members", failed("freshness", "block", { expected, actual }))];
   }
+  const ageMsMax = maxAgeMs ?? Number.POSITIVE_INFINITY;
   // A proof is never older than its block.
-  if (isLean && head.timestampMs - block.timestampMs <= maxAgeMs)
+  if (isLean && head.timestampMs - block.timestampMs <= ageMsMax)
     return [ok("freshness", "block", `block ${blockNumber}`)];
   const ageMs = await ageByChain(quotedBlockNumber, head, blockAt);
   const actual = `block ${blockNumber}, ${ageMs === 0 ? "up to date" : `out of date for ${ageMs / 1_000} s`}`;
-  if (ageMs <= maxAgeMs) return [ok("freshness", "block", actual)];
-  const expected = `a block that was up to date ${maxAgeMs / 1_000} s ago`;
+  if (ageMs <= ageMsMax) return [ok("freshness", "block", actual)];
+  const expected = `a block that was up to date ${ageMsMax / 1_000} s ago`;
   return [asUnjudged("members", failed("freshness", "block", { expected, actual }))];
 }

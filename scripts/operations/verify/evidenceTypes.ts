@@ -23,8 +23,8 @@ export type AttestationPolicy = {
   readonly policy: Policy;
   /** Lower-case hex; empty: any hash that the contract allows. */
   readonly composeHashes: readonly string[];
-  /** Maximum time since the block in a quote was the newest block; infinite unless the caller sets it. */
-  readonly maxAgeMs: number;
+  /** Maximum time since the block in a quote was the newest block; null for no limit. */
+  readonly maxAgeMs: number | null;
   /** The time at which certificates and collateral must be valid, in milliseconds since the Unix epoch. */
   readonly nowMs: number;
   /** @throws QuoteError quote.unverifiable if there is none for that platform */

@@ -36,7 +36,8 @@ export type VerifyOptions = LocalOptions & {
   readonly measurements?: string;
   /** Lower-case hex without 0x. */
   readonly composeHash: readonly string[];
-  readonly maxAgeMs: number;
+  /** null if a quote's block may have any age. */
+  readonly maxAgeMs: number | null;
   readonly timeoutMs: number;
   readonly quorum: boolean;
   readonly verbose: boolean;
