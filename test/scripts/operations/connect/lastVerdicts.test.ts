@@ -13,7 +13,7 @@ const roundArbitrary = fc.record({
   pauseMs: fc.nat(7),
   isAccused: fc.nat(5).map((number) => number === 3),
   missing: kinds,
-  expired: fc.oneof(fc.constant([]), kinds),
+  expired: kinds.map((all) => all.slice(1)),
 });
 
 test("a verdict holds exactly if it is the newest pass, is recent, and only unexpired evidence has been missing since", () => {
