@@ -21,12 +21,14 @@ const watchedKeys: readonly Keys[] = [
 
 export async function watchAcrossCompactions(tenants: Tenants, history: AppHistory): Promise<void> {
   const compact = () => etcdCall("KV/Compact", { revision: history.revision });
+  const jobKeys: string[] = [];
   const chores = [
+    repeat(tenants, 500, () => watchOldJob(tenants, history, jobKeys)),
     repeat(tenants, 3_000, () => changeConfig(tenants)),
     // An erasure of merged names may end a watch that has missed nothing, so no run has both.
     random().chance(0.2)
       ? repeat(tenants, 8_000, () => send(tenants, modestApp, compact()))
-      : repeat(tenants, 300, () => finishJob(tenants)),
+      : repeat(tenants, 300, () => finishJob(tenants, jobKeys)),
     random().chance(0.6) ? repeat(tenants, 1_500, () => send(tenants, root, compact())) : null,
   ];
   await Promise.all([
@@ -51,10 +53,26 @@ function changeConfig(tenants: Tenants): Promise<unknown> {
   return send(tenants, modestApp, etcdCall(random().pick(["KV/Put", "KV/DeleteRange"]), { key }));
 }
 
-async function finishJob(tenants: Tenants): Promise<void> {
+async function finishJob(tenants: Tenants, jobKeys: string[]): Promise<void> {
   const jobs = keysUnder(toKey("finished-jobs/"));
-  await send(tenants, modestApp, etcdCall("KV/Put", { key: jobs.key + tenants.callCount }));
+  // The names ascend, so a merged range never covers a job that is not compacted yet.
+  const key = jobs.key + String(tenants.callCount).padStart(6, "0");
+  if ("value" in (await send(tenants, modestApp, etcdCall("KV/Put", { key })))) jobKeys.push(key);
   await send(tenants, modestApp, etcdCall("KV/DeleteRange", jobs));
+}
+
+/** A job is deleted only once, so no later event hides that a member has forgotten its deletion. */
+async function watchOldJob(
+  tenants: Tenants,
+  history: AppHistory,
+  jobKeys: readonly string[],
+): Promise<void> {
+  if (jobKeys.length === 0) return;
+  const keys = { key: random().pick(jobKeys) };
+  let start = 1;
+  await watchOnce(tenants, { keys, startRevision: start }, (response) => {
+    start = history.check(keys, start, response);
+  });
 }
 
 function keepWatching(tenants: Tenants, history: AppHistory, keys: Keys): Promise<void> {
