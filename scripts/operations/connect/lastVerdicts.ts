@@ -13,6 +13,13 @@ export type LastVerdict = {
   readonly ageMs: () => number;
 };
 
+/** The end of a grace period. */
+export type Deadline = {
+  readonly cause: "chain" | "collateral";
+  /** Negative once it has passed. */
+  readonly leftMs: () => number;
+};
+
 export type Recheck<Kept> = {
   readonly findings: readonly Finding[];
   /** The verdict to keep if the member passes; null if it has no attested key. */

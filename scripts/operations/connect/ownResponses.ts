@@ -2,7 +2,7 @@
 import { createServer } from "node:http2";
 import type { Socket } from "node:net";
 import type { HttpProtocol } from "../../../node/src/http/tunnelProtocol.ts";
-import type { Deadline } from "./verifier.ts";
+import type { Deadline } from "./lastVerdicts.ts";
 
 export type OwnResponses = {
   /** @returns whether the request was for `connect` itself */

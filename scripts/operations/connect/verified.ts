@@ -15,19 +15,14 @@ import { mayPassSoon } from "../verify/verify.ts";
 import { nameFailures } from "../verify/verifyTarget.ts";
 import { createChangeLog } from "./changeLog.ts";
 import { createIdentityLoader } from "./identity.ts";
+import type { Deadline } from "./lastVerdicts.ts";
 import type { ConnectOptions } from "./options.ts";
 import { createOwnResponses } from "./ownResponses.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { regularEveryMs } from "./schedule.ts";
 import type { StrictCheck, StrictVerdict } from "./strict.ts";
 import { type Member, openTunnel, type Reverify, type TrustedMembers } from "./tunnel.ts";
-import {
-  addViewDeadline,
-  type ConnectReport,
-  createVerifier,
-  type Deadline,
-  type Verifier,
-} from "./verifier.ts";
+import { addViewDeadline, type ConnectReport, createVerifier, type Verifier } from "./verifier.ts";
 
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
 export const retryMs = 30_000;

@@ -11,7 +11,7 @@ import type { VerifyMethod } from "../verify/verify.ts";
 import { examineCluster } from "../verify/verifyTarget.ts";
 import { type ChainMemory, createChainMemory } from "./chainMemory.ts";
 import { createCollateralMemory } from "./collateralMemory.ts";
-import { chooseVerdictGraceMs } from "./lastVerdicts.ts";
+import { chooseVerdictGraceMs, type Deadline } from "./lastVerdicts.ts";
 import { createLastView } from "./lastView.ts";
 import { createMemberMemory } from "./memberMemory.ts";
 import { createRecoveryGuard } from "./recoveryGuard.ts";
@@ -29,12 +29,6 @@ export type ConnectReport = Report & {
   readonly viewDeadline: Deadline;
   /** One for each outage that goes on. */
   readonly deadlines: readonly Deadline[];
-};
-
-export type Deadline = {
-  readonly cause: "chain" | "collateral";
-  /** Negative once it has passed. */
-  readonly leftMs: () => number;
 };
 
 export type Verifier = (

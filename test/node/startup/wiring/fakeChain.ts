@@ -77,7 +77,7 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
   let lastRead = admission;
   let policyVersion = 0;
   const listings = new Map<MemberId, Listing>();
-  const blocks: Block[] = [];
+  const { blocks, mine } = createBlocks();
   const chain = {
     /** No endpoint responds. */
     isDown: false,
@@ -103,15 +103,6 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     },
     open,
   };
-  mine();
-
-  function mine(timeMs = Date.now()): Block {
-    const timestampMs = Math.max(timeMs, blocks.at(-1)?.timestampMs ?? 0);
-    const number = BigInt(blocks.length);
-    const block = { number, hash: `0x${hash("sha256", `${number}`)}`, timestampMs };
-    blocks.push(block);
-    return block;
-  }
 
   async function call<Result>(read: () => Result): Promise<Result> {
     if (chain.isDown) throw unreachable("it is down");
@@ -191,6 +182,19 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
   }
 
   return chain;
+}
+
+function createBlocks() {
+  const blocks: Block[] = [];
+  function mine(timeMs = Date.now()): Block {
+    const timestampMs = Math.max(timeMs, blocks.at(-1)?.timestampMs ?? 0);
+    const number = BigInt(blocks.length);
+    const block = { number, hash: `0x${hash("sha256", `${number}`)}`, timestampMs };
+    blocks.push(block);
+    return block;
+  }
+  mine();
+  return { blocks, mine };
 }
 
 function toView(

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import { Client, credentials } from "@grpc/grpc-js";
+import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
@@ -160,12 +160,10 @@ test("the app, /health and the log get the reason why no member signs the sideca
   expect(await put()).toContain(blind);
   const health = await fetch(`http://${address}/health`);
   expect([health.status, await health.text()]).toEqual([503, expect.stringContaining(blind)]);
-  const grpc = new Client(address, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
-  onTestFinished(() => grpc.close());
-  const same = (bytes: Buffer) => bytes;
-  const error = await new Promise((resolve) => {
-    grpc.makeUnaryRequest("/etcdserverpb.KV/Put", same, same, Buffer.alloc(0), resolve);
-  });
+  const etcd = new Etcd3({ hosts: address, grpcOptions: { "grpc.enable_http_proxy": 0 } });
+  onTestFinished(() => etcd.close());
+  // This is a stream, because the client retries other calls until its circuit breaker hides the reason.
+  const [error] = await once(await etcd.leaseClient.leaseKeepAlive(), "error");
   expect(error).toMatchObject({ code: 14, details: expect.stringContaining(blind) });
   await expect.poll(log, patience).toContain(blind);
   expect(log()).not.toContain("--role");
