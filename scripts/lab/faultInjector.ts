@@ -11,7 +11,11 @@ import { nodeName } from "../clusterAccess/addresses.ts";
 import type { Contracts } from "../contracts/contracts.ts";
 import { ChangeError } from "../lib/failure.ts";
 import type { Blocks } from "../local/chain/blocks.ts";
-import type { EnvironmentFaultRequest, ProviderBehaviour } from "../local/control/messages.ts";
+import type {
+  EnvironmentFaultRequest,
+  ProviderBehaviour,
+  ProviderCallers,
+} from "../local/control/messages.ts";
 import type { Observation } from "./observation.ts";
 
 export type FaultInjector = {
@@ -26,7 +30,7 @@ export type FaultInjector = {
   /** Breaks the links, RPC endpoints and clocks of nodes. */
   applyFault(request: EnvironmentFaultRequest): Promise<void>;
   /** Changes one RPC provider of the production shape, for the nodes and the clients alike. */
-  setProvider(number: number, behaviour: ProviderBehaviour): Promise<void>;
+  setProvider(number: number, behaviour: ProviderBehaviour, only?: ProviderCallers): Promise<void>;
   /** Undoes everything that `applyFault` and `setProvider` did. */
   clearFaults(): Promise<void>;
   /** Transfers leadership by making the leader itself call the contract. */

@@ -22,6 +22,7 @@ const collateralFaults = {
   "tcb-revoked": "the platform's TCB level is revoked: status Revoked",
   "pck-revoked": "the platform CA's revocation list includes the device's certificate",
   "expired-collateral": "TCB info, enclave identity and revocation lists expired thirty days ago",
+  expiring: "TCB info, enclave identity and revocation lists expire within two hours",
   "not-found": "the PCCS has no collateral: status 404",
   unavailable: "the PCCS is overloaded: status 503",
 } as const;

@@ -14,7 +14,9 @@ import { readDuration } from "../../lib/duration.ts";
 import {
   linkDelayMsMax,
   type ProviderBehaviour,
+  type ProviderCallers,
   providerBehaviours,
+  providerCallers,
   type RpcBehaviour,
 } from "../../local/control/messages.ts";
 
@@ -203,15 +205,19 @@ export function addOtherCommands(command: Command, onAction: OnAction): void {
     .action(() => onAction({ kind: "start-agents" }));
   command
     .command("provider")
-    .description(
-      "make one RPC provider of `start --production` or a rehearsal fail, for nodes and clients alike",
-    )
+    .description("make one RPC provider of `start --production` or a rehearsal fail")
     .argument("<number>", `the provider, 1 to ${providerCount}`, (text) =>
       wholeNumber(text.replace(/^provider/, ""), 1, providerCount),
     )
     .addArgument(new Argument("<how>", "the provider's behaviour").choices(providerBehaviours))
-    .action((number: number, behaviour: ProviderBehaviour) =>
-      onAction({ kind: "provider", number, behaviour }),
+    .addOption(
+      new Option(
+        "--only <callers>",
+        "change only this account; the members' URLs end in /1 (default: both)",
+      ).choices(providerCallers),
+    )
+    .action((number: number, behaviour: ProviderBehaviour, scope: { only?: ProviderCallers }) =>
+      onAction({ kind: "provider", number, behaviour, ...scope }),
     );
   command
     .command("handover")

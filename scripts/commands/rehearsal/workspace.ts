@@ -107,7 +107,11 @@ async function writePrograms(workspace: string, marker: Variables): Promise<void
     const lines = [...formatExports(variables), `exec ${words.map(shellWord).join(" ")} "$@"`];
     return writeFile(join(folder, name), `#!/bin/sh\n${lines.join("\n")}\n`, { mode: 0o755 });
   }
-  await write("dstack-cluster", marker, process.argv.slice(0, 2));
+  await write(
+    "dstack-cluster",
+    marker,
+    process.argv.slice(0, 2).toSpliced(1, 0, ...process.execArgv),
+  );
   // `cast` keeps its keystores in the home folder.
   await write("cast", { HOME: workspace }, findCast());
 }

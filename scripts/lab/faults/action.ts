@@ -1,5 +1,9 @@
 /** The faults that a user can request with the `fault` command. */
-import type { ProviderBehaviour, RpcBehaviour } from "../../local/control/messages.ts";
+import type {
+  ProviderBehaviour,
+  ProviderCallers,
+  RpcBehaviour,
+} from "../../local/control/messages.ts";
 
 /** A node by its number, or by its role at that moment. */
 export type Target = number | "leader" | "follower" | "all";
@@ -35,7 +39,12 @@ export type FaultAction =
   | { readonly kind: "nodes"; readonly act: NodeFault; readonly targets: readonly Target[] }
   /** A network, RPC or clock fault. The tags of this type appear in the output of `fault --json`. */
   | { readonly kind: "lever"; readonly act: EnvironmentFault; readonly targets: readonly Target[] }
-  | { readonly kind: "provider"; readonly number: number; readonly behaviour: ProviderBehaviour }
+  | {
+      readonly kind: "provider";
+      readonly number: number;
+      readonly behaviour: ProviderBehaviour;
+      readonly only?: ProviderCallers;
+    }
   | { readonly kind: "handover"; readonly to: Target }
   | { readonly kind: "chain"; readonly act: "stop" | "start" }
   /** `seconds: null` mines a block immediately for each transaction. */

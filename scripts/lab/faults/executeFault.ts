@@ -42,7 +42,7 @@ export async function executeFault(
     case "lever":
       return applyEnvironmentFault(action, context);
     case "provider":
-      await cluster.setProvider(action.number, action.behaviour);
+      await cluster.setProvider(action.number, action.behaviour, action.only);
       return expectUnchanged(before);
     case "handover":
       return { ...expectRunningNodes(before), leader: await handOver(action, context) };

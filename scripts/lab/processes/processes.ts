@@ -73,7 +73,8 @@ export function openProcesses(
     },
     agents: localAgents(layout, supervisor, log),
     applyFault: supervisor.execute,
-    setProvider: (number, behaviour) => supervisor.execute({ kind: "provider", number, behaviour }),
+    setProvider: (number, behaviour, only) =>
+      supervisor.execute({ kind: "provider", number, behaviour, only }),
     clearFaults: clusterCommand("let-go"),
     async handOver(leader, successor) {
       const record = requireRunningRecord(layout);

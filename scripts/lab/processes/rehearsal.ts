@@ -66,7 +66,8 @@ export async function openRehearsal(
       restore: async () => false,
     },
     applyFault: execute,
-    setProvider: (number, behaviour) => execute({ kind: "provider", number, behaviour }),
+    setProvider: (number, behaviour, only) =>
+      execute({ kind: "provider", number, behaviour, only }),
     clearFaults: clusterCommand("let-go"),
     handOver: (leader, successor) =>
       handOver(rpc, {

@@ -49,7 +49,7 @@ export function createFaults(
     if (request.kind === "node-fault") return applyNodeFault(request.act, request.number);
     if (request.kind === "part-fault") return applyClusterFault(request.act);
     if (request.kind === "provider")
-      return requireProviders(providers).set(request.number, request.behaviour);
+      return requireProviders(providers).set(request.number, request.behaviour, request.only);
     for (const number of request.numbers) requireNode(number);
     return requireFaultInjection(faultInjection).applyFault(request);
   }

@@ -33,8 +33,10 @@ export const rpcBehaviours = [
   "lies-roster",
 ] as const;
 
-/** How one of the production shape's RPC providers behaves, for all its callers. */
-export const providerBehaviours = ["healthy", "503", "hangs", "lies"] as const;
+/** How one of the production shape's RPC providers behaves. */
+export const providerBehaviours = ["healthy", "503", "hangs", "lies", "stuck"] as const;
+/** Each has its own account with every provider. */
+export const providerCallers = ["members", "clients"] as const;
 
 /** Faults of a node's network, RPC endpoint or clock. They need a cluster that was started with `--faults`. */
 const environmentFaultSchemas = [
@@ -101,6 +103,7 @@ const faultSchemas = [
     kind: z.literal("provider"),
     number: z.number().int().min(1).max(providerCount),
     behaviour: z.enum(providerBehaviours),
+    only: z.enum(providerCallers).optional(),
   }),
   ...environmentFaultSchemas,
 ] as const;
@@ -136,6 +139,7 @@ export const responseSchema = z.discriminatedUnion("kind", [
 ]);
 
 export type RpcBehaviour = (typeof rpcBehaviours)[number];
+export type ProviderCallers = (typeof providerCallers)[number];
 export type ProviderBehaviour = (typeof providerBehaviours)[number];
 export type EnvironmentFaultRequest = z.infer<(typeof environmentFaultSchemas)[number]>;
 export type FaultRequest = z.infer<typeof faultSchema>;

@@ -1,22 +1,28 @@
 /**
  * The three RPC providers of a cluster in the production shape. Each is a proxy in front of the one chain, which has the
- * limits of a provider's free plan, and fails for all its callers at once.
+ * limits of a provider's free plan.
  */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { localRpcUrl, providerAccounts, providerName } from "../../clusterAccess/addresses.ts";
 import { getProviderPorts, host } from "../../clusterAccess/ports.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import type { ProviderBehaviour } from "../control/messages.ts";
+import {
+  type ProviderBehaviour,
+  type ProviderCallers,
+  providerCallers,
+} from "../control/messages.ts";
 import { createLie } from "./lies.ts";
 import { type Plan, withinPlan } from "./providers.ts";
 import { type FindCallerMode, type RpcMode, type RpcProxy, startRpcProxy } from "./rpcProxy.ts";
+import { stuckAtHead } from "./stuckProvider.ts";
 
 export type ProviderSet = {
   /**
    * @param number from 1
+   * @param only by default, it changes for all its callers
    * @returns a description of the provider's state
    */
-  set(number: number, behaviour: ProviderBehaviour): string;
+  set(number: number, behaviour: ProviderBehaviour, only?: ProviderCallers): string;
   heal(): void;
   close(): Promise<void>;
 };
@@ -36,13 +42,17 @@ const descriptions: Readonly<Record<ProviderBehaviour, string>> = {
   "503": "responds to every call with status 503",
   hangs: "accepts calls but never responds",
   lies: "lies about the leader",
+  stuck: "responds but gets no new blocks",
 };
 
 const unavailable = { status: 503, text: "Service Unavailable" };
-const failedModes: Readonly<Record<Exclude<ProviderBehaviour, "healthy">, () => RpcMode>> = {
+const failedModes: Readonly<
+  Record<Exclude<ProviderBehaviour, "healthy">, (chainUrl: string) => RpcMode>
+> = {
   "503": () => ({ kind: "provider", tamper: async () => unavailable }),
   hangs: () => ({ kind: "hangs" }),
   lies: () => ({ kind: "lies", lie: createLie("successor", 0) }),
+  stuck: (chainUrl) => ({ kind: "provider", tamper: stuckAtHead(chainUrl) }),
 };
 
 export async function startProviderSet(
@@ -54,15 +64,19 @@ export async function startProviderSet(
   const chain = createRpcEndpoint(upstream, 0, chainTimeoutMs);
   const readHead = async () => Number(await chain.call("eth_blockNumber", []));
   const proxies: RpcProxy[] = [];
+  /** The providers that fail for the members. That takes precedence over the fault of a single member. */
   const failed = new Set<number>();
 
-  function set(number: number, behaviour: ProviderBehaviour): string {
+  function set(number: number, behaviour: ProviderBehaviour, only?: ProviderCallers): string {
     const [proxy, plan] = [proxies[number - 1], plans[number - 1]];
     if (proxy === undefined || plan === undefined)
       throw new ChangeError(`${providerName(number)} is unknown; expected 1 to ${plans.length}`);
-    if (behaviour === "healthy") failed.delete(number);
-    else failed.add(number);
-    for (const account of Object.values(providerAccounts)) {
+    if (only !== "clients") {
+      if (behaviour === "healthy") failed.delete(number);
+      else failed.add(number);
+    }
+    for (const callers of only === undefined ? providerCallers : [only]) {
+      const account = providerAccounts[callers];
       const gate = withinPlan(plan, readHead);
       const limited: RpcMode = {
         kind: "provider",
@@ -71,9 +85,10 @@ export async function startProviderSet(
           return gate(call, forward);
         },
       };
-      proxy.set(account, behaviour === "healthy" ? limited : failedModes[behaviour]());
+      proxy.set(account, behaviour === "healthy" ? limited : failedModes[behaviour](upstream));
     }
-    return `${providerName(number)} ${descriptions[behaviour]}`;
+    const scope = only === undefined ? "" : `, for the ${only}`;
+    return `${providerName(number)} ${descriptions[behaviour]}${scope}`;
   }
 
   async function close(): Promise<void> {

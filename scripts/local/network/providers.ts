@@ -95,6 +95,6 @@ function readTimestamp(block: unknown): number {
   return Number((block as { readonly timestamp?: string } | null)?.timestamp ?? 0);
 }
 
-function errorResponse(code: number, message: string): string {
+export function errorResponse(code: number, message: string): string {
   return JSON.stringify({ jsonrpc: "2.0", id: 1, error: { code, message } });
 }

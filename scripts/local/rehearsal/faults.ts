@@ -26,7 +26,8 @@ export async function injectFault(
   { request, members }: FaultOrder,
 ): Promise<string> {
   const { cvms, processes, network, rpcProviders } = simulation;
-  if (request.kind === "provider") return rpcProviders.set(request.number, request.behaviour);
+  if (request.kind === "provider")
+    return rpcProviders.set(request.number, request.behaviour, request.only);
   if (request.kind === "part-fault") return await applyToCluster(simulation, request);
   if (request.kind !== "node-fault") return await network.applyFault(request, members);
   const cvm = cvms.all.find(({ id }) => members[id] === request.number);

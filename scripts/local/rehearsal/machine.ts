@@ -134,7 +134,7 @@ export async function startPccs(
 ): Promise<void> {
   await processes.start("pccs", [
     ...[processes.programs.simulatorMain, "--socket-dir", scratch],
-    ...["--instances", "0", "--pccs-port", `${pccsPort}`],
+    ...["--instances", "0", "--pccs-port", `${pccsPort}`, "--fault-control"],
   ]);
   await processes.waitFor("pccs", async () =>
     (await areAgentsListening({ socketDir: scratch, nodes: [], pccsPort }))

@@ -38,7 +38,8 @@ export function validityAt(now: Date, faults: readonly CollateralFault[]): Valid
   const issuedAtMs = faults.includes("expired-collateral")
     ? previousHourMs - 2 * validityMs
     : previousHourMs;
-  return { issueDate: new Date(issuedAtMs), nextUpdate: new Date(issuedAtMs + validityMs) };
+  const lifeMs = faults.includes("expiring") ? 3 * hourMs : validityMs;
+  return { issueDate: new Date(issuedAtMs), nextUpdate: new Date(issuedAtMs + lifeMs) };
 }
 
 /**
