@@ -3,6 +3,8 @@
  * timelock gets the contract, and an app starts behind the guide's sidecar. After each step, that app must have
  * its keys, its watch and its lock, and no failed write unless the step says so.
  *
+ * The outages last days, on a clock that skips time (clock/clock.ts).
+ *
  * The steps run in order, on one cluster, and use the guides' own ports. Each begins with the steps that it needs, so it
  * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`.
  */
@@ -15,6 +17,16 @@ import { sharedFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { freePort } from "../../support/processes.ts";
 import { findBlock } from "./blocks.ts";
+import { prepareClock } from "./clock/clock.ts";
+import { outlastGrace, removeGrant, removeVersion } from "./outages/refusals.ts";
+import { openScene, type Scene } from "./outages/scene.ts";
+import {
+  loseLeadersProviders,
+  loseMembersProviders,
+  losePccs,
+  loseSidecarsProviders,
+  stickEndpoints,
+} from "./outages/withinGrace.ts";
 import { createReader } from "./reader.ts";
 import { type Shop, startShop } from "./shop.ts";
 import { prepareClone, type Terminal } from "./terminals.ts";
@@ -83,6 +95,28 @@ async function stopApp() {
   return running;
 }
 
+/** Every further `connect` would verify the members after each hop of the clock, so the operator's are stopped. */
+async function play(act: (scene: Scene) => Promise<void>): Promise<void> {
+  await startApp();
+  if (app === null) throw new Error("no app is running");
+  const scene = await openScene(clone, reader, app);
+  await reader.withoutServers(async () => {
+    // The certificate may be 20 minutes old, so the first hop must be a short one.
+    await scene.passHours(0.5);
+    await act(scene).finally(scene.heal);
+  });
+}
+
+/** For a step in which the app loses its watch and its lock. Its sidecar keeps running. */
+async function restartProgram(): Promise<void> {
+  if (app === null) throw new Error("no app is running");
+  const { cvm, shop } = app;
+  await shop.abandon();
+  app = { cvm, shop: await startShop(await cvm.readVariable("ETCD_ENDPOINT")) };
+  const found = new Set(app.shop.foundOrders);
+  expect([...shop.foundOrders, ...shop.written].filter((key) => !found.has(key))).toEqual([]);
+}
+
 function etcdctlAsRoot(command: string, folder = "deployment", port = 2379): Promise<string> {
   const options = `--endpoints 127.0.0.1:${port} --dial-timeout 60s --command-timeout 60s`;
   return run(`etcdctl ${options} --user="root:$(cat ${folder}/root-password)" ${command}`);
@@ -123,7 +157,7 @@ async function expectCalls<Result>(count: number, act: () => Promise<Result>): P
 beforeAll(async () => {
   const ports = [2379, 2479, 9090, 9379].map((port) => ({ port, purpose: "a guide" }));
   await requireFreePorts(ports, "stop the programs that use them");
-  prepareClone(clone);
+  prepareClone(clone, prepareClock(clone));
   mkdirSync(join(clone, "deployment"));
   for (const name of realFiles) writeFileSync(join(clone, "deployment", name), "real");
   rehearsal = await reader.startRehearsal();
@@ -167,7 +201,9 @@ const handOver = step("timelock.md makes the cluster pass the strict check", asy
 
 const startApp = step("sidecar.md gives the app its first key", async () => {
   await handOver();
-  await paste("sidecar", "cat > shop.yaml");
+  // The app has its own account with the providers, which can fail by itself.
+  const ownUrls = (await run('echo "$RPC_URLS"')).split(",").map((url) => new URL(url).origin);
+  await run(`RPC_URLS=${ownUrls.join()}\n${findBlock("sidecar", "cat > shop.yaml")}`);
   const cvm = await bootApp();
   await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));
   variables.set("APP_ID", cvm.appId);
@@ -293,6 +329,35 @@ step("deploy warns that it changes no CVM only if --phala is left out", async ()
   const prune = "npx dstack-cluster deploy --account operator --prune 2>&1";
   expect(await run(prune)).toContain("updates no CVM: add --phala");
   expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
+});
+
+step("outage: the members lack two providers for 70 hours, and a follower restarts", () =>
+  play(loseMembersProviders),
+);
+
+step("outage: the sidecar lacks its providers for 70 hours", () => play(loseSidecarsProviders));
+
+step("outage: the leader alone lacks the chain for 70 hours, and hands over", () =>
+  play(loseLeadersProviders),
+);
+
+step("outage: the endpoints are stuck for 70 hours", () => play(stickEndpoints));
+
+step("outage: the PCCS is down for 70 hours, and the collateral expires", () => play(losePccs));
+
+step("outage: past the grace the app is refused with the reason, and it returns", async () => {
+  await play(outlastGrace);
+  await restartProgram();
+});
+
+step("revocation: a grant ends as soon as the members have read its removal", async () => {
+  await play(removeGrant);
+  await restartProgram();
+});
+
+step("revocation: a removed version loses its access within an hour", async () => {
+  await play(removeVersion);
+  await restartProgram();
 });
 
 step("recover.md brings the app's keys back after all machines are lost", async () => {

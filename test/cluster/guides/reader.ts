@@ -11,6 +11,8 @@ const multisigCall =
 /** No guide needs more for one command. */
 const roundsMax = 2;
 
+export type Reader = ReturnType<typeof createReader>;
+
 export function createReader(clone: string) {
   const terminals: Terminal[] = [];
   /** The terminals of the blocks that run until Ctrl-C. */
@@ -80,16 +82,31 @@ export function createReader(clone: string) {
     const outputs: string[] = [];
     for (const block of pasted.slice(0, blockCount)) {
       if (block === enterBlock || servers.has(block)) continue;
-      if (block.endsWith("# runs until Ctrl-C")) {
-        const server = open(block);
-        servers.set(block, server);
-        await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
-      } else outputs.push(await run(block));
+      if (block.endsWith("# runs until Ctrl-C")) await startServer(block);
+      else outputs.push(await run(block));
     }
     return outputs.join("\n");
   }
 
+  async function startServer(block: string): Promise<void> {
+    const server = open(block);
+    servers.set(block, server);
+    await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
+  }
+
+  /** Stops the operator's `connect` and Prometheus meanwhile. */
+  async function withoutServers(act: () => Promise<void>): Promise<void> {
+    const running = [...servers].filter(([block]) => block !== startBlock);
+    await Promise.all(running.map(([, server]) => server.pressCtrlC()));
+    try {
+      await act();
+    } finally {
+      for (const [block] of running) await startServer(block);
+    }
+  }
+
   return {
+    withoutServers,
     variables,
     multisigCalls,
     startRehearsal,

@@ -15,6 +15,13 @@ export async function startShop(url: string) {
   const written: string[] = [];
   const watched = new Set<string>();
   let isStopped = false;
+  let lastTurn: Promise<unknown> = Promise.resolve();
+
+  function inTurn(act: () => Promise<unknown>): Promise<unknown> {
+    const turn = lastTurn.then(act);
+    lastTurn = turn.catch(() => undefined);
+    return turn;
+  }
 
   function noteFailure(error: unknown): void {
     failedWrites.push(`${new Date().toISOString()} ${error}`);
@@ -24,10 +31,12 @@ export async function startShop(url: string) {
     while (!isStopped) {
       const number = first + written.length;
       const key = `orders/${number}`;
-      await client
-        .put(key)
-        .value(number)
-        .then(() => written.push(key), noteFailure);
+      await inTurn(() =>
+        client
+          .put(key)
+          .value(number)
+          .then(() => written.push(key), noteFailure),
+      );
       await pause(writeEveryMs);
     }
   }
@@ -46,6 +55,8 @@ export async function startShop(url: string) {
     /** The keys that earlier versions have left. */
     foundOrders,
     written,
+    /** Acts while no write is in flight. */
+    betweenWrites: inTurn,
     /** For a step in which writes may fail. @returns their errors, which the next check leaves out */
     takeFailedWrites: () => failedWrites.splice(0),
     /** Checks the time since the last call. */
@@ -58,6 +69,18 @@ export async function startShop(url: string) {
       const stored = new Set(await listOrders());
       expect(before.filter((key) => !stored.has(key))).toEqual([]);
       expect(await readLock()).toEqual([heldLock[0]]);
+    },
+    /** Ends the app as a crash would, and frees its lock for the next one. */
+    async abandon(): Promise<void> {
+      isStopped = true;
+      await writing;
+      // The lease may have ended already.
+      await Promise.allSettled([lock.release()]);
+      await client
+        .delete()
+        .key("till")
+        .exec()
+        .finally(() => client.close());
     },
     async stop(): Promise<void> {
       isStopped = true;

@@ -17,11 +17,11 @@ export type Terminal = {
 };
 
 /** Makes `npx dstack-cluster` work in the folder. */
-export function prepareClone(clone: string): void {
+export function prepareClone(clone: string, nodeOptions: readonly string[] = []): void {
   const programs = join(clone, "node_modules/.bin");
   mkdirSync(programs, { recursive: true });
   writeFileSync(join(clone, "package.json"), "{}");
-  const command = [process.execPath, resolve(program)].map(shellWord).join(" ");
+  const command = [process.execPath, ...nodeOptions, resolve(program)].map(shellWord).join(" ");
   writeFileSync(join(programs, "dstack-cluster"), `#!/bin/sh\nexec ${command} "$@"\n`, {
     mode: 0o755,
   });
@@ -69,10 +69,12 @@ export function openTerminal(clone: string, commands: string): Terminal {
       new Promise((found, reject) => {
         function check(): void {
           const match = pattern.exec(output);
-          if (match !== null) found(match);
+          if (match === null) return;
+          for (const stream of streams) stream.off("data", check);
+          found(match);
         }
-        check();
         for (const stream of streams) stream.on("data", check);
+        check();
         closed.then(() => reject(describeEnd()), reject);
       }),
     async pressCtrlC() {

@@ -1,0 +1,96 @@
+/** The running app and its cluster, with the means to fail their providers and to let hours pass. */
+import { expect } from "vitest";
+import { renewalPath } from "../../../../node/src/http/credentials/connectionId.ts";
+import { openChain, readRunningRehearsal } from "../../../../scripts/local/rehearsal/running.ts";
+import type { CollateralFault } from "../../../../simulator/src/faults.ts";
+import { openClock } from "../clock/clock.ts";
+import type { Reader } from "../reader.ts";
+import type { Shop } from "../shop.ts";
+import type { Terminal } from "../terminals.ts";
+import { listMembers } from "./members.ts";
+
+export type Scene = Awaited<ReturnType<typeof openScene>>;
+
+type App = {
+  readonly shop: Shop;
+  readonly cvm: {
+    readonly terminal: Terminal;
+    readonly appId: string;
+    readonly hash: string;
+    readVariable(name: string): Promise<string>;
+  };
+};
+
+/** After each hop the app's certificate is due for renewal, and has not expired. */
+const hopMinutesMax = 55;
+
+export async function openScene(clone: string, reader: Reader, { shop, cvm }: App) {
+  const rehearsal = readRunningRehearsal(await reader.run('echo "$DSTACK_CLUSTER_REHEARSAL"'));
+  const clock = openClock(clone, openChain(rehearsal));
+  const members = await listMembers(rehearsal);
+  const url = await cvm.readVariable("ETCD_ENDPOINT");
+  const logStart = cvm.terminal.output().length;
+  const fault = (words: string) => reader.run(`npx dstack-cluster fault ${words}`);
+
+  /** Waits until the sidecar has verified the members, and each member has tried to read the chain. */
+  async function hop(minutes: number): Promise<void> {
+    // A member would take a write in flight for one that has timed out.
+    await shop.betweenWrites(() => clock.hop(minutes));
+    await expect.poll(() => clock.listEvents(url)).toContain("verified");
+    // For a moment, followers have not heard from the leader for a whole hop. Two such checks in a row would end connections.
+    await expect
+      .poll(() => clock.listEvents(url).filter((event) => event === "checked").length)
+      .toBeGreaterThan(1);
+    for (const member of members) {
+      await expect
+        .poll(async () => (await member.readStatus()).chain, { interval: 250 })
+        .toSatisfy(({ problem, ageMs }) => problem !== undefined || ageMs < minutes * 60_000);
+    }
+  }
+
+  /** After each hop, the app's connection must move to a new certificate, and the app must write. */
+  async function passHours(hours: number, ...otherSidecars: string[]): Promise<void> {
+    const hopCount = Math.ceil((hours * 60) / hopMinutesMax);
+    for (let count = 1; count <= hopCount; count += 1) {
+      const message = `after hop ${count} of ${hopCount}`;
+      const minutesUntil = (hops: number) => Math.round((hours * 60 * hops) / hopCount);
+      await hop(minutesUntil(count) - minutesUntil(count - 1));
+      const writtenCount = shop.written.length;
+      expect(shop.takeFailedWrites(), message).toEqual([]);
+      await expect.poll(() => clock.listEvents(url), { message }).toContain(`200 ${renewalPath}`);
+      await expect.poll(() => shop.written.length, { message }).toBeGreaterThan(writtenCount);
+      for (const other of otherSidecars)
+        await expect.poll(() => clock.listEvents(other), { message }).toContain("verified");
+    }
+    await shop.expectUndisturbed();
+  }
+
+  async function setPccsFaults(...faults: readonly CollateralFault[]): Promise<void> {
+    const request = { method: "POST", body: JSON.stringify(faults) };
+    expect(await (await fetch(`${rehearsal.pccsUrl}/faults`, request)).json()).toEqual(faults);
+  }
+
+  async function setProviders(numbers: readonly number[], how: string): Promise<void> {
+    await Promise.all(numbers.map((number) => fault(`provider ${number} ${how} --no-wait`)));
+  }
+
+  return {
+    reader,
+    shop,
+    cvm,
+    url,
+    members,
+    pccsUrl: rehearsal.pccsUrl,
+    fault,
+    hop,
+    passHours,
+    setPccsFaults,
+    setProviders,
+    /** The sidecar's log since this scene began. */
+    readLog: () => cvm.terminal.output().slice(logStart),
+    async heal(): Promise<void> {
+      await setPccsFaults();
+      await fault("heal --no-wait");
+    },
+  };
+}
