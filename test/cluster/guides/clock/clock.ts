@@ -10,7 +10,7 @@
  * - other programs, such as the app, Prometheus and MinIO. MinIO therefore refuses the members' later backups.
  * - leases and suspicions of the leader, because members do not count a suspension towards these.
  *
- * The chain gets a dozen blocks for a hop, where a real one makes hundreds.
+ * The chain gets six blocks for a hop, where a real one makes hundreds, because anvil keeps each block's state.
  */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,9 +18,8 @@ import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 
 export type Clock = ReturnType<typeof openClock>;
 
-const sparseBlocks = 4;
 /** A proof names a block that is a few seconds old, so the last blocks have the chain's usual distance of a second. */
-const denseBlocks = 8;
+const denseBlocks = 5;
 
 /** @returns the options that put Node.js, and each Node.js that it starts, on this clock */
 export function prepareClock(clone: string): readonly string[] {
@@ -37,7 +36,7 @@ export function openClock(clone: string, chain: Endpoint) {
   const readSkippedMs = () => Number(readFileSync(file, "utf8"));
   return {
     async hop(minutes: number): Promise<void> {
-      await chain.call("anvil_mine", [sparseBlocks, (60 * minutes - denseBlocks) / sparseBlocks]);
+      await chain.call("anvil_mine", [1, 60 * minutes - denseBlocks]);
       await chain.call("anvil_mine", [denseBlocks, 1]);
       writeFileSync(`${file}.new`, `${readSkippedMs() + 60_000 * minutes}`);
       renameSync(`${file}.new`, file);

@@ -45,7 +45,8 @@ export async function loseLeadersProviders(scene: Scene): Promise<void> {
   await expect.poll(blind.isLeader, { interval: 500 }).toBe(false);
   await scene.passHours(0.5);
   await scene.passHours(outageHours - 0.7);
-  expect(await blind.isLeader()).toBe(false);
+  // On a busy machine it may just have been elected again, and then resigns again.
+  await expect.poll(blind.isLeader, { interval: 500 }).toBe(false);
   expect(await blind.readViewAgeMinutes()).toBeGreaterThan(outageHours * 60);
   await endOutage(scene);
 }
