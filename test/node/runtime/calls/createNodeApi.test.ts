@@ -82,6 +82,7 @@ function createApi(
     stepDown,
     unrecordedSinceMs: () => 0,
     isAbandoned: () => false,
+    describeEndedGrace: () => null,
     isCaughtUp: () => replica.status === "normal",
     stateAge: trackStateAge({ replica: () => replica, nowMs, catchUp: () => expect.unreachable() }),
     ...overrides,

@@ -45,6 +45,7 @@ function createReporter(anchorIndex: number | null) {
     removal: () => null,
     recovery: () => null,
     isAbandoned: () => false,
+    describeEndedGrace: () => null,
     disk: () => ({ ok: true }),
     peers: () => null,
   };

@@ -84,6 +84,7 @@ function createNodeState(
     removal: contractStatus.removal,
     recovery: contractStatus.recovery,
     isAbandoned: () => false,
+    describeEndedGrace: () => null,
     disk: () => ({ ok: true }),
     peers: () => ({ otherVersion: () => otherVersion }) as Peers,
   };
