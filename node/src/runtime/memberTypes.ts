@@ -13,7 +13,7 @@ import type { ForwardedCalls } from "./calls/forwardedCalls.ts";
 import type { ForwardedWrites } from "./calls/forwardedWrites.ts";
 import type { LeaderLoss } from "./calls/leaderLoss.ts";
 import type { ClusterClock } from "./clock/clusterClock.ts";
-import type { ContractStatus } from "./contract/contractStatus.ts";
+import type { ContractStatus, LatestView } from "./contract/contractStatus.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
 import type { Duties } from "./hosting/duties.ts";
 import type { OpenSharedWallet } from "./hosting/sharedWallet.ts";
@@ -128,7 +128,7 @@ export type Member = {
   attach(links: MemberLinks): void;
   peers(): Peers | null;
   /** @param stored only for a view from the disk, with the time at which other members read it */
-  onView(view: ChainView, stored?: { readonly readAtMs: number }): void;
+  onView(view: ChainView, stored?: Pick<LatestView, "readAtMs" | "lastReadAtMs">): void;
   onRegistered(): void;
   /** Called with all boots that attestation refuses now. */
   onRefused(refused: readonly BootKey[]): void;

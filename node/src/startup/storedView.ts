@@ -7,6 +7,7 @@ import {
   admissionsMax,
   createAdmissionCache,
 } from "../runtime/contract/admissionCache.ts";
+import { findGraceStartMs } from "../runtime/contract/chainGrace.ts";
 import type { ChainProgress } from "../runtime/contract/chainProgress.ts";
 import type { Signer } from "../runtime/contract/signedJson.ts";
 import { findStoredViewMismatch, type StoredView } from "../runtime/contract/storedView.ts";
@@ -116,7 +117,7 @@ export function trackKnowledge(
     const { view, readAtMs, ageMs } = start;
     startedFrom = start;
     admissions.adopt(start.admissions, readAtMs + ageMs - start.admissionsAgeMs);
-    onView(view, { readAtMs });
+    onView(view, { readAtMs, lastReadAtMs: readAtMs + ageMs - start.graceAgeMs });
     log.warn(
       { part: "chain", block: Number(view.block.number), ageMs },
       `the chain cannot be read, so this node starts from its stored view, which the members confirm and last read ${Math.round(ageMs / 1_000)} s ago`,
@@ -138,7 +139,8 @@ export function trackKnowledge(
     const ageMs = Math.ceil(performance.now() - latest.readAtMs);
     const known = { view: latest.view, admissions: admissions.list() };
     const own = createViewStatement(known, ageMs, findInherited()?.block);
-    return { ...own, admissionsAgeMs: Math.ceil(admissions.ageMs()) };
+    const graceAgeMs = Math.ceil(performance.now() - findGraceStartMs(latest));
+    return { ...own, graceAgeMs, admissionsAgeMs: Math.ceil(admissions.ageMs()) };
   }
 
   return {

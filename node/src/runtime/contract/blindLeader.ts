@@ -6,6 +6,7 @@
  */
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { Log } from "../ports.ts";
+import { findGraceStartMs } from "./chainGrace.ts";
 import type { ContractStatus } from "./contractStatus.ts";
 import type { MemberReads } from "./memberReads.ts";
 
@@ -31,11 +32,11 @@ export function createBlindLeaderCheck(options: BlindLeaderOptions): () => Promi
   let dueMs: number | null = null;
 
   return async () => {
-    const ownMs = chainView()?.readAtMs;
+    const own = chainView();
     const successors =
-      ownMs === undefined || canReadChain()
+      own === null || canReadChain()
         ? []
-        : listPeerReads().filter(({ readAtMs }) => readAtMs - ownMs >= laterMsMin);
+        : listPeerReads().filter(({ readAtMs }) => readAtMs - findGraceStartMs(own) >= laterMsMin);
     dueMs = successors.length === 0 ? null : (dueMs ?? nowMs() + patienceMs);
     if (dueMs === null || nowMs() < dueMs) return;
     for (const { member } of successors.sort((a, b) => b.readAtMs - a.readAtMs)) {

@@ -15,13 +15,15 @@ export const chainGraceMsDefault = 3_600_000;
 export const chainGraceMsAdvised = 3 * 86_400_000;
 export const chainGraceMsMax = 30 * 86_400_000;
 
+type ReadTimes = Pick<LatestView, "readAtMs" | "lastReadAtMs">;
+
+export function findGraceStartMs({ readAtMs, lastReadAtMs }: ReadTimes): number {
+  return lastReadAtMs ?? readAtMs;
+}
+
 /** @returns a negative time once the period is over */
-export function measureGraceLeftMs(
-  { readAtMs }: Pick<LatestView, "readAtMs">,
-  graceMs: number,
-  nowMs: number,
-): number {
-  return readAtMs + graceMs - nowMs;
+export function measureGraceLeftMs(latest: ReadTimes, graceMs: number, nowMs: number): number {
+  return findGraceStartMs(latest) + graceMs - nowMs;
 }
 
 /** @returns null while the period lasts */

@@ -7,6 +7,8 @@ export type LatestView = {
   readonly view: ChainView;
   /** When it was read from the chain. For a stored view, that is when the members that confirmed it read it. */
   readonly readAtMs: number;
+  /** For a stored view, when the last of those members read it. One member that was long blind must not end the others' grace. */
+  readonly lastReadAtMs?: number;
   /** Set if the view comes from the disk, because this process has not read the chain yet. */
   readonly isStored?: true;
 };

@@ -9,6 +9,7 @@
  */
 import { z } from "zod";
 import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";
+import { findGraceStartMs } from "./chainGrace.ts";
 import type { ContractStatus } from "./contractStatus.ts";
 import type { SharedResult } from "./knownResults.ts";
 import { admissionSchema, blockSchema, machineSchema, stringifyWithBigints } from "./signedJson.ts";
@@ -103,7 +104,7 @@ export function trackMemberReads(options: MemberReadsOptions): MemberReads {
       if (latest === null || known === null) return new Uint8Array();
       const report = {
         format: 1,
-        viewAgeMs: nowMs() - latest.readAtMs,
+        viewAgeMs: nowMs() - findGraceStartMs(latest),
         grants: { block: known.block, workloads: known.workloads },
         machines: machines.list(),
         versions: versions.list(),

@@ -26,6 +26,7 @@ const statementSchema = z.object({
   admissionHashes: z.array(hashSchema).max(admissionsMax),
   ageMs: z.number().nonnegative(),
   admissionsAgeMs: z.number().nonnegative().optional(),
+  graceAgeMs: z.number().nonnegative().optional(),
   block: blockSchema,
 });
 

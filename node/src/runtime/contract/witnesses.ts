@@ -27,6 +27,8 @@ export type ViewStatement = {
   readonly ageMs: number;
   /** The age of the oldest admission, which may exceed the view's. Members of release 0.4 do not state it. */
   readonly admissionsAgeMs?: number | undefined;
+  /** The time since the member's grace period began. Members before 0.6.0 do not state it. */
+  readonly graceAgeMs?: number | undefined;
   /** The block at which the view was read. */
   readonly block: Block;
 };
@@ -38,6 +40,8 @@ export type ConfirmedKnowledge = ContractKnowledge & {
   /** As of when the statements were requested. */
   readonly ageMs: number;
   readonly admissionsAgeMs: number;
+  /** The time since any witness last read this view (14.6). */
+  readonly graceAgeMs: number;
   /** The block that was read `ageMs` ago. The stored view's own block may be a later one. */
   readonly block: Block;
   /** The time is at least this, in milliseconds since the Unix epoch, whatever the host's clock says. */
@@ -85,6 +89,7 @@ export function confirmStoredView(
       oldest.ageMs,
       ...witnesses.map(({ admissionsAgeMs = 0 }) => admissionsAgeMs),
     ),
+    graceAgeMs: Math.min(...witnesses.map(({ ageMs, graceAgeMs = ageMs }) => graceAgeMs)),
     timeMsMin: Math.max(...witnesses.map(({ block, ageMs }) => block.timestampMs + ageMs)),
   };
 }

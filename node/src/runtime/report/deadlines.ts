@@ -27,17 +27,16 @@ type ChainLimits = {
 const readLateMs = 60_000;
 
 export function listChainDeadlines(
-  latest: Pick<LatestView, "readAtMs"> | null,
+  latest: Pick<LatestView, "readAtMs" | "lastReadAtMs"> | null,
   hasReadFailed: boolean,
   { chainGraceMs, maxChainLagMs, chainPollMs }: ChainLimits,
   nowMs: number,
 ): readonly Deadline[] {
   if (latest === null) return [];
   if (!hasReadFailed && nowMs - latest.readAtMs <= chainPollMs + readLateMs) return [];
-  return Object.entries({ member: chainGraceMs, writes: maxChainLagMs }).flatMap(
-    ([subject, limitMs]) =>
-      limitMs === null
-        ? []
-        : { cause: "chain", subject, remainingMs: measureGraceLeftMs(latest, limitMs, nowMs) },
-  );
+  const remainingMs = measureGraceLeftMs(latest, chainGraceMs, nowMs);
+  const member: Deadline = { cause: "chain", subject: "member", remainingMs };
+  if (maxChainLagMs === null) return [member];
+  const writesMs = latest.readAtMs + maxChainLagMs - nowMs;
+  return [member, { cause: "chain", subject: "writes", remainingMs: writesMs }];
 }

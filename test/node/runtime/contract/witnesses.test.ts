@@ -43,6 +43,7 @@ test("14.3 a stored view takes the greatest age that its witnesses state", () =>
     ...known,
     ageMs: hoursMs(3),
     admissionsAgeMs: hoursMs(3),
+    graceAgeMs: hoursMs(2),
     block: known.view.block,
     timeMsMin: known.view.block.timestampMs + hoursMs(3),
   });

@@ -113,6 +113,20 @@ test("CHAIN_GRACE_MS: every member renews an app for that long, then gives the r
   expect((await post(restarted, identity, "/v3/kv/put", secret)).status).toBe(200);
 });
 
+test("restarts do not spread the age of a member that has been blind for longer", async () => {
+  const { nodes, serve, setGrants, blind, stopChain, skip, untilServed } = await startCluster();
+  const [leader, longBlind, follower] = nodes;
+  setGrants([grant]);
+  await untilServed(longBlind);
+  await blind(longBlind);
+  skip(73 * hourMs);
+  await untilServed(leader);
+  await stopChain();
+  await follower.stop();
+  await untilServed(await serve(variables, { instance: 2 }));
+  expect((await longBlind.request("GET /health")).status).toBe(503);
+});
+
 test("a member without grants stays healthy after its grace period", async () => {
   const { chain, serve, stepClock, setClockSpeed } = createTestBed(simulator);
   const node = await serve();
