@@ -39,7 +39,7 @@ has passed \`verify\`, pinned to the TLS key in its quote. It verifies again whe
 minutes: a member that no longer passes loses its connections.
 
 A majority of the RPC endpoints is enough. Without one, it verifies restarted members against its last view of the
-contract, for up to an hour.
+contract, for the members' CHAIN_GRACE_MS.
 
 It checks the health of each member every second. An unhealthy member is left out and loses its connections, so that their
 clients reconnect. If no member is healthy, connections go to any that accepts them.

@@ -55,6 +55,9 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
         hasOtherFile ? "with the new file" : "with its new environment",
       ]),
     ]),
+    ...(outdated.some(({ hasOtherFile }) => hasOtherFile)
+      ? ["If most members cannot read the chain, writes pause until all have the new file."]
+      : []),
     ...(options.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
     "Verify the cluster.",
     ...(appLines.length > 0 ? ["", ...appLines] : []),

@@ -62,7 +62,12 @@ export async function checkDeadlines(
 
 function diagnose(name: string, deadline: Deadline): Diagnosis {
   const { remainingMs } = deadline;
-  const duration = formatDuration(Math.abs(remainingMs) / 1_000);
+  const hours = Math.floor(remainingMs / 3_600_000);
+  // Whole days would drop up to half of the time that is left.
+  const duration =
+    hours >= 24 && remainingMs < urgentMs
+      ? `${hours} hours`
+      : formatDuration(Math.abs(remainingMs) / 1_000);
   const when = remainingMs < 0 ? `ended ${duration} ago` : `ends in ${duration}`;
   const [what, remedy] = explain(deadline);
   const report = remainingMs < urgentMs ? failure : doubtful;
