@@ -50,6 +50,7 @@ export function prepareForChainOutages(
   const checkLeader = createBlindLeaderCheck({
     ...own,
     listPeerReads,
+    isGraceOver: () => member.describeEndedGrace() !== null,
     handOver: (successor) => handOver(member, successor),
     log: log.child({ part: "chain" }),
   });

@@ -13,6 +13,7 @@ import type { MemberReads } from "./memberReads.ts";
 export type BlindLeaderOptions = Pick<ContractStatus, "chainView"> &
   Pick<MemberReads, "listPeerReads"> & {
     readonly canReadChain: () => boolean;
+    readonly isGraceOver: () => boolean;
     /** Resolves with false if this member does not lead, or that one cannot. */
     readonly handOver: (successor: MemberId) => Promise<boolean>;
     readonly log: Pick<Log, "warn">;
@@ -37,7 +38,8 @@ export function createBlindLeaderCheck(options: BlindLeaderOptions): () => Promi
       own === null || canReadChain()
         ? []
         : listPeerReads().filter(({ readAtMs }) => readAtMs - findGraceStartMs(own) >= laterMsMin);
-    dueMs = successors.length === 0 ? null : (dueMs ?? nowMs() + patienceMs);
+    const waitMs = options.isGraceOver() ? 0 : patienceMs;
+    dueMs = successors.length === 0 ? null : (dueMs ?? nowMs() + waitMs);
     if (dueMs === null || nowMs() < dueMs) return;
     for (const { member } of successors.sort((a, b) => b.readAtMs - a.readAtMs)) {
       if (!(await handOver(member))) continue;

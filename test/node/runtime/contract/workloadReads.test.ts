@@ -90,6 +90,7 @@ function startMember(world: World) {
   const checkLeader = createBlindLeaderCheck({
     ...own,
     ...exchange,
+    isGraceOver: () => world.nowMs - (status.chainView()?.readAtMs ?? 0) > graceMinutes * minuteMs,
     handOver,
     log: { warn: vi.fn() },
   });
@@ -249,6 +250,15 @@ test("the leader hands over if only another member gets the chain back, but not 
     setDown(false);
     await passMinutes(1);
   }
+  expect(a.handOver.mock.calls).toEqual([[c.boot.member]]);
+});
+
+test("a leader past its grace period hands over as soon as it hears of a later read", async () => {
+  const { a, c, setDown, passMinutes } = createCluster();
+  setDown(true);
+  await passMinutes(graceMinutes);
+  c.endpoints.isDown = false;
+  await passMinutes(2);
   expect(a.handOver.mock.calls).toEqual([[c.boot.member]]);
 });
 
