@@ -163,7 +163,8 @@ test("the app, /health and the log get the reason why no member signs the sideca
   const etcd = new Etcd3({ hosts: address, grpcOptions: { "grpc.enable_http_proxy": 0 } });
   onTestFinished(() => etcd.close());
   // This is a stream, because the client retries other calls until its circuit breaker hides the reason.
-  const [error] = await once(await etcd.leaseClient.leaseKeepAlive(), "error");
+  const stream = await etcd.leaseClient.leaseKeepAlive();
+  const error = await new Promise((resolve) => stream.on("error", resolve));
   expect(error).toMatchObject({ code: 14, details: expect.stringContaining(blind) });
   await expect.poll(log, patience).toContain(blind);
   expect(log()).not.toContain("--role");
