@@ -188,6 +188,7 @@ step("the reference restores a backup under a new contract", async () => {
   await paste("backup", "backup today.backup");
   await follow("reference/standby", 3);
   expect(await readColor("next", 2479)).toBe("blue");
+  await reader.stopServer("--port 2479");
   const listCvms = "jq -r '.hosting.members[].cvm' next/deployment.json";
   await run(`rm today.backup && ${listCvms} | xargs -n 1 sh deployment/delete-cvm.sh`);
 });

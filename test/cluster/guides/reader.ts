@@ -94,6 +94,13 @@ export function createReader(clone: string) {
     await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
   }
 
+  /** Ends the block with this text for good. */
+  async function stopServer(text: string): Promise<void> {
+    const block = [...servers.keys()].find((each) => each.includes(text)) ?? expect.unreachable();
+    await servers.get(block)?.pressCtrlC();
+    servers.delete(block);
+  }
+
   /** Stops the operator's `connect` and Prometheus meanwhile. */
   async function withoutServers(act: () => Promise<void>): Promise<void> {
     const running = [...servers].filter(([block]) => block !== startBlock);
@@ -106,6 +113,7 @@ export function createReader(clone: string) {
   }
 
   return {
+    stopServer,
     withoutServers,
     variables,
     multisigCalls,
