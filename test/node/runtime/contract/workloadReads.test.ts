@@ -217,7 +217,7 @@ test("a member with stuck endpoints overrules nobody, and gets no leadership", a
   expect(a.handOver).not.toHaveBeenCalled();
 });
 
-test("a report of format 1 counts only while the own reads fail, and an earlier release sends none", async () => {
+test("14.6 a report of format 1 counts only while the own reads fail, and an earlier release sends none", async () => {
   const { world, a, setDown, passMinutes } = createCluster();
   const grants = `{"block":{"number":"9000000","hash":"0x${"b2".repeat(32)}","timestampMs":60000},"workloads":[{"user":"u","role":"r"}]}`;
   const versions =
@@ -239,7 +239,7 @@ test("a report of format 1 counts only while the own reads fail, and an earlier 
   expect(a.grants()?.workloads).toEqual([]);
 });
 
-test("the leader hands over if only another member gets the chain back, but not if that member is merely first", async () => {
+test("14.7 the leader hands over if only another member gets the chain back, but not if that member is merely first", async () => {
   const { a, c, setDown, passMinutes } = createCluster();
   for (const minutesAlone of [2, 3]) {
     setDown(true);
@@ -253,7 +253,7 @@ test("the leader hands over if only another member gets the chain back, but not 
   expect(a.handOver.mock.calls).toEqual([[c.boot.member]]);
 });
 
-test("a leader past its grace period hands over as soon as it hears of a later read", async () => {
+test("14.7 a leader past its grace period hands over as soon as it hears of a later read", async () => {
   const { a, c, setDown, passMinutes } = createCluster();
   setDown(true);
   await passMinutes(graceMinutes);
@@ -262,7 +262,7 @@ test("a leader past its grace period hands over as soon as it hears of a later r
   expect(a.handOver.mock.calls).toEqual([[c.boot.member]]);
 });
 
-test("through outages and restarts, a checked app renews within the grace period, and a removed one never returns", async () => {
+test("14.6 through outages and restarts, a checked app renews within the grace period, and a removed one never returns", async () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 10; seed += 1) {
     const random = createRandom(seed);
