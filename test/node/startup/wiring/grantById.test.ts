@@ -14,6 +14,7 @@ import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";
 import { anyKey } from "../../../../scripts/clusterAccess/tls.ts";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
 import { main as workloadCommand } from "../../../../scripts/commands/workload.ts";
+import { stuckAtHead } from "../../../../scripts/local/network/stuckProvider.ts";
 import { createStandingReader } from "../../../../scripts/operations/connect/obstacles.ts";
 import { openSidecar } from "../../../../scripts/operations/connect/sidecar.ts";
 import { startAnvil } from "../../../support/anvil.ts";
@@ -297,11 +298,13 @@ test("a sidecar's first message has one command that clears all obstacles, and a
     new RegExp(`^${app.appId} --role private --device 0x\\w{64} --os-image 0x\\w{64}$`),
   );
 
-  const memberMayRead = Promise.withResolvers<void>();
-  proxy.tamper((_, forward) => memberMayRead.promise.then(() => forward()));
+  const stuck = stuckAtHead(cluster.anvil.url);
+  await new Promise<void>((resolve) => {
+    proxy.tamper((call, forward) => stuck(call, forward).finally(resolve));
+  });
   await workload(...args.split(" "));
   await until(() => expect(reports.at(-1)).toContain("Waiting for the members to read"));
-  memberMayRead.resolve();
+  proxy.tamper((_, forward) => forward());
   await until(async () => expect((await post("/v3/kv/put", toPut("k"))).status).toBe(200));
 
   await app.send("removeComposeHash", version.composeHash);
