@@ -22,7 +22,7 @@ export type OutdatedApps = {
 const rememberMs = 3_600_000;
 /** Each app is a series of a metric. The contract has room for 64 grants, and root can create further users. */
 const appsMax = 128;
-/** Of an app's instances, those with the earliest dates are kept. */
+/** An app keeps the instances with the earliest dates. */
 const instancesMax = 16;
 
 /** @param clockMs a monotonic clock */

@@ -30,7 +30,7 @@ export function createCollateralMemory(report: (message: string) => void): Colla
   const stale = new Set<string>();
   const inUse = new Set<string>();
 
-  /** Of two parts with the same date, `preferred` replaces the known one, and `others` does not. */
+  /** If two parts have the same date, `preferred` replaces the known one, and `others` does not. */
   function merge(
     pck: Pck,
     root: Certificate,
