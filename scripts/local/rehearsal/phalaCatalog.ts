@@ -1,5 +1,6 @@
 /** What the simulated Phala Cloud offers, and how it describes it. The prices are made up. */
 import { nodeCountMax } from "../../clusterAccess/ports.ts";
+import type { CvmSettings } from "./cvms.ts";
 import { getDeviceId } from "./kms.ts";
 import { newerImage, simulatedImages } from "./simulatedImages.ts";
 
@@ -16,15 +17,29 @@ export type Dishonesty =
   /** It hands out a key for the environment that the KMS's root has not signed. */
   | "own-environment-key";
 
+/** How a machine that has died is reported. No source says which of these Phala Cloud does. */
+type DeadHost = {
+  /** The status of its CVMs. None of them can attest, and no operation is in progress. */
+  readonly status: "running" | "stopping" | "unknown";
+  /** Whether the machine is still listed, as one with room. */
+  readonly isOffered: boolean;
+};
+
 /** What may change at Phala Cloud while it runs. Each request reads it again. */
 export type PhalaConditions = {
   readonly machineCount: number;
   /** The names of the images that it offers. A CVM keeps running with a delisted one. */
   readonly listedImages: Set<string>;
+  /** By the machine's name. This changes only the API's responses, so stop the CVMs there too. */
+  readonly deadHosts: Map<string, DeadHost>;
+  /** The names of the machines that have no room for another CVM. */
+  readonly fullMachines: Set<string>;
   /** For how long after the first request about an app the KMS does not know that app. */
   kmsLagMs: number;
   /** The account's limit. */
   cvmCountMax: number;
+  /** Whether the API key may read how much of that limit is used. */
+  mayReadUsage: boolean;
   creditDollars: number;
 };
 
@@ -35,8 +50,11 @@ export function createPhalaConditions(machineCount = 2): PhalaConditions {
   return {
     machineCount,
     listedImages: new Set([...simulatedImages, newerImage].map(({ name }) => name)),
+    deadHosts: new Map(),
+    fullMachines: new Set(),
     kmsLagMs: 0,
     cvmCountMax: Math.min(cvmsPerMachine * machineCount, nodeCountMax),
+    mayReadUsage: true,
     creditDollars: 100,
   };
 }
@@ -53,32 +71,24 @@ type CatalogOptions = {
 const regions = ["US-WEST", "US-WEST", "EU-CENTRAL", "US-EAST", "EU-CENTRAL", "US-EAST"];
 const kms_contract_id = "kc_simulated";
 
-export const instanceTypes = ["medium", "large", "xlarge", "2xlarge", "4xlarge", "8xlarge"].map(
-  (size, at) => ({
-    id: `tdx.${size}`,
-    name: `TDX, ${size}`,
-    vcpu: 2 * 2 ** at,
-    memory_mb: 4_096 * 2 ** at,
-    hourly_rate: (0.1 * 2 ** at).toFixed(6),
-    requires_gpu: false,
-    family: "cpu",
-  }),
-);
+const sizes = ["small", "medium", "large", "xlarge", "2xlarge", "4xlarge", "8xlarge"];
+
+export const instanceTypes = sizes.map((size, at) => ({
+  id: `tdx.${size}`,
+  name: `TDX, ${size}`,
+  vcpu: 2 ** at,
+  memory_mb: 2_048 * 2 ** at,
+  hourly_rate: (0.05 * 2 ** at).toFixed(6),
+  requires_gpu: false,
+  family: "cpu",
+}));
+
+export function getImageSlug({ name, hash }: CvmSettings["image"]): string {
+  return `${name}-${hash.slice(2, 10)}`;
+}
 
 export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }: CatalogOptions) {
-  const nodes = Array.from({ length: conditions.machineCount }, (_, at) => {
-    const name = `prod${at + 1}`;
-    // One machine uses a gateway that the catalog does not name.
-    const hasGateway = name !== "prod3";
-    return {
-      name,
-      region: regions[at % regions.length],
-      hasGateway,
-      teepod_id: at + 21,
-      deviceId: getDeviceId(name).slice(2),
-      domain: hasGateway ? `${name}.localhost` : "other.localhost",
-    };
-  });
+  const nodes = Array.from({ length: conditions.machineCount }, (_, at) => describeNode(at));
   const kmsInfo = {
     id: "kms_simulated",
     slug: "kms-base-prod2",
@@ -90,6 +100,8 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
   };
   const listImages = () =>
     [...simulatedImages, newerImage].filter(({ name }) => conditions.listedImages.has(name));
+  const listOffered = () =>
+    nodes.filter(({ name }) => conditions.deadHosts.get(name)?.isOffered !== false);
   const describeTeepods = () => ({
     tier: "simulated",
     capacity: {
@@ -98,21 +110,21 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
       max_memory: null,
       max_disk: null,
     },
-    nodes: nodes.map(({ teepod_id, name, region, deviceId }, at) => ({
+    nodes: listOffered().map(({ teepod_id, node_id, name, region, deviceId }) => ({
       teepod_id,
       name: `${name}-vmm`,
-      node_id: at + 1,
+      node_id,
       node: name,
       listed: true,
       remaining_vcpu: 64,
       remaining_memory: 262_144,
-      remaining_cvm_slots: 32,
+      remaining_cvm_slots: conditions.fullMachines.has(name) ? 0 : 32,
       region_identifier: region,
       device_id: deviceId,
       kms_list: [],
       images: listImages().map(({ name, is_dev, hash }) => ({
         name,
-        slug: `${name}-${hash.slice(2, 10)}`,
+        slug: getImageSlug({ name, hash }),
         is_dev,
         enabled: true,
         version: name.match(/\d+/g)?.map(Number),
@@ -130,13 +142,13 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
     describeResources: () => ({
       ...describeTeepods(),
       kms_nodes: [kmsInfo],
-      node_kms_relations: nodes.map(({ teepod_id }) => ({
+      node_kms_relations: listOffered().map(({ teepod_id }) => ({
         teepod_id,
         kms_id: kmsInfo.id,
         kms_contract_id,
         supported_os_images: [...conditions.listedImages],
       })),
-      gateway_nodes: nodes
+      gateway_nodes: listOffered()
         .filter(({ hasGateway }) => hasGateway)
         .map(({ teepod_id, domain }) => ({
           teepod_id,
@@ -162,5 +174,20 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
       };
       return { quotas: { vm_slots, vcpu: unlimited, memory_mb: unlimited, disk_gb: unlimited } };
     },
+  };
+}
+
+function describeNode(at: number) {
+  const name = `prod${at + 1}`;
+  // One machine uses a gateway that the catalog does not name.
+  const hasGateway = name !== "prod3";
+  return {
+    name,
+    region: regions[at % regions.length],
+    hasGateway,
+    node_id: at + 1,
+    teepod_id: at + 21,
+    deviceId: getDeviceId(name).slice(2),
+    domain: hasGateway ? `${name}.localhost` : "other.localhost",
   };
 }

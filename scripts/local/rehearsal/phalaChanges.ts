@@ -4,6 +4,7 @@ import { developmentCaKey } from "../../contracts/kms.ts";
 import type { CvmSettings, Cvms, SimulatedCvm } from "./cvms.ts";
 import {
   type Dishonesty,
+  getImageSlug,
   instanceTypes,
   type PhalaCatalog,
   type PhalaConditions,
@@ -97,9 +98,10 @@ export function prepareInstance(cloud: Cloud, appId: string, body: unknown): nev
   const sources = cloud.cvms.all.filter(
     (cvm) => cvm.appId === appId && hashFile(cvm.appCompose) === compose_hash,
   );
-  const source = sources.find((cvm) => !isBusy(cvm)) ?? sources[0];
+  const source = sources.find((cvm) => !isBusy(cloud, cvm)) ?? sources[0];
   if (source === undefined) throw new Refusal(404, "ERR-03-008", "The app has no such revision");
-  requireSettled(source);
+  // The file is taken from the service's records, so the source's host may be dead.
+  requireSettled(cloud, source);
   const token = randomUUID();
   const { name = `${source.name}-rep-${token.slice(0, 5)}`, encrypted_env = source.encryptedEnv } =
     request;
@@ -108,7 +110,7 @@ export function prepareInstance(cloud: Cloud, appId: string, body: unknown): nev
   cloud.orders.set(token, {
     name,
     machine,
-    image: requireImage(cloud, os_image ?? source.image.name, "ERR-03-006"),
+    image: requireSlug(cloud, os_image ?? getImageSlug(source.image)),
     appCompose: source.appCompose,
     encryptedEnv: encrypted_env,
     resource: cloud.resources.get(source),
@@ -141,7 +143,7 @@ export function patchCvm(cloud: Cloud, cvm: SimulatedCvm, body: unknown) {
   } = requestSchemas.patchCvm.parse(body);
   const changes = { ...fields, ...compose };
   const merged = mergePatch({ pre_launch_script: "", ...JSON.parse(cvm.appCompose) }, changes);
-  return applyChange(cvm, {
+  return applyChange(cloud, cvm, {
     appCompose:
       Object.keys(changes).length === 0
         ? cvm.appCompose
@@ -164,27 +166,45 @@ function mergePatch(target: unknown, patch: unknown): unknown {
 
 /** A running CVM restarts, and a stopped one stays stopped. */
 export function applyChange(
+  cloud: Cloud,
   cvm: SimulatedCvm,
   change: Partial<Pick<SimulatedCvm, "image" | "appCompose" | "encryptedEnv">>,
 ) {
-  requireSettled(cvm);
+  requireChangeable(cloud, cvm);
   Object.assign(cvm, change);
   if (cvm.status === "running") cvm.start();
   return { status: "in_progress", message: "", correlation_id: randomUUID() };
 }
 
-export function isBusy({ status }: SimulatedCvm): boolean {
-  return status === "starting" || status === "stopping";
+export function isBusy({ conditions }: Cloud, { status, machine }: SimulatedCvm): boolean {
+  return !conditions.deadHosts.has(machine) && (status === "starting" || status === "stopping");
 }
 
-export function requireSettled(cvm: SimulatedCvm): void {
-  if (isBusy(cvm)) throw new Refusal(409, null, "Another operation is in progress");
+export function requireChangeable(cloud: Cloud, cvm: SimulatedCvm): void {
+  requireLiveHost(cloud.conditions, cvm.machine);
+  requireSettled(cloud, cvm);
 }
 
-function requireImage({ catalog }: Cloud, name: string, code = "ERR-02-010") {
+function requireSettled(cloud: Cloud, cvm: SimulatedCvm): void {
+  if (isBusy(cloud, cvm)) throw new Refusal(409, null, "Another operation is in progress");
+}
+
+function requireLiveHost({ deadHosts }: PhalaConditions, machine: string): void {
+  if (deadHosts.has(machine))
+    throw new Refusal(400, "ERR-02-012", `The node ${machine} is not accessible`);
+}
+
+function requireImage({ catalog }: Cloud, name: string) {
   const image = catalog.listImages().find((one) => one.name === name);
   if (image === undefined)
-    throw new Refusal(400, code, `The node does not offer the image ${name}`);
+    throw new Refusal(400, "ERR-02-010", `The node does not offer the image ${name}`);
+  return image;
+}
+
+function requireSlug({ catalog }: Cloud, slug: string) {
+  const image = catalog.listImages().find((one) => getImageSlug(one) === slug || one.name === slug);
+  if (image === undefined)
+    throw new Refusal(400, "ERR-03-006", `The node offers no image with the slug ${slug}`);
   return image;
 }
 
@@ -201,7 +221,7 @@ async function launch(
     domain: requireNode(cloud, order.machine).domain,
     image: dishonesty.has("boots-development-image")
       ? requireImage(cloud, developmentImage)
-      : order.image,
+      : requireImage(cloud, order.image.name),
     appCompose: dishonesty.has("boots-root-script")
       ? addRootScript(order.appCompose)
       : order.appCompose,
@@ -232,8 +252,12 @@ function requireRoom({ cvms, conditions }: Cloud, name: string): void {
     throw new Refusal(400, "ERR-04-002", "The account has too many CVMs");
 }
 
-function requireNode({ catalog }: Cloud, name: string) {
+/** @throws Refusal unless the machine can take a new CVM */
+function requireNode({ catalog, conditions }: Cloud, name: string) {
   const node = catalog.nodes.find((one) => one.name === name);
   if (node === undefined) throw new Refusal(400, "ERR-01-001", "Node not found");
+  requireLiveHost(conditions, name);
+  if (conditions.fullMachines.has(name))
+    throw new Refusal(400, "ERR-02-005", `The node ${name} has no free slot`);
   return node;
 }

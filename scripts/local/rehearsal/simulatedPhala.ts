@@ -23,7 +23,7 @@ import {
   prepareCvm,
   prepareInstance,
   prepareUpdate,
-  requireSettled,
+  requireChangeable,
 } from "./phalaChanges.ts";
 import { hashFile } from "./phalaMeasuredFile.ts";
 import {
@@ -80,9 +80,10 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
     .get("/teepods/cvm-create-resources", ({ json }) => json(catalog.describeResources()))
     .get("/instance-types", ({ json }) => json({ result: [{ name: "cpu", items: instanceTypes }] }))
     .get("/auth/me", ({ json }) => json(catalog.describeAccount()))
-    .get("/workspaces/simulated/quotas", ({ json }) =>
-      json(catalog.describeQuotas(cvms.all.length)),
-    )
+    .get("/workspaces/simulated/quotas", ({ json }) => {
+      if (!conditions.mayReadUsage) throw new Refusal(403, null, "Forbidden");
+      return json(catalog.describeQuotas(cvms.all.length));
+    })
     .get("/kms/:kms/pubkey/:appId", async ({ req, json }) => {
       const { id, kms_type } = catalog.kmsInfo;
       if (![id, kms_type].includes(req.param("kms"))) throw new Refusal(404, null, "KMS not found");
@@ -122,20 +123,23 @@ function createStateRoutes(service: Service): Hono {
       return context.json({ ...unset, ...JSON.parse(findCvm(service, context).appCompose) });
     })
     .get("/cvms/:id/attestation", (context) => {
-      const { status, instanceId, appId } = findCvm(service, context);
+      const { status, instanceId, appId, machine } = findCvm(service, context);
       const event_log = [
         { imr: 3, event: "app-id", event_payload: appId },
         { imr: 3, event: "instance-id", event_payload: instanceId },
         { imr: 3, event: "system-ready", event_payload: "" },
       ];
-      const isOnline = status === "running";
+      const isOnline = status === "running" && !service.conditions.deadHosts.has(machine);
       return context.json({ is_online: isOnline, tcb_info: isOnline ? { event_log } : null });
     })
     .post("/status/batch", async ({ req, json }) => {
       const { vm_uuids } = requestSchemas.listStatuses.parse(await req.json());
       const entries = all
         .filter(({ id }) => vm_uuids.includes(id))
-        .map((cvm) => [cvm.id, { ...describeStatus(cvm), boot_error: cvm.bootError || null }]);
+        .map((cvm) => [
+          cvm.id,
+          { ...describeStatus(service, cvm), boot_error: cvm.bootError || null },
+        ]);
       return json(Object.fromEntries(entries));
     });
 }
@@ -148,13 +152,13 @@ function createChangeRoutes(service: Service): Hono {
     .post("/cvms", async ({ req, json }) => {
       const body = await req.json();
       if (body?.token === undefined) return json(await prepareCvm(service, body));
-      return json(describeStatus(await commitCvm(service, body)));
+      return json(describeStatus(service, await commitCvm(service, body)));
     })
     .post("/apps/:appId/instances", async ({ req, json }) => {
       const body = await req.json();
       const handle = body?.token === undefined ? prepareInstance : commitInstance;
       return json(
-        describeStatus(await handle(service, appIdSchema.parse(req.param("appId")), body)),
+        describeStatus(service, await handle(service, appIdSchema.parse(req.param("appId")), body)),
       );
     })
     .post("/cvms/:id/compose_file/provision", async (context) =>
@@ -167,16 +171,16 @@ function createChangeRoutes(service: Service): Hono {
     .patch(
       "/cvms/:id/envs",
       accept((cvm, body) =>
-        applyChange(cvm, {
+        applyChange(service, cvm, {
           encryptedEnv: requestSchemas.updateEnvironment.parse(body).encrypted_env,
         }),
       ),
     )
     .post("/cvms/:id/start", (context) => {
       const cvm = findCvm(service, context);
-      requireSettled(cvm);
+      requireChangeable(service, cvm);
       if (cvm.status === "stopped") cvm.start();
-      return context.json(describeStatus(cvm));
+      return context.json(describeStatus(service, cvm));
     });
 }
 
@@ -188,17 +192,15 @@ function findCvm({ cvms }: Service, { req }: Context): SimulatedCvm {
   return cvm;
 }
 
-function describeStatus(cvm: SimulatedCvm) {
-  return { vm_uuid: cvm.id, status: cvm.status, in_progress: isBusy(cvm) };
+function describeStatus(service: Service, cvm: SimulatedCvm) {
+  const { status } = service.conditions.deadHosts.get(cvm.machine) ?? cvm;
+  return { vm_uuid: cvm.id, status, in_progress: isBusy(service, cvm) };
 }
 
-function describeCvm(
-  { resources, gatewayPort, logSignature }: Service,
-  cvm: SimulatedCvm,
-  requestUrl: string,
-) {
+function describeCvm(service: Service, cvm: SimulatedCvm, requestUrl: string) {
+  const { resources, gatewayPort, logSignature } = service;
   return {
-    ...describeStatus(cvm),
+    ...describeStatus(service, cvm),
     id: `cvm_${cvm.id.slice(0, 8)}`,
     name: cvm.name,
     app_id: cvm.appId,
