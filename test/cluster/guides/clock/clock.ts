@@ -16,8 +16,6 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 
-type Clock = ReturnType<typeof openClock>;
-
 /** A proof names a block that is a few seconds old, so the last blocks have the chain's usual distance of a second. */
 const denseBlocks = 5;
 
