@@ -7,6 +7,7 @@ import { Command } from "commander";
 import { type Result, UsageError } from "../lib/command.ts";
 import type { DeployOptions } from "../operations/deploy/options.ts";
 import { addSpecOptions } from "../operations/deployments/specOptions.ts";
+import type { Recorder } from "../operations/report/recorder.ts";
 import { command as deployCommand, parseDeployOptions } from "./deploy/cli.ts";
 import { requireNoProviderOptions } from "./deploy/providerOptions.ts";
 import { imageCommand } from "./deployment/cli.ts";
@@ -47,13 +48,17 @@ export async function main(args: readonly string[]): Promise<Result> {
   return (await import("./deploy/failureReport.ts")).withFailureReport(options, deployCluster);
 }
 
-async function deployCluster(options: DeployOptions): Promise<Result> {
+async function deployCluster(options: DeployOptions, recorder: Recorder): Promise<Result> {
   if (options.phala === true || options.vmm !== undefined) {
     const { provision } = await import("./deploy/provision.ts");
     if (options.rehearse)
-      return (await import("./rehearsal/provider.ts")).rehearseProvider(options, provision);
+      return (await import("./rehearsal/provider.ts")).rehearseProvider(
+        options,
+        provision,
+        recorder,
+      );
     if (options.keep === true) throw new UsageError("--keep: expected --rehearse as well");
-    return provision(options);
+    return provision(options, process.env, recorder);
   }
   requireNoProviderOptions(options);
   const { deployWithLock } = await import("./deploy/main.ts");

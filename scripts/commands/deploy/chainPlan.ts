@@ -37,7 +37,6 @@ import {
 } from "../../operations/deploy/signer.ts";
 import {
   deploymentGoal,
-  type FormerEntries,
   nothingToReview,
   type PendingReview,
   reviewPending,
@@ -47,13 +46,16 @@ import { formatOperation, type TimelockOperation } from "../../operations/deploy
 import { listWaitingMembers } from "../../operations/deploy/tokens.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
+import { buildRequest, type ChainPhase, chooseRemovals } from "./chainPhase.ts";
 import { checkSettings } from "./checkSettings.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
+import type { Run } from "./run.ts";
 
 export type ChainPlan = Plan &
   Pick<PendingReview, "pendingOperations"> &
   ResolvedOptions & {
-    readonly options: DeployOptions;
+    readonly run: Run;
+    readonly phase: ChainPhase;
     /** null if the calls are only printed. */
     readonly signer: Signer | null;
     /** The highest gas price, in wei. */
@@ -78,72 +80,66 @@ export type ChainPlan = Plan &
 const fundedDays = 90;
 
 /** @throws UsageError; Error if the chain cannot be read, or its gas is too expensive */
-export async function planChain(
-  rpc: Endpoint,
-  options: DeployOptions,
-  former?: FormerEntries,
-): Promise<ChainPlan> {
-  const { prune, despiteSilence } = options;
+export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan> {
+  const { rpc, options } = run;
+  const { despiteSilence } = options;
+  const isByHand = phase.name === "by-hand";
+  const budget = "budget" in phase ? phase.budget : null;
   const prices = await readPrices(rpc);
   const { gasPrice, dataFee } = prices;
   // Twice the current price, so that a rising price does not stall transactions.
-  const { priceMax: price = 2n * gasPrice } = options;
+  const price = budget?.priceMax ?? 2n * gasPrice;
   if (gasPrice > price) throw new Error("gas has become more expensive than the plan allows");
   // The signer must be opened before the chain is read. See `Signer` for the reason.
   const signer = await openSigner(options, { rpc, priceMax: price });
-  const resolved = await resolveOptions(rpc, options, signer?.address ?? null);
+  const payer = signer?.address ?? null;
+  const resolved = await resolveOptions(rpc, buildRequest(run, phase), payer, run.recovery);
   const { appCompose, isDeployed, unknown } = resolved;
   const deployment = await locateContracts(rpc, resolved.deployment);
 
   const costs = await readStateCosts(rpc);
   requireAffordable(price, deployment.values, costs);
-  const { funds, fundWarnings } = chooseFunds(options, deployment.values, prices, costs);
+  const fund = budget?.funds ?? options.fund;
+  const { funds, fundWarnings } = chooseFunds(fund, deployment.values, prices, costs);
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const apps = isDeployed ? await readApps(rpc, deployment) : noApps;
-  const removedImages = chooseRemovedImages(options, deployment, apps);
+  const { prune, removeOsImage } = chooseRemovals(options, phase);
+  const removedImages = chooseRemovedImages({ prune, removeOsImage }, deployment, apps);
   const desiredState = { deployment, composeHashes, prune, removedImages, despiteSilence, funds };
   const chainState = await readChain(rpc, desiredState, {
     isDeployed,
     owner: deployment.creation?.owner,
   });
   const { owner } = chainState.membership;
-  if (
-    options.owner !== undefined &&
-    options.owner !== owner &&
-    owner !== deployment.contracts.timelock
-  ) {
+  if ((options.owner ?? owner) !== owner && owner !== deployment.contracts.timelock)
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
-  }
-  const planned = await planSteps(rpc, desiredState, chainState, {
-    options,
-    signer: signer?.address ?? null,
-  });
+  const planned = await planSteps(run, desiredState, chainState, { phase, signer: payer });
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
+  const former = phase.name === "plan" ? phase.former : undefined;
   const goal = deploymentGoal(desiredState, chainState.membership, former);
   const review = isDeployed
     ? await reviewPending(rpc, goal, planned.operation?.id)
     : nothingToReview;
-  const checked = await checkSettings(rpc, options, resolved);
+  const checked = await checkSettings(run, phase, resolved);
   const refusals = [...rootRefusals, ...review.conflicts, ...planned.refusals, ...checked.refusals];
   const steps = addDataFees(adjustGas(planned.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const waiting = listWaitingMembers(deployment, chainState.membership, chainState.spareTokens);
   // A run with a provider waits for the token itself.
   const problems = [...planned.problems, ...unreachable].filter(
-    (problem) => options.hosting === undefined || !waiting.includes(problem),
+    (problem) => isByHand || !waiting.includes(problem),
   );
   const settings = { deployment, appCompose, allowed: chainState.membership };
-  const founderSigner = await findFounderSigner(rpc, deployment.founder, {
-    options,
-    signer: signer?.address ?? null,
-  });
+  const founderSigner = await findFounderSigner(run, deployment.founder, payer);
   const admissions = addDataFees(adjustGas(planned.admissions, costs), dataFee);
-  if (admissions.length > 0) refusals.push(...findFundProblems(options, prices, costs));
+  if (admissions.length > 0 && budget === null)
+    refusals.push(...findFundProblems(options, prices, costs));
   const fundsWallets = [...steps, ...admissions].some(({ value }) => value > 0n);
   return {
     ...resolved,
     deployment: planned.deployment,
-    options,
+    run,
+    phase,
     signer,
     price,
     dataFee,
@@ -161,13 +157,13 @@ export async function planChain(
     problems,
     later: [
       ...planned.later,
-      ...formatImageMove(options, deployment),
+      ...(isByHand ? formatImageMove(options, deployment) : []),
       ...formatWait({ deployment, operation: planned.operation }),
     ],
     pendingOperations: review.pendingOperations,
     warnings: [
       ...review.warnings,
-      ...findForgottenProvider(options, deployment),
+      ...(isByHand ? findForgottenProvider(options, deployment) : []),
       ...checked.warnings,
       ...findSecrets(deployment.values),
       ...findMissingProtections({
@@ -190,19 +186,20 @@ export function formatWait({
 }
 
 async function planSteps(
-  rpc: Endpoint,
+  { rpc, recovery }: Run,
   desired: DesiredState,
   chainState: ChainState,
-  {
-    options: { recovery },
-    signer,
-  }: { readonly options: DeployOptions; readonly signer: Address | null },
+  { phase, signer }: { readonly phase: ChainPhase; readonly signer: Address | null },
 ): Promise<Plan & Pick<ChainPlan, "operation" | "deployment">> {
   const { deployment } = desired;
   const planned =
     recovery === undefined
       ? planDeployment(desired, chainState)
-      : planRecoverySteps(desired, chainState, { ...recovery, signer });
+      : planRecoverySteps(desired, chainState, {
+          ...recovery,
+          signer,
+          isTrial: phase.name === "trial",
+        });
   const newTimelock = findNewTimelock(deployment, planned.steps);
   const routed = await routeAroundPrunings(rpc, planned.steps, signer, newTimelock);
   if (!isUndeclared(deployment, chainState.membership))
@@ -226,11 +223,10 @@ async function findKmsCaKey(rpc: Endpoint, { composeHash }: DeployOptions, { kms
 
 /** Without a provider, the operator restarts the CVMs. */
 function formatImageMove(
-  { hosting, prune, removeOsImage }: DeployOptions,
+  { prune, removeOsImage }: DeployOptions,
   { formerOsImages, osImages }: Deployment,
 ): readonly string[] {
-  if (hosting !== undefined || prune || removeOsImage?.length || formerOsImages === undefined)
-    return [];
+  if (prune || removeOsImage?.length || formerOsImages === undefined) return [];
   return [
     `Give each CVM the OS image ${osImages.at(-1)}, one at a time. Then run this again with --prune.`,
   ];
@@ -238,7 +234,7 @@ function formatImageMove(
 
 /** This is not refused, because only a rollout by hand can restart members while another one is lost. */
 function findForgottenProvider(options: DeployOptions, { hosting }: Deployment): readonly string[] {
-  if (hosting === undefined || options.hosting !== undefined) return [];
+  if (hosting === undefined) return [];
   const option = `--${hosting.provider}`;
   return [
     `${options.dir} was deployed with ${option}, and this run creates and updates no CVM: add ${option}, or change the CVMs yourself`,
@@ -247,9 +243,9 @@ function findForgottenProvider(options: DeployOptions, { hosting }: Deployment):
 
 /** @returns the options with which the founder signs, or null if they are unknown */
 async function findFounderSigner(
-  rpc: Endpoint,
+  { rpc, options }: Run,
   founder: Address | null,
-  { options, signer }: { readonly options: DeployOptions; readonly signer: Address | null },
+  signer: Address | null,
 ): Promise<Partial<SignerOptions> | null> {
   if (founder === null) return null;
   if (signer === founder) return options;
@@ -263,7 +259,7 @@ async function findFounderSigner(
  * exceed that cap.
  */
 function chooseFunds(
-  { fund }: DeployOptions,
+  fund: bigint | undefined,
   values: ClusterValues,
   prices: Prices,
   costs: StateCosts,
@@ -283,14 +279,14 @@ function chooseFunds(
   return { funds: fundsMax, fundWarnings: [warning] };
 }
 
-/** With `--fund 0`, the operator funds the wallets. A confirmed plan, which has `priceMax`, was checked already. */
+/** With `--fund 0`, the operator funds the wallets. */
 function findFundProblems(
-  { fund = 0n, priceMax }: DeployOptions,
+  { fund = 0n }: DeployOptions,
   prices: Prices,
   costs: StateCosts,
 ): readonly string[] {
   const needed = estimateWalletFunds(0, null, costs, prices);
-  if (fund === 0n || fund >= needed || priceMax !== undefined) return [];
+  if (fund === 0n || fund >= needed) return [];
   return [
     `--fund is too little for a node to register at the present gas price: expected at least ${formatEther(needed)}`,
   ];

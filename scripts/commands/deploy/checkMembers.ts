@@ -18,7 +18,8 @@ export async function checkMembers(
   plan: ProvisionPlan,
   { add, attempt }: Mismatches,
 ): Promise<void> {
-  const { rollout, deployment, options, placements, outdated, existing } = plan;
+  const { rollout, deployment, placements, outdated, existing } = plan;
+  const { options } = plan.run;
   add(findUnknownFiles(plan));
   add(await findEnvironmentProblems(rollout, existing));
   add(
@@ -71,7 +72,7 @@ function findMissingCredentials(
 async function findPccsProblems({
   previous,
   deployment,
-  options,
+  run: { options },
 }: ProvisionPlan): Promise<readonly string[]> {
   const { PCCS_URL = "", PCCS_CERTIFICATE = "" } = deployment.values;
   const { PCCS_URL: before = "" } = previous?.values ?? {};

@@ -1,6 +1,5 @@
 /** Checks before anything is paid that members can start with the deployment's settings, and that changes take effect. */
 import { join } from "node:path";
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
@@ -17,11 +16,13 @@ import {
   findStartProblems,
   readMeasuredNode,
 } from "../../operations/release/startProblems.ts";
+import type { ChainPhase } from "./chainPhase.ts";
 import type { ResolvedOptions } from "./resolveOptions.ts";
+import type { Run } from "./run.ts";
 
 export async function checkSettings(
-  rpc: Endpoint,
-  options: DeployOptions,
+  { rpc, options }: Run,
+  phase: ChainPhase,
   resolved: ResolvedOptions,
 ): Promise<Findings> {
   const { deployment, appCompose, isDeployed } = resolved;
@@ -41,7 +42,8 @@ export async function checkSettings(
   return {
     refusals: [
       ...(isNew ? problems : []),
-      ...(await checkMemberFiles(options, resolved, isNew)),
+      // With a provider, the files are only one source of the members' variables, and its plan checks the result.
+      ...(phase.name === "by-hand" ? await checkMemberFiles(options, resolved, isNew) : []),
       ...overridden.refusals,
     ],
     warnings: [
@@ -57,8 +59,6 @@ async function checkMemberFiles(
   { deployment, appCompose }: ResolvedOptions,
   isNew: boolean,
 ): Promise<readonly string[]> {
-  // With a provider, the files are only one source of the members' variables, and its plan checks the result.
-  if (options.hosting !== undefined) return [];
   const [problems, keyLists]: [string[], string[]] = [[], []];
   for (const name of Object.keys(deployment.members)) {
     const variables = await readEnvironment(options.dir, name);

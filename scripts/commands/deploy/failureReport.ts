@@ -15,7 +15,7 @@ export class TimelockWait extends Error {}
 /** The run's error and exit code stay as they are. */
 export async function withFailureReport(
   options: DeployOptions,
-  run: (options: DeployOptions) => Promise<Result>,
+  run: (options: DeployOptions, recorder: Recorder) => Promise<Result>,
 ): Promise<Result> {
   const recorder = createRecorder(options.rehearse ? join(options.dir, "rehearsal") : options.dir);
   const stop = Promise.withResolvers<NodeJS.Signals>();
@@ -26,7 +26,7 @@ export async function withFailureReport(
   }
   for (const signal of stopSignals) process.on(signal, onSignal);
   setRunObserver(createObserver(recorder));
-  const running = run({ ...options, recorder });
+  const running = run(options, recorder);
   const outcome = await Promise.race([catchToResult(() => running), stop.promise]);
   try {
     if (typeof outcome === "string") {

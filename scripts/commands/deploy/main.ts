@@ -1,8 +1,6 @@
 /** Sends the transactions that a deployment on dstack still needs, and prints the operator's next steps. */
 
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
@@ -25,9 +23,9 @@ import { parseDeployOptions } from "./cli.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withRecovery } from "./recovery.ts";
 import { formatRestoreHint, recoveryToJson } from "./recoveryReport.ts";
+import { createRun, type Run } from "./run.ts";
 import { sendPlan } from "./sendPlan.ts";
 
-const callTimeoutMs = 30_000;
 const addressText =
   "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
 
@@ -39,15 +37,16 @@ export async function main(args: readonly string[]): Promise<Result> {
     : deployWithLock(options));
 }
 
-export function deployWithLock(options: DeployOptions): Promise<Result> {
-  const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
+/** @param isQuiet leaves out the warnings, for a caller that has shown them already */
+export function deployWithLock(options: DeployOptions, isQuiet = false): Promise<Result> {
   return withFolderLock(options, () =>
-    withRecovery(rpc, options, process.env, (chosen) => planAndSend(rpc, chosen)),
+    withRecovery(createRun(options), (run) => planAndSend(run, isQuiet)),
   );
 }
 
-async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Result> {
-  const plan = await planChain(rpc, options);
+async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
+  const { options, recovery } = run;
+  const plan = await planChain(run, { name: "by-hand" });
   const { deployment, steps, price, refusals, problems, later, voter } = plan;
   const document = planToJson(plan);
   for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
@@ -55,8 +54,7 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
     const text = "Nothing is sent until these errors are fixed.";
     return { exitCode: exitCodes.failure, document, text };
   }
-  if (options.isQuiet !== true)
-    for (const warning of plan.warnings) printError(`warning: ${warning}`);
+  if (!isQuiet) for (const warning of plan.warnings) printError(`warning: ${warning}`);
   if (deployment.devices === "any" && options.device.length > 0) {
     printLine(
       "--device has no effect while any device is allowed. Add --no-any-device to allow only the listed devices.",
@@ -69,7 +67,7 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
     steps.length === 0 && plan.operation !== null
       ? "Nothing can be sent yet."
       : [formatPlan(steps, price), ...(steps.length === 0 ? [] : [calls])].join("\n");
-  const appLines = options.isQuiet === true ? [] : formatAppEffects(findAppEffects(plan));
+  const appLines = isQuiet ? [] : formatAppEffects(findAppEffects(plan));
   const summary = [transactions, ...appLines].join("\n");
   if (options.dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];
@@ -79,16 +77,15 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
   if (!(await confirmSteps(plan)))
     return { exitCode: exitCodes.failure, document, text: "Nothing was sent." };
 
-  const outcome = await sendPlan(rpc, plan);
-  if (outcome === "plan-again")
-    return await planAndSend(rpc, { ...options, remove: [], isQuiet: true });
+  const outcome = await sendPlan(plan);
+  if (outcome === "plan-again") return await planAndSend(run, true);
   const { left, isDone, membership } = outcome;
   const isRecovering = deployment.recovery?.unfinished !== undefined && !plan.declaresRecovery;
   // With a provider, the recovery ends only after its restore.
   if (isRecovering && membership.mandate > 0 && deployment.hosting === undefined)
     await finishRecovery(options.dir);
   const restoreHint =
-    isRecovering && options.recovery ? formatRestoreHint(options, deployment.contract) : [];
+    isRecovering && recovery ? formatRestoreHint(options, recovery, deployment.contract) : [];
   const nextSteps = plan.declaresRecovery
     ? "Run this again once the owner has declared the recovery."
     : null;
@@ -100,9 +97,9 @@ async function planAndSend(rpc: Endpoint, options: DeployOptions): Promise<Resul
   };
 }
 
-async function confirmSteps({ steps, signer, price, options }: ChainPlan): Promise<boolean> {
+async function confirmSteps({ steps, signer, price, run }: ChainPlan): Promise<boolean> {
   const sendable = filterSendable(steps, signer);
-  if (sendable.length === 0 || options.yes) return true;
+  if (sendable.length === 0 || run.options.yes) return true;
   const cost = formatEther(totalCost(sendable, price));
   return await confirm(`Send ${sendable.length} of these ${steps.length}, for at most ${cost}?`);
 }
@@ -113,7 +110,7 @@ function planToJson(plan: ChainPlan): object {
   return {
     contract: deployment.contract,
     ...(deployment.jobBook ? { receiptVerifier, jobBook } : {}),
-    ...recoveryToJson(plan.options),
+    ...recoveryToJson(plan.run),
     missing: stepsToJson(steps, price),
     monthlyRpcCalls: estimateDeploymentCalls(deployment),
     apps: findAppEffects(plan),

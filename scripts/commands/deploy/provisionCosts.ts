@@ -35,7 +35,7 @@ export async function requireBalance(rpc: Endpoint, plan: ProvisionPlan): Promis
 
 export async function findLimitProblems({
   rollout: { provider, members },
-  options: { hosting },
+  choices: { hosting },
 }: ProvisionPlan): Promise<readonly string[]> {
   const { length } = members.filter((name) => (hosting.members[name]?.cvm ?? null) === null);
   return length === 0 ? [] : await provider.findLimitProblems(length);
@@ -43,12 +43,12 @@ export async function findLimitProblems({
 
 /** The changes of the allowlists that must wait for the CVMs. */
 function listLaterListings(plan: ProvisionPlan): readonly FutureStep[] {
-  const { options, deployment, formerHashes } = plan;
+  const { choices, deployment, formerHashes } = plan;
   const timelockGas =
     deployment.timelock === undefined ? 0n : gasLimits.timelockOperation + gasLimits.timelockCall;
   const pins = plan.newcomers.map((name) => `allow the device of ${name}, once it has booted`);
   return [
-    ...((options.anyDevice ?? deployment.devices === "any")
+    ...((choices.anyDevice ?? deployment.devices === "any")
       ? [...pins, "then allow no other devices"]
       : []),
     ...formerHashes.map((hash) => `at the end, no longer allow the compose hash ${hash}`),

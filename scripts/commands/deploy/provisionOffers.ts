@@ -6,8 +6,8 @@ import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { findOfferMismatches, requireProviderForm } from "../../operations/provision/offers.ts";
 import type { Machine, Placement } from "../../operations/provision/provider.ts";
 import type { Member, Rollout } from "../../operations/provision/rollout.ts";
-
 import type { Mismatches } from "./mismatches.ts";
+import type { Run } from "./run.ts";
 
 type OfferQuery = Pick<Rollout, "provider" | "contract" | "appCompose"> & {
   readonly placements: readonly Placement[];
@@ -65,7 +65,7 @@ type NewDevices = {
 
 /** A new cluster on unknown devices allows any, until its CVMs have shown theirs. It has no secrets before then. */
 export function chooseDevices(
-  { device: named, recovery }: DeployOptions,
+  { options: { device: named }, recovery }: Run,
   previous: Deployment | null,
   { placements, devices, existing }: NewDevices,
 ): Pick<DeployOptions, "device" | "anyDevice"> {

@@ -45,15 +45,17 @@ import {
 } from "../../operations/provision/placement.ts";
 import type { Image, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
+import type { Choices } from "./chainPhase.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { Mismatches } from "./mismatches.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
 import { checkOffers, chooseDevices, placeAnywhere } from "./provisionOffers.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
+import type { Run } from "./run.ts";
 
 export type ProvisionPlan = {
-  /** With all choices made, and with limits that keep the cost within the plan's, whatever gas costs later. */
-  readonly options: DeployOptions & { readonly hosting: Hosting };
+  readonly run: Run;
+  readonly choices: Choices;
   readonly deployment: ResolvedOptions["deployment"];
   /** What the folder recorded before this run. */
   readonly previous: Deployment | null;
@@ -87,14 +89,10 @@ export type ProvisionPlan = {
 const unknownGateway = "gateway.invalid";
 
 /** @param mismatches gets every fault that further checks do not depend on. Unless it stays empty, the plan is not usable. */
-export async function planProvision(
-  rpc: Endpoint,
-  given: DeployOptions,
-  environment: NodeJS.ProcessEnv,
-  mismatches: Mismatches,
-): Promise<ProvisionPlan> {
-  const draft = await draftPlan(rpc, given, environment, mismatches);
-  const { previous, draftOptions, source, placed, placements, deployment } = draft;
+export async function planProvision(run: Run, mismatches: Mismatches): Promise<ProvisionPlan> {
+  const { rpc, options: given } = run;
+  const draft = await draftPlan(run, mismatches);
+  const { previous, source, placed, placements, deployment } = draft;
   const { provider, contract, members } = source;
   const { attempt } = mismatches;
   const { hosting: recorded } = deployment;
@@ -125,7 +123,7 @@ export async function planProvision(
   const hosting: Hosting = {
     provider: given.vmm === undefined ? "phala" : "vmm",
     members: addPlacements(placed, placements),
-    ...(draftOptions.shareMachines && { sharesMachines: true }),
+    ...(draft.shareMachines && { sharesMachines: true }),
     ...(pin === undefined ? {} : { pin }),
     ...(form === undefined ? {} : { form }),
     kmsRoot:
@@ -134,38 +132,34 @@ export async function planProvision(
     hasServed: recorded?.hasServed ?? false,
   };
   const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
-  if (placements.length + draftOptions.remove.length > 0 && mismatches.isEmpty())
+  if (placements.length + draft.choices.remove.length > 0 && mismatches.isEmpty())
     await attempt(() => requireNoNewUpgrade(previous, hasNewPin ? recordedHash : composeHash));
-  const { formerHashes, formerImages, isPruning } = await readFormerEntries(rpc, draft, [
+  const { formerHashes, formerImages, isPruning } = await readFormerEntries(run, draft, [
     composeHash,
     ...retiredHashes,
   ]);
   const placedImages = placements.map(({ image }) => image.hash);
-  const options = {
-    ...draftOptions,
+  const choices = {
+    ...draft.choices,
     hosting,
     osImage: union(given.osImage, placedImages),
-    ...(await attempt(() => chooseDevices(given, previous, { placements, devices, existing }))),
-  };
-  const firstOptions = {
-    ...options,
-    // A former hash cannot be removed until its members are upgraded.
-    prune: given.prune && formerHashes.length + formerImages.length === 0,
-    removeOsImage: [],
+    ...(await attempt(() => chooseDevices(run, previous, { placements, devices, existing }))),
     // Otherwise a lack of machines would also be reported as a lack of devices.
     ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
   };
-  const chain = await planChain(rpc, firstOptions, {
+  const former = {
     composeHashes: formerHashes,
     osImages: union(formerImages, given.removeOsImage ?? []),
-  });
+  };
+  const chain = await planChain(run, { name: "plan", choices, former });
   mismatches.add([...chain.refusals, ...chain.problems]);
   const outdated = (await findMembers(composeHash)).filter(({ isOutdated }) => isOutdated);
   if (placements.length + outdated.length > 0)
-    await attempt(() => requireEnvironmentKey(rpc, draft));
+    await attempt(() => requireEnvironmentKey(run, draft));
   const owner = deployment.creation?.owner ?? chain.signer?.address ?? contract;
   return {
-    options: { ...options, priceMax: chain.price, fund: chain.desiredState.funds },
+    run,
+    choices,
     deployment,
     previous,
     rollout: { ...source, appCompose, composeHash, retiredHashes, owner, kmsRoot: hosting.kmsRoot },
@@ -177,7 +171,7 @@ export async function planProvision(
     existing,
     outdated,
     retired,
-    imageChanges: await planImageChanges(rpc, draft, existing, mismatches),
+    imageChanges: await planImageChanges(run, draft, existing, mismatches),
     formerHashes,
     formerImages,
     isPruning,
@@ -187,24 +181,23 @@ export async function planProvision(
 type Draft = Awaited<ReturnType<typeof draftPlan>>;
 
 async function requireEnvironmentKey(
-  rpc: Endpoint,
-  { draftOptions, deployment, isDeployed }: Draft,
+  { rpc, options }: Run,
+  { deployment, isDeployed }: Draft,
 ): Promise<void> {
-  if (draftOptions.phala !== true || !isDeployed) return;
+  if (options.phala !== true || !isDeployed) return;
   if ((await readEpochs(rpc, deployment.contract)).current === 0) return;
   throw new Error(`${phalaEpochProblem}: run \`rotate-app-key cancel\`, or move to a new contract`);
 }
 
 async function readFormerEntries(
-  rpc: Endpoint,
-  { previous, deployment, isDeployed, draftOptions }: Draft,
+  { rpc, options, recovery }: Run,
+  { previous, deployment, isDeployed }: Draft,
   neededHashes: readonly Bytes32[],
 ): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages" | "isPruning">> {
   // A pruning would be a second operation of the timelock, so a recovery leaves it to a later run.
-  if (!isDeployed || draftOptions.recovery)
-    return { formerHashes: [], formerImages: [], isPruning: false };
+  if (!isDeployed || recovery) return { formerHashes: [], formerImages: [], isPruning: false };
   const { contract } = deployment;
-  const { prune, removeOsImage = [] } = draftOptions;
+  const { prune, removeOsImage = [] } = options;
   const apps = await readApps(rpc, deployment);
   const osImages = chooseRemovedImages({ prune: true, removeOsImage }, deployment, apps);
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };
@@ -219,14 +212,14 @@ async function readFormerEntries(
 }
 
 async function planImageChanges(
-  rpc: Endpoint,
-  { deployment: { contract, osImages, formerOsImages }, source: { machines }, draftOptions }: Draft,
+  { rpc, options }: Run,
+  { deployment: { contract, osImages, formerOsImages }, source: { machines } }: Draft,
   members: readonly Member[],
   { attempt }: Mismatches,
 ): Promise<ReadonlyMap<string, Image>> {
   const changes = new Map<string, Image>();
   // An old copy of the folder may have given a new member an image that is kept for apps.
-  const isMove = formerOsImages !== undefined || draftOptions.moveToOsImage !== undefined;
+  const isMove = formerOsImages !== undefined || options.moveToOsImage !== undefined;
   if (!isMove || members.length === 0) return changes;
   const issuers = await readAllowedIssuers(rpc, contract);
   for (const member of members.filter(({ isRetired }) => !isRetired)) {
@@ -241,23 +234,19 @@ async function planImageChanges(
 }
 
 /** Chooses the members, their machines and the contract's address, on which the provider's offers depend. */
-async function draftPlan(
-  rpc: Endpoint,
-  given: DeployOptions,
-  environment: NodeJS.ProcessEnv,
-  { attempt }: Mismatches,
-) {
+async function draftPlan(run: Run, { attempt }: Mismatches) {
+  const { rpc, options: given, environment, recorder, recovery } = run;
   const { dir } = given;
-  const previous = await readStartingDeployment(given);
+  const previous = await readStartingDeployment(dir, recovery);
   requireProviderOptions(given, previous);
   const chainId = await createViemActions(rpc).getChainId();
-  const { draftOptions, secrets } = await addDefaults(rpc, given, previous, chainId);
-  const draft = chooseDeployment(previous, draftOptions, chainId);
+  const { choices, secrets } = await addDefaults(rpc, given, previous, chainId);
+  const draft = chooseDeployment(previous, { ...given, ...choices }, chainId);
   const members = Object.keys(draft.members);
   // The hash of a random password gives nothing away.
   const { ROOT_PASSWORD = "" } = draft.values;
-  if (fileNames.rootPassword in secrets) given.recorder?.secrets.allowHash(ROOT_PASSWORD);
-  const provider = await openProvider(draft, given, environment);
+  if (fileNames.rootPassword in secrets) recorder?.secrets.allowHash(ROOT_PASSWORD);
+  const provider = await openProvider(draft, { ...given, recorder }, environment);
   const listed = await attempt(() => provider.listMachines());
   const machines = listed ?? [];
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
@@ -275,17 +264,19 @@ async function draftPlan(
   const signer = await openSigner(given, { rpc, priceMax: 0n });
   const { deployment, isDeployed } = await resolveOptions(
     rpc,
-    { ...draftOptions, gateway },
+    { ...given, ...choices, gateway },
     signer?.address ?? null,
+    recovery,
   );
   const { contract, values } = deployment;
   return {
     previous,
-    draftOptions: { ...draftOptions, gateway, shareMachines },
+    choices: { ...choices, gateway },
+    shareMachines,
     secrets,
     source: {
       unset: given.unset,
-      formerMembers: given.recovery ? Object.keys(placed).toReversed() : [],
+      formerMembers: recovery ? Object.keys(placed).toReversed() : [],
       dir,
       environment,
       values,
@@ -335,8 +326,7 @@ async function addDefaults(
       : { values: {}, secrets: {} };
   const kms =
     given.kms ?? previous?.kms ?? (given.phala === true ? phalaKmsContracts[chainId] : undefined);
-  const draftOptions = {
-    ...given,
+  const choices = {
     ...(kms === undefined ? {} : { kms }),
     release: await chooseRelease(given, previous),
     values: { ...values, ...given.values },
@@ -350,7 +340,7 @@ async function addDefaults(
     ),
     salt: Hex.random(32),
   };
-  return { draftOptions, secrets };
+  return { choices, secrets };
 }
 
 /** A new contract's address is the app id of the CVMs, so it must be derived from the confirmed root. */

@@ -15,7 +15,7 @@ import type { ProvisionPlan } from "./provisionPlan.ts";
 import { recoveryToJson } from "./recoveryReport.ts";
 
 export function formatProvisionPlan(plan: ProvisionPlan): string {
-  const { deployment, rollout, options, placements, outdated, secrets, cvmDescription } = plan;
+  const { deployment, rollout, run, placements, outdated, secrets, cvmDescription } = plan;
   const transactions = listTransactions(plan);
   const { ANCHOR_EVERY_MS: anchorMs = "" } = deployment.values;
   const facts = [
@@ -34,7 +34,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
   const appLines = formatAppEffects(findRunEffects(plan));
   const actions = [
     ...listChanges(plan),
-    ...Object.keys(secrets).map((name) => `Create ${join(options.dir, name)}.`),
+    ...Object.keys(secrets).map((name) => `Create ${join(run.options.dir, name)}.`),
     ...section(
       `Send these transactions, for at most ${formatEther(sumCosts(transactions))}:`,
       transactions.map(({ what, costWeiMax }) => [what, formatEther(costWeiMax)]),
@@ -58,7 +58,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
     ...(outdated.some(({ hasOtherFile }) => hasOtherFile)
       ? ["If most members cannot read the chain, writes pause until all have the new file."]
       : []),
-    ...(options.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
+    ...(run.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
     "Verify the cluster.",
     ...(appLines.length > 0 ? ["", ...appLines] : []),
     ...describeCrowding(plan),
@@ -91,8 +91,8 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
     },
     apps: findRunEffects(plan),
     pendingOperations: chain.pendingOperations,
-    crowdedMachines: findCrowdedMachines(rollout.members, plan.options.hosting.members),
-    ...recoveryToJson(plan.options),
+    crowdedMachines: findCrowdedMachines(rollout.members, plan.choices.hosting.members),
+    ...recoveryToJson(plan.run),
     warnings: chain.warnings,
   };
 }
@@ -103,7 +103,8 @@ export function formatClosing(
   unused: readonly Cvm[],
   hasPassword: boolean,
 ): string {
-  const { options, deployment } = plan;
+  const { deployment } = plan;
+  const { options, recovery } = plan.run;
   const { dir, root } = options;
   const [password, backupKey] = [join(dir, fileNames.rootPassword), join(dir, fileNames.backupKey)];
   const user = hasPassword ? `"root:$(cat ${shellWord(password)})"` : "root";
@@ -113,7 +114,7 @@ export function formatClosing(
       `The CVM ${id} on ${machine} is not a member. It costs money until you delete it.`,
   );
   const leftOver = [...unusedLines, ...formatKeptImages(findRunEffects(plan))];
-  if (options.recovery !== undefined) {
+  if (recovery !== undefined) {
     return [
       ...leftOver,
       `The cluster ${deployment.contract} is recovered, and serves. Its users and passwords are those of the backup.`,
@@ -137,13 +138,13 @@ function formatRpc(rpc: string): string {
   return href === `${origin}/` ? shellWord(origin) : "YOUR_RPC_URL";
 }
 
-function findRunEffects({ chain, options, formerImages, outdated }: ProvisionPlan) {
+function findRunEffects({ chain, run, formerImages, outdated }: ProvisionPlan) {
   // An earlier contract does not list its images, so the first transactions were planned without knowing of these.
   const allowed = { ...chain.allowed, osImages: union(chain.allowed.osImages, formerImages) };
   return findAppEffects(
     { ...chain, allowed },
     {
-      removedImages: union(formerImages, options.removeOsImage ?? []),
+      removedImages: union(formerImages, run.options.removeOsImage ?? []),
       updatesFiles: outdated.some(({ hasOtherFile }) => hasOtherFile),
     },
   );
@@ -156,8 +157,8 @@ function describeSize({ rollout: { members, machines } }: ProvisionPlan): string
   return `${members.length}${advice}`;
 }
 
-function describeCrowding({ rollout, options }: ProvisionPlan): readonly string[] {
-  const crowded = findCrowdedMachines(rollout.members, options.hosting.members);
+function describeCrowding({ rollout, choices }: ProvisionPlan): readonly string[] {
+  const crowded = findCrowdedMachines(rollout.members, choices.hosting.members);
   if (crowded.length === 0) return [];
   return [
     "",
@@ -171,7 +172,7 @@ function describeCrowding({ rollout, options }: ProvisionPlan): readonly string[
 }
 
 function listChanges({
-  options,
+  choices: { remove = [] },
   previous,
   deployment: { release, values, osImages, formerOsImages },
 }: ProvisionPlan): readonly string[] {
@@ -185,7 +186,7 @@ function listChanges({
     ...(osImages.length > previous.osImages.length && formerOsImages === undefined
       ? ["Only new members get the new OS image. --move-to-os-image also moves the others."]
       : []),
-    ...options.remove.map((name) => `Remove the member ${name}, and take back its token.`),
+    ...remove.map((name) => `Remove the member ${name}, and take back its token.`),
   ];
 }
 

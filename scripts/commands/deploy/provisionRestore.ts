@@ -2,7 +2,6 @@
 
 import assert from "node:assert";
 import { z } from "zod";
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -12,7 +11,6 @@ import { printLine } from "../../lib/terminal.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { formatCounts } from "../../operations/backup/source.ts";
 import { trySeal } from "../../operations/backup/trySeal.ts";
-import type { Hosting } from "../../operations/deploy/deployment.ts";
 import { listAllowedEntries } from "../../operations/deploy/membership.ts";
 import { type ExpectedMember, verifyEnclave } from "../../operations/logs/verifyEnclave.ts";
 import { awaitResponse, awaitWallet, createCvm } from "../../operations/provision/rollout.ts";
@@ -22,17 +20,9 @@ import { type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts
 import { openContract } from "../../operations/verify/contract.ts";
 import { loadTrust } from "../../operations/verify/findTarget.ts";
 import { createNodeClient } from "../../operations/verify/node.ts";
-import type { VerifyOptions } from "../../operations/verify/options.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
-
-export type RestoreContext = {
-  readonly rpc: Endpoint;
-  readonly plan: ProvisionPlan;
-  readonly source: BackupSource;
-  readonly verifyOptions: VerifyOptions;
-};
-
-type Placed = Hosting["members"];
+import { type Progress, saveHosting } from "./provisionProgress.ts";
+import { chooseVerifyOptions } from "./provisionVerify.ts";
 
 const responseTimeoutMs = 10_000;
 const statusSchema = z.object({
@@ -45,13 +35,10 @@ const statusSchema = z.object({
  * A declaration cannot be undone, so one new CVM first shows that it boots and has the backup's keys. That is not possible
  * while the machines of all new members wait for the owner's approval.
  */
-export async function proveBackup(
-  context: RestoreContext,
-  save: (placed: Placed) => Promise<void>,
-): Promise<void> {
-  const { rollout, options, existing } = context.plan;
-  let placed = options.hosting.members;
-  const placement = existing.length > 0 ? undefined : await findAllowedPlacement(context);
+export async function proveBackup(progress: Progress, source: BackupSource): Promise<void> {
+  const { plan } = progress;
+  const { rollout, existing } = plan;
+  const placement = existing.length > 0 ? undefined : await findAllowedPlacement(plan);
   const name = existing[0]?.name ?? placement?.member;
   if (name === undefined) {
     printLine(
@@ -60,15 +47,15 @@ export async function proveBackup(
     return;
   }
   if (placement !== undefined) {
-    await createCvm(rollout, placed, placement, (changed) => {
-      placed = changed;
-      return save(changed);
-    });
+    await createCvm(rollout, progress.choices.hosting.members, placement, (members) =>
+      saveHosting(progress, { members }),
+    );
   }
-  await withEnclaves(context, [await awaitWallet(rollout, placed, name)], async (etcd) => {
+  const member = await awaitWallet(rollout, progress.choices.hosting.members, name);
+  await withEnclaves(plan, [member], async (etcd) => {
     let refusal: string | null = null;
     await waitUntilSolved(name, async () => {
-      const { problem, text } = await trySeal(etcd, context.source);
+      const { problem, text } = await trySeal(etcd, source);
       if (problem !== null) refusal = text;
       return null;
     });
@@ -80,21 +67,24 @@ export async function proveBackup(
   printLine(`  ${name} can open the backup`);
 }
 
-async function findAllowedPlacement({ rpc, plan }: RestoreContext) {
+async function findAllowedPlacement(plan: ProvisionPlan) {
   const { devices = [], osImages = [] } =
-    (await listAllowedEntries(rpc, plan.rollout.contract)) ?? {};
+    (await listAllowedEntries(plan.run.rpc, plan.rollout.contract)) ?? {};
   // A VMM does not report its device, which may be any of those that the operator has named.
   return plan.placements.find(
     ({ machine: { device }, image }) =>
       osImages.includes(image.hash) &&
-      (device === null ? plan.options.device : [device]).every((one) => devices.includes(one)),
+      (device === null ? plan.run.options.device : [device]).every((one) => devices.includes(one)),
   );
 }
 
 /** Waits until the new members have formed their cluster, and runs or resumes the restore. */
-export async function restoreBackup(context: RestoreContext, placed: Placed): Promise<void> {
-  const { source, plan } = context;
-  const { rollout, deployment } = plan;
+export async function restoreBackup({ plan, choices }: Progress): Promise<void> {
+  const { run, rollout, deployment } = plan;
+  if (run.recovery === undefined) return;
+  printLine("\nRestore");
+  const { source } = run.recovery.plan;
+  const placed = choices.hosting.members;
   const members = [];
   for (const name of rollout.members)
     members.push({ name, ...(await awaitResponse(rollout, placed, name)) });
@@ -114,7 +104,7 @@ export async function restoreBackup(context: RestoreContext, placed: Placed): Pr
   const report = createProgressReporter();
   const onPosition = (position: number) =>
     report(`${position} of ${source.request.itemCount} items written`);
-  const { revision, notes } = await withEnclaves(context, members, (etcd) => {
+  const { revision, notes } = await withEnclaves(plan, members, (etcd) => {
     printLine("  The new members are verified, and get the backup.");
     return restoreDeclared(etcd, source, { onPosition }).catch((error: unknown) => {
       // This file has the declared state hash, so another reader of the backup has staged wrong records.
@@ -132,13 +122,13 @@ export async function restoreBackup(context: RestoreContext, placed: Placed): Pr
 }
 
 async function withEnclaves<Value>(
-  { rpc, plan, verifyOptions }: RestoreContext,
+  plan: ProvisionPlan,
   members: readonly ExpectedMember[],
   use: (etcd: Etcd) => Promise<Value>,
 ): Promise<Value> {
   const { PCCS_URL } = plan.deployment.values;
-  const options = { ...verifyOptions, ...(PCCS_URL ? { pccs: PCCS_URL } : {}) };
-  const contract = openContract([rpc], plan.rollout.contract, 1);
+  const options = { ...chooseVerifyOptions(plan), ...(PCCS_URL ? { pccs: PCCS_URL } : {}) };
+  const contract = openContract([plan.run.rpc], plan.rollout.contract, 1);
   const sources = { options, contract, trust: loadTrust(options, null) };
   const verified: Member[] = [];
   for (const member of members) {

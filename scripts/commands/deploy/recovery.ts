@@ -23,6 +23,7 @@ import { openProvider } from "../../operations/provision/openProvider.ts";
 import { planRecovery, toRecoveryRequest } from "../../operations/recovery/planRecovery.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
 import { describeFinished, formatWayBack, printRecoveryPlan } from "./recoveryReport.ts";
+import type { Run } from "./run.ts";
 
 type Deployed = DesiredState["deployment"];
 
@@ -31,15 +32,14 @@ const namedTokensMax = 64;
 
 /** The caller holds the lock of the folder. The backup stays open while `deploy` runs. */
 export async function withRecovery(
-  rpc: Endpoint,
-  options: DeployOptions,
-  environment: NodeJS.ProcessEnv,
-  deploy: (options: DeployOptions) => Promise<Result>,
+  run: Run,
+  deploy: (run: Run) => Promise<Result>,
 ): Promise<Result> {
+  const { rpc, options } = run;
   const { recover: file, dir, recoveryNumber } = options;
   if (file === undefined) {
     await requireNoUnfinishedRecovery(rpc, options);
-    return await deploy(options);
+    return await deploy(run);
   }
   const saved = await requireFolder(rpc, options);
   const ownKey = join(dir, fileNames.backupKey);
@@ -57,8 +57,7 @@ export async function withRecovery(
       ticketHash,
       number: recoveryNumber,
     });
-    const opened = { ...options, ...(identity && { identity }) };
-    if (stage === "finished") return await describeFinished(rpc, opened, saved);
+    if (stage === "finished") return await describeFinished(run, saved, identity);
     if (stage === "declared") {
       if (plan.declared === null)
         throw new UsageError(
@@ -67,7 +66,7 @@ export async function withRecovery(
       printLine(
         `Recovery ${declared.length} is declared, and goes on with ${source.description}.\n`,
       );
-      return await deploy({ ...opened, recovery: { plan, deployment: saved } });
+      return await deploy({ ...run, recovery: { plan, deployment: saved, identity } });
     }
     const earlier = stage === "planned" ? saved.recovery?.unfinished : undefined;
     const signer = (await openSigner(options, { rpc, priceMax: 0n }))?.address ?? null;
@@ -79,10 +78,10 @@ export async function withRecovery(
     });
     if (earlier !== undefined && earlier.expirySeconds !== unfinished.expirySeconds)
       printLine("The earlier declaration expires before it can be executed, so this is a new one.");
-    const renewed = stage === "new" ? await chooseMembers(rpc, saved, options, environment) : saved;
+    const renewed = stage === "new" ? await chooseMembers(run, saved) : saved;
     await printRecoveryPlan(rpc, saved.contract, plan, unfinished);
     const deployment = { ...renewed, recovery: { number, unfinished } };
-    return await deploy({ ...opened, recovery: { plan, deployment } });
+    return await deploy({ ...run, recovery: { plan, deployment, identity } });
   });
 }
 
@@ -122,16 +121,15 @@ async function requireFolder(rpc: Endpoint, options: DeployOptions): Promise<Dep
 
 /** By default the new cluster has the size of the old one, which the contract knows better than an old folder. */
 async function chooseMembers(
-  rpc: Endpoint,
+  { rpc, options, environment, recorder }: Run,
   saved: Deployed,
-  options: DeployOptions,
-  environment: NodeJS.ProcessEnv,
 ): Promise<Deployment> {
   const reader = membershipReader(rpc, saved.contract);
   const [{ members }, lastId] = [await reader.membership(), await reader.tokenCount()];
   const length = Math.min(Number(lastId), namedTokensMax);
   const ids = Array.from({ length }, (_, index) => lastId - BigInt(index));
-  const provider = saved.hosting && (await openProvider(saved, options, environment));
+  const provider =
+    saved.hosting && (await openProvider(saved, { ...options, recorder }, environment));
   const staying = members.filter(({ departing, revoked }) => !departing && !revoked);
   return replaceMembers(saved, {
     count: options.members ?? Math.max(staying.length, Object.keys(saved.members).length),

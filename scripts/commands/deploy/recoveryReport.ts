@@ -13,8 +13,10 @@ import {
 } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
+import type { RecoveryRun } from "../../operations/deploy/recoveryFolder.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
 import type { RecoveryPlan } from "../../operations/recovery/planRecovery.ts";
+import type { Run } from "./run.ts";
 
 export async function printRecoveryPlan(
   rpc: Endpoint,
@@ -44,15 +46,17 @@ export async function printRecoveryPlan(
 
 /** It fails unless the cluster serves, so that no script takes a second loss for repaired. */
 export async function describeFinished(
-  rpc: Endpoint,
-  options: DeployOptions,
+  { rpc, options }: Run,
   { contract, recovery, hosting }: DesiredState["deployment"],
+  identity: string | undefined,
 ): Promise<Result> {
   const { number = 0 } = recovery ?? {};
   const isServing = (await probeMembers(rpc, contract)).serving !== undefined;
   const lines = [
     `Nothing was changed: recovery ${number} has used this backup already, and ${isServing ? "the cluster" : "no member"} serves.`,
-    ...(isServing || hosting !== undefined ? [] : formatRestoreHint(options, contract)),
+    ...(isServing || hosting !== undefined
+      ? []
+      : formatRestoreHint(options, { identity }, contract)),
     `To roll the cluster back to it once more, pass --recovery-number ${number + 1}.`,
   ];
   return {
@@ -64,7 +68,8 @@ export async function describeFinished(
 
 /** For a cluster that is deployed by hand. */
 export function formatRestoreHint(
-  { recover = "FILE", identity }: DeployOptions,
+  { recover = "FILE" }: DeployOptions,
+  { identity }: Pick<RecoveryRun, "identity">,
   contract: Address,
 ): readonly string[] {
   const key = identity === undefined ? "" : ` -i ${shellWord(identity)}`;
@@ -84,7 +89,7 @@ export function formatWayBack(dir: string, { operation }: UnfinishedRecovery): s
   return `To give it up, ${withdrawal}, and rename ${join(dir, fileNames.beforeRecovery)} to ${fileNames.deployment}`;
 }
 
-export function recoveryToJson({ recovery }: DeployOptions): object {
+export function recoveryToJson({ recovery }: Run): object {
   if (recovery === undefined) return {};
   const { plan, deployment } = recovery;
   const { revision } = plan.source.request;

@@ -6,14 +6,20 @@ import { factory } from "../../contracts/factory.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { withChainGrace } from "../../operations/deploy/chainGrace.ts";
-import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
+import {
+  chooseDeployment,
+  type DeploymentRequest,
+  union,
+} from "../../operations/deploy/chooseDeployment.ts";
 import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMixUp } from "../../operations/deploy/mixUps.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { readStartingDeployment } from "../../operations/deploy/recoveryFolder.ts";
+import {
+  type RecoveryRun,
+  readStartingDeployment,
+} from "../../operations/deploy/recoveryFolder.ts";
 import { fetchRegisteredMembers } from "../../operations/deploy/running.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { findWallets } from "../../operations/deploy/wallets.ts";
@@ -35,12 +41,13 @@ export type ResolvedOptions = {
  */
 export async function resolveOptions(
   rpc: Endpoint,
-  options: DeployOptions,
+  options: DeploymentRequest,
   payer: Address | null,
+  recovery?: RecoveryRun,
 ): Promise<ResolvedOptions> {
   const { dir, record, composeHash, member } = options;
   const chainId = await createViemActions(rpc).getChainId();
-  const previousDeployment = await readStartingDeployment(options);
+  const previousDeployment = await readStartingDeployment(dir, recovery);
   const chosenDeployment = chooseDeployment(previousDeployment, options, chainId);
   const mixUp = findMixUp(chosenDeployment, options);
   if (mixUp !== null) throw new UsageError(mixUp);
@@ -75,7 +82,7 @@ type ContractLocation = Pick<ResolvedOptions, "isDeployed"> &
 async function locateContract(
   rpc: Endpoint,
   { contract, creation, kms, members }: Deployment,
-  options: DeployOptions,
+  options: DeploymentRequest,
   payer: Address | null,
 ): Promise<ContractLocation> {
   if (contract !== null && (await hasCode(rpc, contract))) {

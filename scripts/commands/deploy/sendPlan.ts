@@ -15,6 +15,7 @@ import { keepFormerDeployment } from "../../operations/deploy/recoveryFolder.ts"
 import { sendSteps } from "../../operations/deploy/sendSteps.ts";
 import type { TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
+import { needsFinality } from "./chainPhase.ts";
 import type { ChainPlan } from "./chainPlan.ts";
 
 export type Outcome = {
@@ -43,22 +44,25 @@ export class InterruptedRunError extends Error {
  * @returns "plan-again" if the timelock has executed its operation, or a recovery was declared. That may allow further
  * steps, such as lending a new token.
  */
-export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome | "plan-again"> {
-  const { options, deployment, desiredState, steps, signer, operation, owner } = plan;
+export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again"> {
+  const { run, phase, deployment, desiredState, steps, signer, operation, owner } = plan;
+  const { rpc, options } = run;
   const { dir } = options;
   const { contract } = deployment;
   await keepFormerDeployment(dir, deployment);
   // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
   await writeDeployment(dir, deployment);
+  run.hasSaved = true;
   await writeFiles(dir, deployment, plan.appCompose, plan.previousDeployment);
   const app = toApp(deployment, contract, desiredState.composeHashes);
   // The blocks of a development chain become final only if somebody mines more.
   const waitsForFinality =
-    options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
+    needsFinality(phase) &&
+    (options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined));
   const viewBefore = waitsForFinality ? await readKmsView(rpc, app, "latest") : null;
   const { governanceSteps, otherSteps } = splitStepsBySender(plan.voter, steps);
   // With a provider, the user has seen one plan for the whole run, whose steps have no numbers.
-  const numbered = options.hosting === undefined ? steps : [];
+  const numbered = phase.name === "by-hand" ? steps : [];
   const left = [
     ...(await sendSteps(rpc, otherSteps, { signer, log: printLine, plan: numbered })),
     ...governanceSteps,
@@ -67,7 +71,7 @@ export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome 
   // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show
   // it.
   if (isDeployed) await writeDeployment(dir, { ...deployment, creation: undefined });
-  const isDeclaration = plan.declaresRecovery && options.recovery?.isPreparing !== true;
+  const isDeclaration = plan.declaresRecovery && phase.name !== "trial";
   const unblocks = operation === null ? isDeclaration : operation.state === "ready";
   if (unblocks && left.length === 0) return "plan-again";
   try {
@@ -82,11 +86,16 @@ export async function sendPlan(rpc: Endpoint, plan: ChainPlan): Promise<Outcome 
 }
 
 /** By hand, `--prune` says that the members have moved. A run with a provider sees that itself. */
-function endsImageMove({ options, deployment, apps }: ChainPlan, allowed: Membership): boolean {
+function endsImageMove(
+  { desiredState, deployment, apps }: ChainPlan,
+  allowed: Membership,
+): boolean {
   const { osImages, formerOsImages = [], hosting } = deployment;
   const isAllowed = (hash: Bytes32) => allowed.osImages.includes(hash);
   if (!formerOsImages.some(isAllowed)) return true;
-  return options.prune && apps.keepsImages && hosting === undefined && osImages.every(isAllowed);
+  return (
+    desiredState.prune && apps.keepsImages && hosting === undefined && osImages.every(isAllowed)
+  );
 }
 
 /** A timelock that has yet to accept the contract holds nothing up, because the present owner can still act. */

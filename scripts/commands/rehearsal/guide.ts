@@ -177,7 +177,7 @@ async function redeploy(
   { deploy, options }: Cluster,
   changes: Partial<DeployOptions>,
 ): Promise<Result> {
-  const result = await deploy({ ...options, ...changes, isQuiet: true });
+  const result = await deploy({ ...options, ...changes }, true);
   if (result.exitCode === exitCodes.success) return result;
   throw new Error(`\`deploy\` did not finish:\n${result.text}`);
 }

@@ -30,11 +30,16 @@ import {
   writeReleases,
 } from "../../operations/release/records.ts";
 import { collectState } from "../../operations/report/collectState.ts";
+import type { Recorder } from "../../operations/report/recorder.ts";
 import { formatProvider } from "./adaptCommand.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
 import { closeWorkspace, createWorkspace } from "./workspace.ts";
 
-type Provision = (options: DeployOptions, environment: NodeJS.ProcessEnv) => Promise<Result>;
+type Provision = (
+  options: DeployOptions,
+  environment: NodeJS.ProcessEnv,
+  recorder: Recorder,
+) => Promise<Result>;
 
 /** The real command creates root's password, and refuses other kinds of TLS. */
 const usableValues = ["TLS", "ROOT_PASSWORD"];
@@ -42,6 +47,7 @@ const usableValues = ["TLS", "ROOT_PASSWORD"];
 export async function rehearseProvider(
   options: DeployOptions,
   provision: Provision,
+  recorder: Recorder,
 ): Promise<Result> {
   const conflicts = {
     "--rpc": options.rpc !== "",
@@ -54,7 +60,6 @@ export async function rehearseProvider(
       `a rehearsal with a provider has its own chain, owner and machines: leave out ${conflict}`,
     );
   checkValues({ ...placeholderValues, ...options.values });
-  const { recorder } = options;
   // The report may be in the folder that is emptied next.
   const replay = options.replay === undefined ? null : openReplay(options.replay);
   const dir = join(options.dir, "rehearsal");
@@ -70,7 +75,7 @@ export async function rehearseProvider(
     providers.conditions.cvmCountMax = nodeCountMax;
   const lock = lockDirectory(join(dir, "logs"));
   // The report of a failure needs the machines.
-  const collect = () => recorder && collectState(recorder);
+  const collect = () => collectState(recorder);
   const close = () =>
     closeWorkspace(dir)
       .finally(providers.close)
@@ -80,12 +85,12 @@ export async function rehearseProvider(
     // The user's own credentials must not reach even a simulated provider.
     const { PATH, HOME } = process.env;
     const result = await Promise.race([
-      ...(replay && recorder ? [replay.start(recorder, providers.gatewayPort)] : []),
-      provision(replay === null ? adapted : withRecordedOptions(adapted, replay), {
-        PATH,
-        HOME,
-        ...providers.environment,
-      }),
+      ...(replay ? [replay.start(recorder, providers.gatewayPort)] : []),
+      provision(
+        replay === null ? adapted : withRecordedOptions(adapted, replay),
+        { PATH, HOME, ...providers.environment },
+        recorder,
+      ),
       rejectOnAbort(signal),
     ]);
     if (result.exitCode !== exitCodes.success) await collect();

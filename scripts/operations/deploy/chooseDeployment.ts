@@ -3,15 +3,26 @@
 import { UsageError } from "../../lib/command.ts";
 import { type ClusterValues, findValueProblems } from "../release/appCompose.ts";
 import { readFurtherServices } from "../release/furtherServices.ts";
-import type { Address, Bytes32, Deployment } from "./deployment.ts";
+import type { Address, Bytes32, Deployment, Hosting } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
+
+/** What is to change in the folder's deployment. By hand, the user's options say it all. */
+export type DeploymentRequest = Omit<
+  DeployOptions,
+  "prune" | "wait" | "fund" | "yes" | "dryRun"
+> & {
+  /** Replaces what the folder records. */
+  readonly hosting?: Hosting;
+  /** Plans with the same salt have the same new contract, even if they save nothing. */
+  readonly salt?: Bytes32;
+};
 
 export const defaultMemberCount = 3;
 
 /** @throws UsageError naming what is missing or not possible */
 export function chooseDeployment(
   previous: Deployment | null,
-  options: DeployOptions,
+  options: DeploymentRequest,
   chainId: number,
 ): Deployment {
   if (previous !== null && previous.chainId !== chainId) {
@@ -70,7 +81,7 @@ export function checkValues(values: ClusterValues): Deployment["values"] {
 
 function chooseFurtherServices(
   previous: Deployment | null,
-  { with: file }: DeployOptions,
+  { with: file }: DeploymentRequest,
 ): Pick<Deployment, "furtherServices"> {
   if (typeof file === "string") return { furtherServices: readFurtherServices(file) };
   const { furtherServices } = previous ?? {};
@@ -80,7 +91,7 @@ function chooseFurtherServices(
 /**
  * The first deployment must name a gateway or opt out. Otherwise no node would accept the members' environment files.
  */
-function chooseGateway(previous: Deployment | null, { gateway }: DeployOptions): string | null {
+function chooseGateway(previous: Deployment | null, { gateway }: DeploymentRequest): string | null {
   if (gateway === false) return null;
   if (gateway !== undefined) return gateway;
   return previous === null
@@ -90,7 +101,7 @@ function chooseGateway(previous: Deployment | null, { gateway }: DeployOptions):
 
 function chooseOsImages(
   previous: Deployment | null,
-  { osImage, moveToOsImage, removeOsImage = [] }: DeployOptions,
+  { osImage, moveToOsImage, removeOsImage = [] }: DeploymentRequest,
 ): Pick<Deployment, "osImages" | "formerOsImages"> {
   const { osImages: before = [], formerOsImages: formerBefore = [] } = previous ?? {};
   const osImages = moveToOsImage === undefined ? union(before, osImage) : [moveToOsImage];
@@ -106,7 +117,7 @@ function chooseOsImages(
 
 function chooseDevices(
   previous: Deployment["devices"],
-  { anyDevice, device }: DeployOptions,
+  { anyDevice, device }: DeploymentRequest,
 ): "any" | Bytes32[] {
   if (anyDevice === true && device.length > 0) {
     throw new UsageError("--any-device and --device conflict: expected only one of them");
@@ -118,7 +129,7 @@ function chooseDevices(
 /** @param placed the present and former members that a provider has a CVM for */
 function chooseMembers(
   previous: Deployment["members"],
-  { members, member, remove }: DeployOptions,
+  { members, member, remove }: DeploymentRequest,
   placed: readonly string[],
 ): Deployment["members"] {
   const known = Object.keys(previous);
@@ -151,7 +162,7 @@ function chooseMembers(
 }
 
 /** The founder cannot change, because the voting tokens are handed out only once. */
-function chooseFounder(previous: Address | null, { governed }: DeployOptions): Address | null {
+function chooseFounder(previous: Address | null, { governed }: DeploymentRequest): Address | null {
   if (governed === undefined || previous === null || governed === previous)
     return previous ?? governed ?? null;
   throw new UsageError(`--governed names ${governed}, and ${previous} got the tokens already`);
@@ -161,7 +172,7 @@ function chooseFounder(previous: Address | null, { governed }: DeployOptions): A
 function withTimelock(
   chosen: Deployment,
   previous: Deployment["timelock"],
-  options: DeployOptions,
+  options: DeploymentRequest,
 ): Deployment {
   const multisig = options.timelock ?? previous?.multisig;
   const delaySeconds = options.timelockDelay ?? previous?.delaySeconds;

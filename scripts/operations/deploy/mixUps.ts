@@ -1,12 +1,12 @@
 /** Finds values that were pasted into the wrong option. This file does no I/O. */
 import { factory } from "../../contracts/factory.ts";
+import type { DeploymentRequest } from "./chooseDeployment.ts";
 import type { Deployment } from "./deployment.ts";
-import type { DeployOptions } from "./options.ts";
 
 type NamedValue = readonly [name: string, value: string | null | undefined];
 
 /** @returns one sentence about the first value that has two meanings, or null */
-export function findMixUp(deployment: Deployment, options: DeployOptions): string | null {
+export function findMixUp(deployment: Deployment, options: DeploymentRequest): string | null {
   const { kms, contract, devices, osImages, composeHashes } = deployment;
   const { owner, governed, member, device, osImage, composeHash } = options;
   const contracts: readonly NamedValue[] = [

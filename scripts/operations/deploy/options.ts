@@ -1,9 +1,7 @@
-/** The options of a deployment. */
+/** The options of `deploy`, as on its command line. */
 
 import type { ClusterValues } from "../release/appCompose.ts";
-import type { Recorder } from "../report/recorder.ts";
-import type { Address, Bytes32, Hosting } from "./deployment.ts";
-import type { RecoveryRun } from "./recoveryFolder.ts";
+import type { Address, Bytes32 } from "./deployment.ts";
 import type { SignerOptions } from "./signer.ts";
 import type { MemberIdentifiers } from "./wallets.ts";
 
@@ -81,16 +79,4 @@ export type DeployOptions = SignerOptions & {
   readonly identity?: string;
   /** Confirms a recovery that might be a mistake, such as a second one from the same backup. */
   readonly recoveryNumber?: number;
-  /** Not from the command line. It is present once `recover` has been checked. */
-  readonly recovery?: RecoveryRun;
-  /** Not from the command line. It collects what the report of a failure needs. */
-  readonly recorder?: Recorder;
-  /** Not from the command line. It replaces what the folder records. */
-  readonly hosting?: Hosting;
-  /** Not from the command line. Runs with the same salt plan the same new contract, even if they save nothing. */
-  readonly salt?: Bytes32;
-  /** Not from the command line. The gas price for which the user has confirmed a plan, in wei. */
-  readonly priceMax?: bigint;
-  /** Not from the command line. A caller that deploys several times has the warnings printed only once. */
-  readonly isQuiet?: true;
 };

@@ -18,18 +18,15 @@ export type RecoveryRun = {
   readonly plan: RecoveryPlan;
   /** With the new members, and the record of this recovery. */
   readonly deployment: Deployment;
-  /** Whether to send only what lets a new CVM boot, and needs no other account. */
-  readonly isPreparing?: boolean;
+  /** The file with the backup's key. */
+  readonly identity: string | undefined;
 };
 
 /** The deployment that a run starts from. */
-export async function readStartingDeployment({
-  dir,
-  recovery,
-}: {
-  readonly dir: string;
-  readonly recovery?: RecoveryRun;
-}): Promise<Deployment | null> {
+export async function readStartingDeployment(
+  dir: string,
+  recovery: RecoveryRun | undefined,
+): Promise<Deployment | null> {
   const saved = await readDeployment(dir);
   if (recovery === undefined) return saved;
   const isSaved = identify(saved?.recovery) === identify(recovery.deployment.recovery);

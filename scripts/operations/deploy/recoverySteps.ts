@@ -9,6 +9,12 @@ import { allowlistSteps, type ChainState, type Plan, planDeployment } from "./pl
 import type { DesiredState, Step } from "./planTypes.ts";
 import type { RecoveryRun } from "./recoveryFolder.ts";
 
+type RecoveryQuery = Pick<RecoveryRun, "plan"> & {
+  readonly signer: Address | null;
+  /** Whether to send only what lets a new CVM boot, and needs no other account. */
+  readonly isTrial: boolean;
+};
+
 const declareRecovery = AbiFunction.fromAbi(membershipAbi, "declareRecovery");
 
 export function isUndeclared(
@@ -25,7 +31,7 @@ export function isUndeclared(
 export function planRecoverySteps(
   desired: DesiredState,
   chainState: ChainState,
-  { plan, isPreparing, signer }: RecoveryRun & { readonly signer: Address | null },
+  { plan, isTrial, signer }: RecoveryQuery,
 ): Plan {
   const { deployment } = desired;
   const { membership } = chainState;
@@ -59,7 +65,7 @@ export function planRecoverySteps(
       gasLimits.declareRecovery +
       gasLimits.abandonedNode * BigInt(membership.remainingWallets.length),
   };
-  const steps = isPreparing
+  const steps = isTrial
     ? allowlistSteps(desired, chainState).filter(({ by }) => by === signer)
     : [declaration, ...afterwards.steps];
   return { ...afterwards, steps, refusals: [...refusals, ...afterwards.refusals] };

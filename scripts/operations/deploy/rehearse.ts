@@ -28,7 +28,7 @@ const chainId = 8_453;
 const rpcTimeoutMs = 10_000;
 const placeholderRecord = "releases.json";
 
-export type Deploy = (options: DeployOptions) => Promise<Result>;
+export type Deploy = (options: DeployOptions, isQuiet?: boolean) => Promise<Result>;
 
 /** The values that a deployment needs, and that a rehearsal does not ask for. */
 export const placeholderValues = { RPC_URLS: "https://rpc.example" };

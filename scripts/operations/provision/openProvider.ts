@@ -2,7 +2,7 @@
 import { defaultTransport } from "../../clusterAccess/transport.ts";
 import type { Deployment } from "../deploy/deployment.ts";
 import type { DeployOptions } from "../deploy/options.ts";
-import { recordProvider } from "../report/recorder.ts";
+import { type Recorder, recordProvider } from "../report/recorder.ts";
 import { openPhala } from "./phala.ts";
 import type { Provider } from "./provider.ts";
 import { openVmm } from "./vmm.ts";
@@ -10,7 +10,11 @@ import { openVmm } from "./vmm.ts";
 /** Without VMMs it is Phala Cloud. @throws UsageError */
 export function openProvider(
   deployment: Deployment,
-  { dir, vmm: urls, recorder }: Pick<DeployOptions, "dir" | "vmm" | "recorder">,
+  {
+    dir,
+    vmm: urls,
+    recorder,
+  }: Pick<DeployOptions, "dir" | "vmm"> & { readonly recorder?: Recorder | undefined },
   environment: NodeJS.ProcessEnv,
 ): Promise<Provider> {
   async function open(send: typeof fetch): Promise<Provider> {

@@ -1,0 +1,164 @@
+/** The phases of a run with a provider that change the contract and the members. `provision.ts` has their order. */
+import { membershipReader } from "../../contracts/membership.ts";
+import { UsageError } from "../../lib/command.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { finishImageMove } from "../../operations/deploy/apps.ts";
+import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
+import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
+import { storeSecrets } from "../../operations/provision/defaults.ts";
+import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
+import { fetchMemberState } from "../../operations/provision/memberState.ts";
+import { isCrowded } from "../../operations/provision/placement.ts";
+import {
+  awaitHealth,
+  awaitWallet,
+  changeImage,
+  createCvm,
+  listMembers,
+  requireStart,
+  updateMember,
+  updateMembers,
+} from "../../operations/provision/rollout.ts";
+import { waitUntilSolved } from "../../operations/provision/wait.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+import { type Progress, saveHosting, sendTransactions } from "./provisionProgress.ts";
+import { proveBackup } from "./provisionRestore.ts";
+
+type Newcomer = { readonly name: string; readonly url: string; readonly wallet: Address };
+
+export async function tryBackup(progress: Progress): Promise<void> {
+  const { run, chain } = progress.plan;
+  if (run.recovery === undefined || !chain.declaresRecovery) return;
+  printLine("\nTrial of the backup");
+  await sendTransactions(progress, { name: "trial" });
+  await updateNewcomers(progress.plan);
+  await proveBackup(progress, run.recovery.plan.source);
+}
+
+export async function prepareContract(progress: Progress): Promise<"mined" | "delayed"> {
+  const { run, secrets } = progress.plan;
+  printLine("\nContract");
+  await storeSecrets(run.options.dir, secrets);
+  return await sendTransactions(progress, { name: "contract" });
+}
+
+/** One at a time, so that a file that does not boot costs only one CVM. */
+export async function bootNewcomers(progress: Progress): Promise<readonly Newcomer[]> {
+  const { plan } = progress;
+  const { rollout, placements, newcomers } = plan;
+  if (newcomers.length > 0) printLine("\nCVMs");
+  if (!plan.chain.declaresRecovery) await updateNewcomers(plan);
+  const booted: Newcomer[] = [];
+  for (const name of rollout.members) {
+    const placement = placements.find(({ member }) => member === name);
+    if (placement !== undefined) {
+      await createCvm(rollout, progress.choices.hosting.members, placement, (members) =>
+        saveHosting(progress, { members }),
+      );
+    }
+    if (newcomers.includes(name))
+      booted.push({
+        name,
+        ...(await awaitWallet(rollout, progress.choices.hosting.members, name)),
+      });
+  }
+  return booted;
+}
+
+export async function admitNewcomers(
+  progress: Progress,
+  newcomers: readonly Newcomer[],
+): Promise<"mined" | "delayed"> {
+  if (newcomers.length === 0) return "mined";
+  const { plan } = progress;
+  printLine("\nAdmission");
+  if (plan.chain.waitsForToken) await awaitRemovals(plan);
+  progress.choices = {
+    ...progress.choices,
+    member: Object.fromEntries(newcomers.map(({ name, wallet }) => [name, wallet])),
+    ...(progress.chain.deployment.devices === "any"
+      ? { anyDevice: false, device: await fetchDevices(plan, newcomers) }
+      : {}),
+  };
+  return await sendTransactions(progress, { name: "admission" });
+}
+
+export async function upgradeMembers({ plan, choices }: Progress): Promise<void> {
+  const { rollout, newcomers, outdated } = plan;
+  const imageChanges = new Map(
+    [...plan.imageChanges].filter(([name]) => !newcomers.includes(name)),
+  );
+  if (imageChanges.size === 0 && outdated.every(({ name }) => newcomers.includes(name))) return;
+  printLine("\nUpgrade");
+  await awaitRemovals(plan);
+  await updateMembers(rollout, choices.hosting.members, imageChanges);
+}
+
+export async function awaitService({ plan: { rollout }, choices }: Progress): Promise<void> {
+  const placed = choices.hosting.members;
+  for (const name of rollout.members) await awaitHealth(rollout, placed, name);
+  for (const member of await listMembers(rollout, placed))
+    if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);
+}
+
+/** The cluster serves meanwhile, so the run goes on if a timelock delays this. */
+export async function removeFormerEntries(progress: Progress): Promise<void> {
+  const { run, chain, isPruning, formerImages } = progress.plan;
+  if (chain.apps.keepsImages) await finishImageMove(run.options.dir);
+  if (!isPruning && formerImages.length === 0) return;
+  printLine("\nRemoval from the allowlists");
+  await sendTransactions(progress, { name: "removal", isPruning });
+}
+
+/** These are not members yet, so the cluster does not notice their restarts. */
+async function updateNewcomers({
+  rollout,
+  choices,
+  newcomers,
+  imageChanges,
+}: ProvisionPlan): Promise<void> {
+  const placed = choices.hosting.members;
+  for (const member of await listMembers({ ...rollout, members: newcomers }, placed)) {
+    const image = imageChanges.get(member.name);
+    if (image !== undefined) await changeImage(rollout, placed, member, image);
+    if (member.isOutdated) await updateMember(rollout, placed, member);
+  }
+}
+
+/** A member that is being removed still has its token and counts for the quorum, so no other one may restart yet. */
+async function awaitRemovals({ run: { rpc }, deployment }: ProvisionPlan): Promise<void> {
+  await waitUntilSolved("the leader", async () => {
+    const { members } = await membershipReader(rpc, deployment.contract).membership();
+    const former = members.find(({ wallet }) => deployment.lost.some((lost) => lost === wallet));
+    return former === undefined ? null : `it has not removed ${former.wallet} yet`;
+  });
+}
+
+/** From quotes that nobody has verified yet. A wrong device would keep its member from joining, and fail `verify`. */
+async function fetchDevices(
+  { run: { rpc, options }, deployment, choices }: ProvisionPlan,
+  members: readonly { readonly name: string; readonly url: string }[],
+): Promise<readonly Bytes32[]> {
+  const issuers = await readAllowedIssuers(rpc, deployment.contract);
+  const devices: Bytes32[] = [];
+  for (const { name, url } of members) {
+    await waitUntilSolved(name, async () => {
+      const { measurements } = await fetchAttestation({ endpoint: url }, issuers);
+      if ("unknown" in measurements) {
+        const state = await fetchMemberState(url);
+        requireStart(options, { member: { name, isOutdated: false }, state });
+        return state.problem ?? measurements.unknown;
+      }
+      devices.push(measurements.deviceId);
+      return null;
+    });
+  }
+  const crowded = devices.find((device) =>
+    isCrowded(devices.filter((one) => one === device).length, members.length),
+  );
+  if (crowded === undefined || choices.hosting.sharesMachines) return [...new Set(devices)];
+  throw new UsageError(
+    `several of your hosts are the same device, ${crowded}, and the cluster would stop with it: ` +
+      "pass --share-machines, or delete the CVMs and use other hosts with another --dir",
+  );
+}

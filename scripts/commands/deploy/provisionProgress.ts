@@ -1,0 +1,55 @@
+/** What the phases of a run with a provider share: their state, and how they send transactions. */
+import { printLine } from "../../lib/terminal.ts";
+import {
+  type Hosting,
+  readDeployment,
+  writeDeployment,
+} from "../../operations/deploy/deployment.ts";
+import { splitStepsBySender } from "../../operations/deploy/votes.ts";
+import type { Choices, SendingPhase } from "./chainPhase.ts";
+import { type ChainPlan, formatWait, planChain } from "./chainPlan.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+import { sendPlan } from "./sendPlan.ts";
+
+export type Progress = {
+  readonly plan: ProvisionPlan;
+  /** The plan's choices, and the CVMs, wallets and devices that the phases have learned since. */
+  choices: Choices;
+  /** The last plan of transactions. It has what a later run must do, such as a timelock's operation. */
+  chain: ChainPlan;
+};
+
+export async function saveHosting(progress: Progress, change: Partial<Hosting>): Promise<void> {
+  const { dir } = progress.plan.run.options;
+  const hosting = { ...progress.choices.hosting, ...change };
+  progress.choices = { ...progress.choices, hosting };
+  const saved = await readDeployment(dir);
+  if (saved !== null) await writeDeployment(dir, { ...saved, hosting });
+}
+
+/**
+ * @returns "delayed" if some wait for the owner's timelock
+ * @throws Error unless all others are mined
+ */
+export async function sendTransactions(
+  progress: Progress,
+  phase: SendingPhase,
+): Promise<"mined" | "delayed"> {
+  const { run, chain: confirmed } = progress.plan;
+  const budget = { priceMax: confirmed.price, funds: confirmed.desiredState.funds };
+  for (let round = 1; ; round += 1) {
+    const plan = await planChain(run, { ...phase, choices: progress.choices, budget });
+    const { refusals, problems } = plan;
+    if (refusals.length > 0) throw new Error([...refusals, ...problems].join("\nerror: "));
+    if (round === 1 && plan.steps.length === 0 && plan.operation === null)
+      printLine("  No transactions are needed.");
+    const outcome = await sendPlan(plan);
+    if (outcome === "plan-again") continue;
+    progress.chain = plan;
+    for (const line of splitStepsBySender(plan.voter, plan.steps).proposal) printLine(line);
+    if (problems.length > 0) throw new Error(problems.join("\nerror: "));
+    if (outcome.isDone) return "mined";
+    if (formatWait(plan).length > 0) return "delayed";
+    throw new Error("the contract is not ready, as the lines above say");
+  }
+}

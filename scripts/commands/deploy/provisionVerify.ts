@@ -1,0 +1,96 @@
+/** The last phase of a run with a provider: verifies the cluster, and says how to use it. */
+import { exitCodes, type Result } from "../../lib/command.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { fileNames } from "../../operations/deploy/deployment.ts";
+import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
+import { readSecret } from "../../operations/provision/defaults.ts";
+import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
+import { auditCluster } from "../../operations/verify/auditCluster.ts";
+import type { VerifyOptions } from "../../operations/verify/options.ts";
+import {
+  formatReport,
+  isAccepted,
+  type Report,
+  reportToJson,
+} from "../../operations/verify/report.ts";
+import { localVerifyOptions } from "../shared/verifyOptions.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+import { type Progress, saveHosting } from "./provisionProgress.ts";
+import { formatClosing, provisionPlanToJson } from "./provisionReport.ts";
+
+const verifyTimeoutMs = 60_000;
+
+export async function verifyCluster(progress: Progress): Promise<Result> {
+  const { plan } = progress;
+  const { rollout, deployment } = plan;
+  const { recovery, options } = plan.run;
+  const { dir, record } = options;
+  const { hosting } = progress.choices;
+  const waitLines = progress.chain.later;
+  printLine("\nVerification");
+  const report = await auditCluster(chooseVerifyOptions(plan), {
+    record,
+    kms: deployment.kms,
+    osImage: [...deployment.osImages, ...(deployment.formerOsImages ?? [])],
+  });
+  printLine(formatReport(report));
+  const verified = {
+    ...provisionPlanToJson(plan),
+    cvms: hosting.members,
+    later: waitLines,
+    verification: reportToJson(report),
+  };
+  if (!isAccepted(report))
+    return {
+      exitCode: exitCodes.failure,
+      document: { ...verified, error: "the cluster fails verification: do not use it" },
+    };
+  const password = readSecret(dir, fileNames.rootPassword);
+  if (!hosting.hasServed && recovery === undefined)
+    printLine(`\n${await tryFirstKey(plan, report, password)}`);
+  await saveHosting(progress, { hasServed: true });
+  const unused = (await rollout.provider.listCvms(rollout.contract)).filter(({ id }) =>
+    rollout.members.every((name) => hosting.members[name]?.cvm !== id),
+  );
+  await finishRecovery(dir);
+  return {
+    exitCode: exitCodes.success,
+    document: verified,
+    text: ["", formatClosing(plan, unused, password !== null), ...waitLines].join("\n"),
+  };
+}
+
+export function chooseVerifyOptions({
+  run,
+  deployment,
+  rollout,
+  retired,
+}: ProvisionPlan): VerifyOptions {
+  const { rpc, root } = run.options;
+  const hashes = new Set([rollout.composeHash, ...retired.map(({ cvm }) => cvm.composeHash)]);
+  const { root: _, ...defaults } = localVerifyOptions();
+  return {
+    ...defaults,
+    ...(root === undefined ? {} : { root }),
+    target: deployment.contract,
+    rpc: [rpc],
+    composeHash: [...hashes].map((hash) => hash.slice(2)),
+    timeoutMs: verifyTimeoutMs,
+  };
+}
+
+/** @returns what happened */
+async function tryFirstKey(
+  { deployment }: ProvisionPlan,
+  { verdict }: Report,
+  password: string | null,
+): Promise<string> {
+  const { ALLOW_RESTORE } = deployment.values;
+  if (ALLOW_RESTORE === "on") return "No key is written, because a restore needs an empty store.";
+  const { endpoint = "", pin = null } = verdict.members[0] ?? {};
+  const isWritten =
+    password !== null && pin !== null && (await writeFirstKey({ endpoint, pin }, password));
+  return isWritten
+    ? `Root has written the key ${firstKey.key}.`
+    : `No key is written, because ${fileNames.rootPassword} does not hold root's password.`;
+}

@@ -1,0 +1,31 @@
+/** The state of one run of `deploy`, which is kept apart from the user's options. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { RecoveryRun } from "../../operations/deploy/recoveryFolder.ts";
+import type { Recorder } from "../../operations/report/recorder.ts";
+
+export type Run = {
+  /** As the user gave them. No phase changes them. */
+  readonly options: DeployOptions;
+  readonly rpc: Endpoint;
+  /** Holds the provider's credentials, and the members' secrets. */
+  readonly environment: NodeJS.ProcessEnv;
+  /** Collects what the report of a failure needs. */
+  readonly recorder?: Recorder | undefined;
+  /** Present once the backup of `--recover` has been checked. */
+  readonly recovery?: RecoveryRun;
+  /** Whether the folder has this run's choices, and so no longer lists the members of `--remove`. */
+  hasSaved: boolean;
+};
+
+const callTimeoutMs = 30_000;
+
+export function createRun(
+  options: DeployOptions,
+  environment = process.env,
+  recorder?: Recorder,
+): Run {
+  const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
+  return { options, rpc, environment, recorder, hasSaved: false };
+}
