@@ -28,6 +28,8 @@ const signsOfOwnModules = [
   /vi\.(mock|resetModules)\(/,
   // Whatever an earlier file left running would set its timers on the fake clock, and be run for hours of it.
   /advanceTimersByTimeAsync|runAllTimersAsync/,
+  // The bed of `deploy` replaces functions in other modules.
+  /useDeployBed\(/,
   // It runs other files' tests once more.
   /^import "\S+\.test\.ts"/m,
   // The handlers of contracts' events, and the services that are off, are known for a whole process.
