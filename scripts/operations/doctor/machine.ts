@@ -1,6 +1,7 @@
 /** Checks what a node needs besides the chain: collateral for quotes, a CVM's guest agent, and a container engine. */
 import type { Config } from "../../../node/src/config/config.ts";
 import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
+import { probePccs } from "../../../node/src/tee/collateral/pccs.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -20,10 +21,15 @@ export async function checkPccs(
       failure("PCCS", `the certificate of ${url} is not signed by a public authority`, remedy),
     ];
   }
-  if (status === 200) return [healthy("PCCS", `${url} serves collateral`)];
   const remedy =
     "set PCCS_URL to another service; nodes keep using their collateral for COLLATERAL_GRACE_MS";
-  return [doubtful("PCCS", `${url} responded with status ${status}`, remedy)];
+  if (status !== 200) return [doubtful("PCCS", `${url} responded with status ${status}`, remedy)];
+  try {
+    await probePccs({ url, certificate: pccsCertificate, timeoutMs });
+    return [healthy("PCCS", `${url} serves collateral`)];
+  } catch (error) {
+    return [doubtful("PCCS", `${url} serves no collateral: ${describeError(error)}`, remedy)];
+  }
 }
 
 /** Queries the engine as a node does before it runs deployments. Nothing is created. */

@@ -26,6 +26,13 @@ type PccsResponse = {
 /** Fetches a path from the service. */
 type FetchPath = (path: string) => Promise<PccsResponse>;
 
+type PccsOptions = {
+  readonly url: string;
+  readonly certificate?: string | null;
+  readonly timeoutMs: number;
+};
+
+const identityPath = "tdx/certification/v4/qe/identity?update=standard";
 const responseBytesMax = 1_048_576;
 const tcbInfoResponse = z.object({ tcbInfo: z.looseObject({}), signature: z.string() });
 const qeIdentityResponse = z.object({ enclaveIdentity: z.looseObject({}), signature: z.string() });
@@ -45,22 +52,13 @@ const qeIdentityResponse = z.object({ enclaveIdentity: z.looseObject({}), signat
  */
 export async function fetchCollateral(
   { fmspc, authority }: Model,
-  options: {
-    readonly url: string;
-    readonly certificate?: string | null;
-    readonly timeoutMs: number;
-    readonly root?: Certificate;
-  },
+  options: PccsOptions & { readonly root?: Certificate },
 ): Promise<Collateral> {
-  const base = options.url.replace(/\/+$/, "").replace(/\/(?:sgx|tdx)\/certification\/v4$/, "");
-  const signal = AbortSignal.timeout(options.timeoutMs);
-  const fetchPath: FetchPath = (path) =>
-    request(`${base}/${path}`, signal, options.certificate ?? null);
-  const get = (path: string) => expectFound(path, fetchPath(path));
+  const { signal, fetchPath, get } = openPccs(options);
   const [crl, tcb, identity] = await Promise.all([
-    get(`sgx/certification/v4/pckcrl?ca=${authority}&encoding=der`),
+    get(toCrlPath(authority)),
     get(`tdx/certification/v4/tcb?fmspc=${fmspc.toUpperCase()}`),
-    get("tdx/certification/v4/qe/identity?update=standard"),
+    get(identityPath),
   ]);
   const tcbInfo = tcbInfoResponse.parse(parseJsonBody(tcb));
   const qeIdentity = qeIdentityResponse.parse(parseJsonBody(identity));
@@ -76,6 +74,33 @@ export async function fetchCollateral(
     pckCrlIssuerChain: requireHeader(crl, "sgx-pck-crl-issuer-chain"),
     rootCaCrl: toHex(await fetchRootCrl(fetchPath, options.root, signal)),
   });
+}
+
+/**
+ * Fetches the parts of the collateral that need no machine's quote.
+ *
+ * @throws Error with a message of one line, unless they have the form that `fetchCollateral` needs
+ */
+export async function probePccs(options: PccsOptions): Promise<void> {
+  const { get } = openPccs(options);
+  const identity = await get(identityPath);
+  if (!qeIdentityResponse.safeParse(parseJsonBody(identity)).success)
+    throw new Error("a response has no signed identity: expected PCCS_URL to point to a PCCS");
+  requireHeader(identity, "sgx-enclave-identity-issuer-chain");
+  // A service that is filled by hand has only the list of its own machines' authority.
+  const crl = await get(toCrlPath("platform")).catch(() => get(toCrlPath("processor")));
+  requireHeader(crl, "sgx-pck-crl-issuer-chain");
+}
+
+function openPccs({ url, certificate = null, timeoutMs }: PccsOptions) {
+  const base = url.replace(/\/+$/, "").replace(/\/(?:sgx|tdx)\/certification\/v4$/, "");
+  const signal = AbortSignal.timeout(timeoutMs);
+  const fetchPath: FetchPath = (path) => request(`${base}/${path}`, signal, certificate);
+  return { signal, fetchPath, get: (path: string) => expectFound(path, fetchPath(path)) };
+}
+
+function toCrlPath(authority: Model["authority"]): string {
+  return `sgx/certification/v4/pckcrl?ca=${authority}&encoding=der`;
 }
 
 /**
