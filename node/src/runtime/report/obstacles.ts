@@ -59,7 +59,9 @@ function describeObstacle(
         situation.chainProblem !== null && situation.replica.status === "normal"
           ? ", and if they have restarted, they cannot start until the chain is reachable"
           : "";
-      return `${describeMembers(situation, obstacle.missing)}: a quorum (${quorumSize(length)} of ${length} ${members}) must be connected${hint}`;
+      // The contract has forgotten that roster, so it accepts a permit that leaves it without a quorum.
+      const permit = isCurrent ? "" : "; a permit cannot replace that quorum";
+      return `${describeMembers(situation, obstacle.missing)}: a quorum (${quorumSize(length)} of ${length} ${members}) must be connected${hint}${permit}`;
     }
     case "restarts":
       return describeRestarts(situation, obstacle);
