@@ -1,7 +1,12 @@
 /** Checks the variables that each CVM would get from `deploy --phala` or `deploy --vmm`. */
 import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
+import { readCertificate } from "../../../node/src/config/values.ts";
 import { describeError } from "../../lib/failure.ts";
-import { findEndpointProblems, isDevelopmentChain } from "../../operations/deploy/nodeEndpoints.ts";
+import {
+  findEndpointProblems,
+  isDevelopmentChain,
+  warnOfOwnEndpoint,
+} from "../../operations/deploy/nodeEndpoints.ts";
 import { checkPccs } from "../../operations/doctor/machine.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import {
@@ -40,7 +45,8 @@ export async function checkMembers(
     add(findMissingCredentials(rollout, variables));
   }
   const keyLists = booting.map(({ variables: { RPC_KEYS = "" } }) => RPC_KEYS);
-  add(await findEndpointProblems(deployment, options, keyLists));
+  add(await findEndpointProblems(deployment, options, keyLists, plan.previous));
+  await warnOfOwnEndpoint(deployment, options);
   add(await findPccsProblems(plan));
 }
 
@@ -78,7 +84,7 @@ async function findPccsProblems({
   const { PCCS_URL: before = "" } = previous?.values ?? {};
   if (PCCS_URL === "" || PCCS_URL === before || options.despiteSilence) return [];
   if (isDevelopmentChain(options) && !isLoopback(PCCS_URL)) return [];
-  const service = { pccsUrl: PCCS_URL, pccsCertificate: PCCS_CERTIFICATE || null };
+  const service = { pccsUrl: PCCS_URL, pccsCertificate: readCertificate(PCCS_CERTIFICATE) ?? null };
   const problems = await checkPccs(service, pccsTimeoutMs).then(
     (diagnoses) => diagnoses.filter(({ result }) => result !== "well").map(({ found }) => found),
     (error: unknown) => [describeError(error)],

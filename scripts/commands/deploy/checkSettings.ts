@@ -5,7 +5,7 @@ import { membershipReader } from "../../contracts/membership.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { readEnvironment } from "../../operations/deploy/files.ts";
 import { smallestNodeBytes } from "../../operations/deploy/machineSize.ts";
-import { findEndpointProblems } from "../../operations/deploy/nodeEndpoints.ts";
+import { findEndpointProblems, warnOfOwnEndpoint } from "../../operations/deploy/nodeEndpoints.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { type Findings, findOverriddenValues } from "../../operations/deploy/overriddenValues.ts";
 import { readSecret, toRecipients } from "../../operations/provision/defaults.ts";
@@ -67,9 +67,11 @@ async function checkMemberFiles(
     for (const problem of findHostProblems(appCompose.text, variables))
       problems.push(`${join(options.dir, `${name}.env`)}: ${problem}`);
   }
+  if (!isNew) return problems;
   // CVMs that are started by hand are often in another network than this command.
   const lenient = { ...options, despiteSilence: true };
-  return [...problems, ...(isNew ? await findEndpointProblems(deployment, lenient, keyLists) : [])];
+  await warnOfOwnEndpoint(deployment, options);
+  return [...problems, ...(await findEndpointProblems(deployment, lenient, keyLists, null))];
 }
 
 /** From the measured file, because the operator may have changed a value by editing deployment.json. */

@@ -24,10 +24,11 @@ export function command(): Command {
     description:
       "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
       "It warns of slow disks, slow links, stalled event loops, and leaders that were voted out while they were running. " +
-      "On dstack, it also warns of each weakness that `verify` lists. " +
+      "On dstack, it also warns of each weakness that `verify` lists, and of anything that would delay a replacement or a recovery. " +
       "With a node's environment, as inside a CVM, it also checks the guest agent and the container engine.",
     notes:
       "If a local cluster has a database, name it in DATABASE_URL.\n" +
+      "It asks the provider only if PHALA_CLOUD_API_KEY is set, or DSTACK_VMM_TOKEN or a password for your own hosts.\n" +
       "For a deployment or a node, it contacts the PCCS that the nodes use. That is a public service unless PCCS_URL is set.",
     examples: [
       ["doctor", "checks the cluster in deployment/, or else the local one"],

@@ -8,12 +8,12 @@ import type { Layout } from "../../clusterAccess/layout.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
-import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
+import { toEndpointUse } from "../../operations/deploy/endpointProbes.ts";
 import { awaitFinality, toApp } from "../../operations/deploy/finality.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
-import { checkChain } from "../../operations/doctor/chain.ts";
+import { checkChain, checkRequests } from "../../operations/doctor/chain.ts";
 import { checkCompose } from "../../operations/doctor/compose.ts";
 import { checkContract } from "../../operations/doctor/contract.ts";
 import { checkDatabase } from "../../operations/doctor/database.ts";
@@ -27,6 +27,7 @@ import { checkFinality } from "../../operations/doctor/finality.ts";
 import { checkLocalCluster } from "../../operations/doctor/local.ts";
 import { checkEngine, checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
 import { checkMembers, checkMembersWithoutChain } from "../../operations/doctor/members.ts";
+import type { ProviderQuery } from "../../operations/doctor/provider.ts";
 import {
   type DoctorOptions,
   findTarget,
@@ -34,23 +35,34 @@ import {
   type Target,
 } from "../../operations/doctor/target.ts";
 import { listMemberAddresses } from "../../operations/provision/memberAddresses.ts";
+import { formatDeployCommand } from "../../operations/provision/readiness.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { parseDoctorOptions } from "./cli.ts";
 
-export async function main(args: readonly string[]): Promise<Result> {
+type ProviderCheck = (rpc: Endpoint, query: ProviderQuery) => Promise<readonly Diagnosis[]>;
+
+/** @param checkProvider absent in the image for a CVM, which has no provider's code */
+export async function main(
+  args: readonly string[],
+  checkProvider?: ProviderCheck,
+): Promise<Result> {
   const options = parseDoctorOptions(args);
   const target = await findTarget(options, process.env);
-  const diagnoses = await diagnose(target, options);
+  const diagnoses = await diagnose(target, options, checkProvider);
   const hasFailure = diagnoses.some(({ result }) => result === "ill");
   const exitCode = hasFailure ? exitCodes.failure : exitCodes.success;
   return { exitCode, document: diagnoses, text: formatDiagnoses(diagnoses) };
 }
 
-function diagnose(target: Target, options: DoctorOptions): Promise<readonly Diagnosis[]> {
+function diagnose(
+  target: Target,
+  options: DoctorOptions,
+  checkProvider?: ProviderCheck,
+): Promise<readonly Diagnosis[]> {
   if ("compose" in target) return checkCompose(target.compose, options.timeout * 1_000);
   return "local" in target
     ? checkLocalTarget(target.local, options)
-    : checkDstackCluster(target, options);
+    : checkDstackCluster(target, options, checkProvider);
 }
 
 /**
@@ -77,6 +89,7 @@ async function checkLocalTarget(
 async function checkDstackCluster(
   { config, deployment }: OnDstack,
   { dir, timeout, wait, record = findRecord(dir) }: DoctorOptions,
+  checkProvider?: ProviderCheck,
 ): Promise<readonly Diagnosis[]> {
   const { rpcUrls, rpcQuorum, anchorEveryMs, dstackEndpoint, databaseUrl, dockerSocket } = config;
   const timeoutMs = timeout * 1_000;
@@ -92,8 +105,18 @@ async function checkDstackCluster(
     if (problem !== null) printError(`warning: ${problem}`);
   }
   const addresses = deployment && listMemberAddresses(dir, deployment);
+  const patient = endpoints.map((endpoint) => withRateLimitRetries(endpoint, timeoutMs));
+  const use = {
+    ...toEndpointUse(deployment ?? { values: {} }),
+    confirmations: config.confirmations,
+  };
   const checks = [
-    checkChain(endpoints, rpcQuorum, timeoutMs),
+    // One after the other, because the first check measures the rate limit.
+    checkChain(endpoints, rpcQuorum, timeoutMs).then(async (diagnoses) => {
+      const failed = diagnoses.filter(({ result }) => result === "ill").map(({ check }) => check);
+      const working = patient.filter(({ name }) => !failed.includes(name));
+      return [...diagnoses, ...(await Promise.all(working.map((one) => checkRequests(one, use))))];
+    }),
     catchAsFailure(
       checkContract(rpc, contract, composeHash, deployment),
       "contract",
@@ -119,8 +142,17 @@ async function checkDstackCluster(
       "PCCS",
       "check PCCS_URL, and that the network allows access to it",
     ),
+    deployment && checkProvider
+      ? checkProvider(rpc, {
+          deployment: { ...deployment, contract },
+          dir,
+          environment: process.env,
+          timeoutMs,
+        })
+      : [],
     checkMembers(rpc, {
       contract,
+      otherEndpoints: patient.filter(({ name }) => name !== rpc.name),
       names: deployment?.members ?? {},
       addresses,
       composeHash,
@@ -151,14 +183,6 @@ async function findResponsiveEndpoint(endpoints: readonly Endpoint[]): Promise<E
   const [first] = endpoints;
   if (first === undefined) throw new Error("a cluster has at least one endpoint");
   return await Promise.any(responses).catch(() => first);
-}
-
-/** The folder records neither the signer nor the URLs of VMMs. */
-function formatDeployCommand(dir: string, deployment: OnDstack["deployment"]): string {
-  const provider = { phala: " --phala", vmm: " --vmm URL", none: "" }[
-    deployment?.hosting?.provider ?? "none"
-  ];
-  return `npx dstack-cluster deploy${provider} --dir ${shellWord(dir)} --account NAME`;
 }
 
 /** A rehearsal records its made-up releases in its own folder. */

@@ -1,6 +1,6 @@
 /**
- * `doctor` with its option `--report`, which writes the same file as a failed `deploy`. This is apart from the checks,
- * so that the image for a CVM needs no provider's code.
+ * `doctor` with the check of the provider, and with `--report`, which writes the same file as a failed `deploy`. This is
+ * apart from the other checks, so that the image for a CVM needs no provider's code.
  */
 
 import { join } from "node:path";
@@ -9,8 +9,10 @@ import { describeError } from "../../lib/failure.ts";
 import { setRunObserver } from "../../lib/runObserver.ts";
 import { printError } from "../../lib/terminal.ts";
 import { fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
+import { checkProvider } from "../../operations/doctor/provider.ts";
 import type { DoctorOptions } from "../../operations/doctor/target.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
+import { listHomes } from "../../operations/provision/readiness.ts";
 import { type RecordedRun, readDeployRun } from "../../operations/report/format.ts";
 import { createObserver, createRecorder } from "../../operations/report/recorder.ts";
 import { writeReport } from "../../operations/report/writeReport.ts";
@@ -19,7 +21,8 @@ import { main as runChecks } from "./main.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDoctorOptions(args);
-  return await (options.report ? withReport(options, () => runChecks(args)) : runChecks(args));
+  const check = () => runChecks(args, checkProvider);
+  return await (options.report ? withReport(options, check) : check());
 }
 
 /** @throws UsageError without a deployment */
@@ -35,10 +38,7 @@ async function withReport(options: DoctorOptions, check: () => Promise<Result>):
   const result = await catchToResult(check);
   const { hosting } = deployment;
   if (hosting !== undefined) {
-    const machines = Object.keys(deployment.members).flatMap(
-      (name) => hosting.members[name]?.machine ?? [],
-    );
-    const hosts = hosting.provider === "vmm" ? { vmm: [...new Set(machines)] } : {};
+    const hosts = hosting.provider === "vmm" ? { vmm: [...new Set(listHomes(deployment))] } : {};
     await openProvider(deployment, { dir, recorder, ...hosts }, process.env).catch(
       (error: unknown) => printError(`warning: the report lacks the CVMs: ${describeError(error)}`),
     );

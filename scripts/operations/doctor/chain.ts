@@ -6,7 +6,8 @@ import { findBlockByAge } from "../../../node/src/lib/blockSearch.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
-import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
+import { describeGaps, type EndpointUse, probeEndpoint } from "../deploy/endpointProbes.ts";
+import { type Diagnosis, doubtful, failure, healthy, unjudged } from "./diagnosis.ts";
 
 /** The number of calls that a node may make within a second or two when it loses its leader. */
 const burstCalls = 20;
@@ -68,6 +69,20 @@ async function checkEndpoint(
     const remedy = "check its URL and key, or replace it in RPC_URLS";
     return { view: null, diagnosis: failure(name, describeError(error), remedy) };
   }
+}
+
+/** The cluster may be serving through its other endpoints, so a gap is only a warning. */
+export async function checkRequests(rpc: Endpoint, use: EndpointUse): Promise<Diagnosis> {
+  const check = `${rpc.name}: requests`;
+  const gaps = await probeEndpoint(rpc, use);
+  if (gaps.length === 0) return healthy(check, "it serves each kind that the cluster sends");
+  return gaps.some(({ result }) => result === "refused")
+    ? doubtful(
+        check,
+        describeGaps(gaps),
+        "use a plan that includes this, or replace it in RPC_URLS",
+      )
+    : unjudged(check, describeGaps(gaps), "run `doctor` again");
 }
 
 async function checkRateLimit(endpoint: Endpoint): Promise<string | null> {

@@ -68,15 +68,18 @@ function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): readonl
 }
 
 function checkDevices(wanted: readonly Bytes32[], membership: Membership): readonly Diagnosis[] {
-  const { allowAnyDevice, devices } = membership;
+  const { allowAnyDevice, devices, mandate, recovery } = membership;
   // `checkWeaknesses` warns of this.
   if (allowAnyDevice) return [];
-  const missingCount = wanted.length - devices.length;
-  if (missingCount === 0 && devices.length > 0)
-    return [healthy("devices", `${devices.length} allowed`)];
-  const summary = devices.length === 0 ? "none is allowed" : `${missingCount} are not allowed`;
+  const missing = wanted.filter((device) => !devices.includes(device));
+  const remedy = "`dstack-cluster deploy` with --device or --any-device fixes it";
+  if (devices.length === 0) return [failure("devices", "none is allowed", remedy)];
+  if (missing.length === 0) return [healthy("devices", `${devices.length} allowed`)];
+  if (mandate === 0 && recovery === undefined)
+    return [failure("devices", `${missing.length} are not allowed`, remedy)];
+  // The owner may have removed them. If a member runs on one, that member's own check fails.
   return [
-    failure("devices", summary, "`dstack-cluster deploy` with --device or --any-device fixes it"),
+    healthy("devices", `${devices.length} allowed, but not the folder's ${missing.join(", ")}`),
   ];
 }
 

@@ -8,6 +8,8 @@ export type Diagnosis = {
   readonly result: "well" | "doubtful" | "ill";
   readonly found: string;
   readonly remedy?: string;
+  /** On a warning whose check could not be made. */
+  readonly isUnjudged?: true;
 };
 
 export const healthy = (check: string, found: string): Diagnosis => ({
@@ -23,6 +25,10 @@ export const doubtful = (check: string, found: string, remedy: string): Diagnosi
 export const failure = (check: string, found: string, remedy: string): Diagnosis => {
   return { check, result: "ill", found, remedy };
 };
+
+export function unjudged(check: string, reason: string, remedy: string): Diagnosis {
+  return { ...doubtful(check, `could not be judged: ${reason}`, remedy), isUnjudged: true };
+}
 
 /** Turns the failure of a check into a diagnosis. */
 export async function catchAsFailure(
@@ -46,6 +52,8 @@ function summarize(diagnoses: readonly Diagnosis[]): string {
   const count = (wanted: Diagnosis["result"]) =>
     diagnoses.filter(({ result }) => result === wanted).length;
   if (count("ill") > 0) return `${count("ill")} of ${diagnoses.length} checks failed.`;
+  const unjudgedCount = diagnoses.filter(({ isUnjudged }) => isUnjudged).length;
+  if (unjudgedCount > 0) return `No check failed, but ${unjudgedCount} could not be judged.`;
   if (count("doubtful") > 0) return `All checks passed, ${count("doubtful")} with a warning.`;
   return "All checks passed.";
 }

@@ -104,7 +104,7 @@ export async function checkLocalContract(
   );
   return [
     healthy("contract", `${contract} lists ${cluster.members.length} members, ${accounts}`),
-    ...(await checkTimelock(rpc, contract)),
+    ...(await checkTimelock([rpc], contract, { members: cluster.members, timeoutMs })),
     ...(await checkRecovery(rpc, contract, cluster, localRecoveryRemedy)),
     ...wallets.filter(({ result }) => result === "ill"),
     ...(await checkGrants({ endpoints: [rpc], cluster, members: cluster.members, timeoutMs })),

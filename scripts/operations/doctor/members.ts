@@ -59,6 +59,8 @@ export type MembersOptions = AuditSources & {
   readonly composeHash: Bytes32 | null;
   /** All hashes that the deployment has allowed. */
   readonly composeHashes: readonly Bytes32[];
+  /** For the timelock's operations, which some endpoints cannot show. */
+  readonly otherEndpoints: readonly Endpoint[];
   readonly anchorEveryMs: number | null;
   /** The command that gives this cluster a value, such as `NAME=1`. */
   readonly formatCommand: (assignment: string) => string;
@@ -71,7 +73,7 @@ export async function checkMembers(
   rpc: Endpoint,
   { contract, names, addresses, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
-  const { timeoutMs, formatCommand } = auditOptions;
+  const { timeoutMs, formatCommand, otherEndpoints } = auditOptions;
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
@@ -131,7 +133,7 @@ export async function checkMembers(
     composeHash,
   );
   return [
-    ...(await checkTimelock(rpc, contract)),
+    ...(await checkTimelock([rpc, ...otherEndpoints], contract, { members, timeoutMs })),
     ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),

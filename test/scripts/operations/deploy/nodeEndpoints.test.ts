@@ -1,25 +1,140 @@
+/** The plan's check of RPC endpoints, against a real chain behind providers that each lack something. */
+import { globSync, readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
-import { expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { errorResponse } from "../../../../scripts/local/network/providers.ts";
+import type { RpcCall } from "../../../../scripts/local/network/rpcProxy.ts";
+import { probeEndpoint } from "../../../../scripts/operations/deploy/endpointProbes.ts";
 import { findEndpointProblems } from "../../../../scripts/operations/deploy/nodeEndpoints.ts";
+import { checkRequests } from "../../../../scripts/operations/doctor/chain.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
-test("the members' endpoints must take their keys, and be on the cluster's chain", async () => {
-  const rpc = await serveHttp(async (request, response) => {
-    const { id } = Object(await json(request));
-    if (request.url === "/right")
-      response.end(JSON.stringify({ jsonrpc: "2.0", id, result: "0x7" }));
-    else response.writeHead(401).end();
+const chainId = 31_337;
+const use = { user: "members", confirmations: 3, hasTimelock: true } as const;
+const noMethod = errorResponse(-32_601, "the method does not exist");
+/** The helpers of the commands that read the chain, and the whole node. */
+const sources = [
+  "node/src/**/*.ts",
+  "scripts/operations/{verify,connect}/**/*.ts",
+  "scripts/lib/listStorage.ts",
+];
+let anvil: Anvil;
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+});
+afterAll(() => anvil?.stop());
+
+/** @param respond returns null to let the chain respond */
+function startProvider(respond: (call: RpcCall, path: string) => string | null): Promise<string> {
+  return serveHttp(async (request, response) => {
+    const call = (await json(request)) as RpcCall;
+    const headers = { "content-type": "application/json" };
+    const forward = () => fetch(anvil.url, { method: "POST", headers, body: JSON.stringify(call) });
+    response.end(respond(call, request.url ?? "") ?? (await (await forward()).text()));
   });
-  const check = async (chainId: number, key: string, despiteSilence: boolean) =>
-    (
-      await findEndpointProblems(
-        { chainId, values: { RPC_URLS: `${rpc}/{key}` } },
-        { rpc, despiteSilence },
-        [key],
-      )
-    ).join();
-  expect(await check(7, "right", false)).toBe("");
-  expect(await check(8, "right", true)).toBe("RPC_URLS: entry 1 is on chain 7; expected chain 8");
-  expect(await check(7, "hunter2", false)).toMatch(/^(?!.*hunter2).*members need 1 that work/);
-  expect(await check(7, "hunter2", true)).toBe("");
+}
+
+function open(url: string) {
+  return createRpcEndpoint(url, 0, patienceMs);
+}
+
+test("a chain with only its first block passes, and gets no transaction", async () => {
+  expect(await probeEndpoint(open(anvil.url), use)).toEqual([]);
+  expect(await anvil.rpc("eth_blockNumber")).toBe("0x0");
+});
+
+test("the lack of any method or block tag that the node, verify or connect names is found", async () => {
+  const code = globSync(sources)
+    .map((path) => readFileSync(path, "utf8"))
+    .join();
+  const names = new Set(
+    code.match(
+      /(?<=["'])((eth|net|web3|debug|trace|txpool)_[a-z][A-Za-z]+|pending|finalized|safe|earliest)(?=["'])/g,
+    ),
+  );
+  // The node's client names it only to refuse its repetition.
+  names.delete("eth_sendTransaction");
+  expect(names).toContain("eth_sendRawTransaction");
+  const url = await startProvider(({ method, params }, path) =>
+    [method, ...params].includes(path.slice(1)) ? noMethod : null,
+  );
+  for (const name of names) {
+    const gaps = await probeEndpoint(open(`${url}/${name}`), use);
+    expect(gaps[0]?.result, `endpointProbes.ts needs a request with ${name}`).toBe("refused");
+  }
+});
+
+test.each([
+  [200, 127, ["a header from ten minutes ago"]],
+  [200, 4_000, []],
+  [12_000, 127, []],
+])("with blocks of %i ms, an endpoint that keeps %i lacks %j", async (blockMs, kept, lacking) => {
+  const real = open(anvil.url);
+  const first = await anvil.rpc<object>("eth_getBlockByNumber", ["latest", false]);
+  const newest = 50_000_000;
+  async function call(method: string, params: readonly unknown[]) {
+    if (method === "eth_getLogs") return [];
+    if (method === "eth_call") return "0x";
+    if (method !== "eth_getBlockByNumber") return await real.call(method, params);
+    const number = Number(params[0]) || newest;
+    const timestamp = `0x${Math.floor((number * blockMs) / 1_000).toString(16)}`;
+    return newest - number > kept
+      ? null
+      : { ...first, number: `0x${number.toString(16)}`, timestamp };
+  }
+  const gaps = await probeEndpoint({ name: "rpc", call }, { ...use, hasTimelock: false });
+  expect(gaps.map(({ request }) => request)).toEqual(lacking);
+});
+
+test("doctor warns of a refused request, and does not judge one that met a rate limit", async () => {
+  async function diagnose(response: string | null) {
+    const url = await startProvider(({ method }) => (method === "eth_getProof" ? response : null));
+    return await checkRequests(open(url), use);
+  }
+  expect((await diagnose(null)).result).toBe("well");
+  expect((await diagnose(noMethod)).found).toMatch(/^it refuses eth_getProof, needed for listing/);
+  expect((await diagnose(errorResponse(429, "rate limit"))).isUnjudged).toBe(true);
+});
+
+test("a gap refuses new endpoints without a quorum, and is only a warning for those in use", async () => {
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const rpc = await startProvider(({ method }, path) => (path === `/${method}` ? noMethod : null));
+  function check(paths: readonly string[], isInUse = false) {
+    write.mockClear();
+    const values = { RPC_URLS: paths.map((path) => `${rpc}/${path}`).join() };
+    const options = { rpc, despiteSilence: false };
+    return findEndpointProblems({ chainId, values }, options, [""], isInUse ? { values } : null);
+  }
+  expect((await check(["eth_estimateGas"])).join()).toContain(
+    "entry 1: it refuses eth_estimateGas",
+  );
+  for (const [paths, isInUse] of [
+    [["eth_estimateGas"], true],
+    [["eth_estimateGas", "b", "c"], false],
+    [["eth_getLogs"], false],
+  ] as const) {
+    expect(await check(paths, isInUse)).toEqual([]);
+    expect(write.mock.calls.join()).toContain(`warning: RPC_URLS: entry 1: it refuses ${paths[0]}`);
+  }
+});
+
+test("the members' endpoints must take their keys, and be on the cluster's chain", async () => {
+  const rpc = await startProvider((_, path) => (path === "/right" ? null : "unauthorized"));
+  async function check(id: number, key: string, despiteSilence: boolean) {
+    const deployment = { chainId: id, values: { RPC_URLS: `${rpc}/{key}` } };
+    return (await findEndpointProblems(deployment, { rpc, despiteSilence }, [key], null)).join();
+  }
+  expect(await check(chainId, "right", false)).toBe("");
+  expect(await check(8, "right", true)).toBe(
+    "RPC_URLS: entry 1 is on chain 31337; expected chain 8",
+  );
+  expect(await check(chainId, "hunter2", false)).toMatch(
+    /^(?!.*hunter2).*members need 1 that work/,
+  );
+  expect(await check(chainId, "hunter2", true)).toBe("");
 });

@@ -34,6 +34,7 @@ import {
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
+import { serveHttp } from "../../../support/servers.ts";
 
 const multisig = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 const daySeconds = 86_400;
@@ -175,8 +176,12 @@ test("verify and doctor list each call in words while no member runs, until it i
     pendingOperations: { isComplete: true, operations: [{ id, state: "waiting" }] },
     minDelay: { failures: [`the owner ${timelock} has a delay of 2d, expected at least 3d`] },
   });
-  expect(await checkTimelock(rpc, contract)).toMatchObject([
+  expect(
+    await checkTimelock([rpc], contract, { members: [], timeoutMs: patienceMs }),
+  ).toMatchObject([
     { result: "doubtful", remedy: expect.stringContaining(id) },
+    { check: "armed recovery", result: "well" },
+    { check: "guardian", result: "doubtful" },
   ]);
 
   await cancel(id);
@@ -308,4 +313,53 @@ test("storage of any size is listed exactly, and not at all if an endpoint withh
   const call: Endpoint["call"] = async (...args) =>
     JSON.parse(JSON.stringify(await rpc.call(...args)).replaceAll(`${hidden}01`, `${hidden}02`));
   expect(await listStorage({ ...rpc, call }, address)).toBeNull();
+});
+
+/** @returns a function that runs doctor's check, and the means to schedule a recovery */
+async function prepareRecovery() {
+  const owned = await deployOwned();
+  const endpoint = await serveHttp((_, response) => response.end("{}"));
+  async function diagnose(endpoints: [Endpoint, ...Endpoint[]], members = [{ endpoint }]) {
+    const all = await checkTimelock(endpoints, owned.contract, { members, timeoutMs: patienceMs });
+    return all.find(({ check }) => check === "armed recovery");
+  }
+  async function declare(number: number) {
+    const head = await anvil.rpc<{ timestamp: string }>("eth_getBlockByNumber", ["latest", false]);
+    const definition = AbiFunction.fromAbi(membershipAbi, "declareRecovery");
+    const zeros = Hex.concat(AbiFunction.getSelector(definition), Hex.padLeft("0x", 1_024));
+    const [blank] = AbiFunction.decodeData(definition, zeros);
+    const expiry = BigInt(Number(head.timestamp) + 31 * daySeconds);
+    const request = { ...blank, number: BigInt(number), expiry };
+    return await owned.schedule([[owned.contract, AbiFunction.encodeData(definition, [request])]]);
+  }
+  return { diagnose, declare };
+}
+
+test("doctor fails for an armed recovery while members serve, until its printed call is sent", async () => {
+  const { diagnose, declare } = await prepareRecovery();
+  const id = await declare(1);
+  expect((await diagnose([rpc]))?.result).toBe("ill");
+  await passDays(20);
+  const limited = openPlan({ logBlocksMax: 5 });
+  const { result, found, remedy = "" } = (await diagnose([limited])) ?? {};
+  expect([result, found]).toEqual(["ill", expect.stringContaining("execute recovery 1 now")]);
+  expect(remedy).toContain(`cancel(${id})`);
+  expect((await diagnose([limited], []))?.result).toBe("doubtful");
+
+  for (const plan of [{ logBlocksMax: 5, lacksProofs: true }, { keptBlocks: 127 }]) {
+    expect((await diagnose([openPlan(plan)]))?.isUnjudged).toBe(true);
+    expect((await diagnose([openPlan(plan), limited]))?.result).toBe("ill");
+  }
+
+  const [, to = "", data] = /to (0x\w+), data (0x\w+)$/.exec(remedy) ?? [];
+  await send(multisig, to, data as Hex.Hex);
+  expect((await diagnose([limited]))?.result).toBe("well");
+});
+
+test("doctor does not fail for a recovery that has expired, or has another number than the next", async () => {
+  const { diagnose, declare } = await prepareRecovery();
+  await declare(1);
+  await passDays(32);
+  await declare(2);
+  expect((await diagnose([rpc]))?.result).toBe("well");
 });

@@ -1,0 +1,95 @@
+/** Asks the provider whether it could replace a member, or run a recovery, today. All requests are free. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { describeError } from "../../lib/failure.ts";
+import type { Address, Deployment } from "../deploy/deployment.ts";
+import { readAllowlists } from "../deploy/membership.ts";
+import { openProvider } from "../provision/openProvider.ts";
+import {
+  formatDeployCommand,
+  judgeImage,
+  judgeRecoveryRoom,
+  judgeReplacement,
+  listHomes,
+  type Readiness,
+} from "../provision/readiness.ts";
+import { readOwnerDelayMs } from "./chainGrace.ts";
+import { type Diagnosis, doubtful, healthy, unjudged } from "./diagnosis.ts";
+
+export type ProviderQuery = {
+  readonly deployment: Deployment & { readonly contract: Address };
+  readonly dir: string;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly timeoutMs: number;
+};
+
+const subject =
+  "whether it offers the members' image, and has room for a replacement or a recovery";
+/** The time of this many responses limits the whole check, because a provider's client retries for minutes. */
+const timeoutsMax = 3;
+
+/** The results are only advice, so none is a failure. */
+export async function checkProvider(
+  rpc: Endpoint,
+  query: ProviderQuery,
+): Promise<readonly Diagnosis[]> {
+  const { hosting } = query.deployment;
+  if (hosting === undefined) return [];
+  const missing = findMissingKey(hosting.provider, query.environment);
+  if (missing !== null)
+    return [unjudged("provider", `without a key, it was not asked ${subject}`, `set ${missing}`)];
+  const limitMs = timeoutsMax * query.timeoutMs;
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(() => late.reject(new Error(`no result in ${limitMs} ms`)), limitMs);
+  try {
+    return await Promise.race([askProvider(rpc, query), late.promise]);
+  } catch (error) {
+    return [unjudged("provider", describeError(error), `run this again to learn ${subject}`)];
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function findMissingKey(
+  provider: "phala" | "vmm",
+  { PHALA_CLOUD_API_KEY, DSTACK_VMM_TOKEN, DSTACK_VMM_AUTH_PASSWORD }: NodeJS.ProcessEnv,
+): string | null {
+  if (provider === "phala") return PHALA_CLOUD_API_KEY ? null : "PHALA_CLOUD_API_KEY";
+  if (DSTACK_VMM_TOKEN || DSTACK_VMM_AUTH_PASSWORD) return null;
+  return "DSTACK_VMM_TOKEN, to any value if your VMMs need none";
+}
+
+async function askProvider(
+  rpc: Endpoint,
+  { deployment, dir, environment }: ProviderQuery,
+): Promise<readonly Diagnosis[]> {
+  const { contract, members, hosting, recovery } = deployment;
+  const hosts = hosting?.provider === "vmm" ? { vmm: [...new Set(listHomes(deployment))] } : {};
+  const provider = await openProvider(deployment, { dir, ...hosts }, environment);
+  const machines = await provider.listMachines();
+  const devices = [
+    ...machines.flatMap(({ device }) => device ?? []),
+    ...(deployment.devices === "any" ? [] : deployment.devices),
+  ];
+  const allowed = await readAllowlists(rpc, contract, {
+    composeHashes: [],
+    devices: [...new Set(devices)],
+    osImages: [],
+  });
+  const query = { deployment, machines, allowed, command: formatDeployCommand(dir, deployment) };
+  const image = toDiagnosis("offered image", judgeImage(query));
+  // The folder lists the new members already, and `deploy` checks the room for them.
+  if (recovery?.unfinished !== undefined) return [image];
+  const problems = await provider.findLimitProblems(Object.keys(members).length);
+  const isDelayed = (await readOwnerDelayMs(rpc, contract)) > 0;
+  return [
+    image,
+    toDiagnosis("room to recover", judgeRecoveryRoom(query, problems)),
+    ...(isDelayed ? [toDiagnosis("replacement", judgeReplacement(query))] : []),
+  ];
+}
+
+function toDiagnosis(check: string, readiness: Readiness): Diagnosis {
+  if (readiness.result === "passed") return healthy(check, readiness.found);
+  const { result, found, remedy } = readiness;
+  return (result === "refused" ? doubtful : unjudged)(check, found, remedy);
+}

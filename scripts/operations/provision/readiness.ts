@@ -1,0 +1,182 @@
+/**
+ * Judges today whether the provider could replace a member, or run a recovery. `doctor` and the plan of `deploy` share
+ * these rules. This file does no I/O.
+ */
+import { shellWord } from "../../lib/shellWord.ts";
+import type { Allowlists } from "../deploy/allowlists.ts";
+import type { Bytes32, Deployment } from "../deploy/deployment.ts";
+import { findProductionImageName } from "../release/osImages.ts";
+import { chooseImage, hasAcceptedSharing, isCrowded } from "./placement.ts";
+import type { Machine } from "./provider.ts";
+
+export type Readiness =
+  | { readonly result: "passed"; readonly found: string }
+  | { readonly result: "refused" | "unjudged"; readonly found: string; readonly remedy: string };
+
+export type ReadinessQuery = {
+  readonly deployment: Pick<Deployment, "members" | "hosting" | "osImages" | "devices">;
+  readonly machines: readonly Machine[];
+  readonly allowed: Pick<Allowlists, "allowAnyDevice" | "devices">;
+  /** The `deploy` command of this folder, to which a remedy adds its options. */
+  readonly command: string;
+};
+
+const meaningOfAllowing =
+  "an allowed machine can get the cluster's keys for the allowed code even while it has no member, so allow only those that you would trust with one";
+
+export function judgeImage({ deployment, machines, command }: ReadinessQuery): Readiness {
+  const { osImages } = deployment;
+  // A cloud does not list a machine that is full.
+  if (machines.length === 0)
+    return {
+      result: "unjudged",
+      found: "the provider lists no machine",
+      remedy: "try again later",
+    };
+  const [image] = machines.flatMap((machine) => chooseImage(machine, osImages) ?? []);
+  if (image !== undefined) return { result: "passed", found: `a new CVM can get ${image.name}` };
+  const wanted = osImages.map((hash) => findProductionImageName(hash) ?? hash).join(" or ");
+  const offered = new Set(machines.flatMap(({ images }) => images.map(({ name }) => name)));
+  return {
+    result: "refused",
+    found: `no machine offers the members' OS image ${wanted}, so a replacement or a recovery needs one that the contract and the apps may not accept yet (offered: ${[...offered].join(", ") || "none"})`,
+    remedy: `move now with \`${command} --move-to-os-image "$NEW_HASH"\`, as "Change the OS image" in docs/operations.md describes`,
+  };
+}
+
+/**
+ * The old CVMs are kept during a recovery, because their disks may be newer than the backup.
+ *
+ * @param limitProblems why the account cannot have one more CVM for each member
+ */
+export function judgeRecoveryRoom(
+  { deployment, machines }: ReadinessQuery,
+  limitProblems: readonly string[],
+): Readiness {
+  const count = Object.keys(deployment.members).length;
+  const cvms = `${count} more ${count === 1 ? "CVM" : "CVMs"}`;
+  const found = `a recovery needs ${cvms} beside the old ones`;
+  if (limitProblems.length > 0)
+    return { result: "refused", found, remedy: limitProblems.join("; ") };
+  if (machines.some(({ hasRoom }) => hasRoom))
+    return { result: "passed", found: `the provider's limits allow ${cvms}` };
+  return {
+    result: "refused",
+    found: `${found}, but no machine has room`,
+    remedy: "if that lasts, ask the provider for more capacity",
+  };
+}
+
+/** For an owner with a delay: whether each member could be replaced on a machine that the contract allows already. */
+export function judgeReplacement(query: ReadinessQuery): Readiness {
+  const { deployment, allowed, command } = query;
+  const homes = listHomes(deployment);
+  // A host that does not report its device has shown it through its member.
+  const targets = query.machines.filter(
+    ({ name, device, hasRoom }) =>
+      hasRoom &&
+      (allowed.allowAnyDevice ||
+        (device === null ? homes.includes(name) : allowed.devices.includes(device))),
+  );
+  const usable = targets.filter((machine) => chooseImage(machine, deployment.osImages) !== null);
+  const findStranded = (machines: readonly Machine[], shares: boolean) =>
+    [...new Set(homes)].filter((home) => !canReplace(home, homes, machines, shares));
+  const stranded = findStranded(usable, hasAcceptedSharing(deployment));
+  if (stranded.length === 0)
+    return { result: "passed", found: "each member can be replaced on an allowed machine" };
+  if (deployment.hosting?.provider === "vmm" && allowed.devices.length > new Set(homes).size) {
+    return {
+      result: "unjudged",
+      found: "the contract allows a further device, but a VMM does not report its own",
+      remedy: "check that your spare host has that device, the members' OS image, and room",
+    };
+  }
+  const spares = listSpareMachines(query);
+  const canShare = findStranded(usable, true).length === 0;
+  const remedies = [
+    ...(usable.length < targets.length ? ["move to an OS image that all machines offer"] : []),
+    ...(canShare
+      ? ["accept with --share-machines that one machine can then stop the cluster"]
+      : []),
+    spares.length === 0
+      ? `get a further machine, and allow it with \`${command} --device ID\``
+      : `allow ${spares.map(({ name }) => name).join(", ")} now with \`${command} ${spares.map(formatOption).join(" ")}\`; ${meaningOfAllowing}`,
+  ];
+  return {
+    result: "refused",
+    found: `no allowed machine could take a replacement for a member on ${stranded.join(" or ")}, so that would wait for the timelock`,
+    remedy: remedies.join(", or "),
+  };
+}
+
+/** @param homes the machine of each member */
+function canReplace(
+  home: string,
+  homes: readonly string[],
+  targets: readonly Machine[],
+  sharesMachines: boolean,
+): boolean {
+  const countOn = (name: string) => homes.filter((other) => other === name).length;
+  // The loss of such a machine needs a recovery. So only a single CVM is replaced, which may stay where it is.
+  if (homes.length < 3 || isCrowded(countOn(home), homes.length)) return targets.length > 0;
+  return targets.some(
+    ({ name }) => name !== home && (sharesMachines || !isCrowded(countOn(name) + 1, homes.length)),
+  );
+}
+
+/** The lines for the plan of a handover, after which allowing a machine waits for the new owner's delay. */
+export function offerSpareMachines(query: ReadinessQuery): readonly string[] {
+  const homes = listHomes(query.deployment);
+  const { allowAnyDevice, devices } = query.allowed;
+  const mayAllowUnused = allowAnyDevice || devices.length > new Set(homes).size;
+  const unidentified = query.machines.filter(
+    ({ name, device }) => device === null && !homes.includes(name) && !mayAllowUnused,
+  );
+  const options = [
+    ...listSpareMachines(query).map((spare) => `  ${formatOption(spare)}   (${spare.name})`),
+    ...unidentified.map(
+      ({ name }) =>
+        `  --device ID   (the device_id that the guest agent of any CVM on ${name} reports)`,
+    ),
+  ];
+  if (options.length === 0) return [];
+  return [
+    "After the handover, a replacement on a further machine waits for the delay. To allow spare machines first, add to this command:",
+    ...options,
+    `Note that ${meaningOfAllowing}.`,
+  ];
+}
+
+/** A device that only the folder lists is about to be allowed, or the owner has removed it. Neither is offered. */
+function listSpareMachines({ deployment, machines, allowed }: ReadinessQuery): readonly Machine[] {
+  if (allowed.allowAnyDevice || deployment.devices === "any") return [];
+  const known: readonly Bytes32[] = [...allowed.devices, ...deployment.devices];
+  return machines.filter(
+    (machine) =>
+      machine.device !== null &&
+      !known.includes(machine.device) &&
+      machine.hasRoom &&
+      chooseImage(machine, deployment.osImages) !== null,
+  );
+}
+
+function formatOption({ device }: Machine): string {
+  return `--device ${device}`;
+}
+
+/** The machine of each member. On your own hosts, that is the URL of a VMM. */
+export function listHomes({
+  members,
+  hosting,
+}: Pick<Deployment, "members" | "hosting">): readonly string[] {
+  return Object.keys(members).flatMap((name) => hosting?.members[name]?.machine ?? []);
+}
+
+/** The folder does not record the signer. */
+export function formatDeployCommand(dir: string, deployment: Deployment | null): string {
+  const urls = [...new Set(deployment === null ? [] : listHomes(deployment))].map(shellWord);
+  const provider = { phala: " --phala", vmm: ` --vmm ${urls.join(" ")}`, none: "" }[
+    deployment?.hosting?.provider ?? "none"
+  ];
+  return `npx dstack-cluster deploy${provider} --dir ${shellWord(dir)} --account NAME`;
+}
