@@ -33,8 +33,15 @@ export type Result = {
   readonly document: object;
   /** The output without `--json`; absent if everything was already printed. */
   readonly text?: string;
-  /** Printed last, to standard error. */
+  /** Printed after the error, to standard error. */
   readonly note?: string;
+  /** Nothing went wrong, whatever the exit code is. An `error` in the document is then only for scripts, and is not printed. */
+  readonly isOnlyWaiting?: boolean;
+  /** The last lines, and further fields of the document. `args` are the command's name and arguments, as the user typed them. */
+  readonly closing?: (args: readonly string[]) => {
+    readonly text: string;
+    readonly document: object;
+  };
   /** Work that continues after the output, such as a cluster in the foreground. */
   readonly ongoingWork?: Promise<unknown>;
 };
@@ -162,11 +169,14 @@ export async function runAndReport(
   );
   reserveStdout(isJson);
   hideSecrets(args);
-  const { exitCode, document, text, note, ongoingWork } = await catchToResult(work);
-  if (isJson) printJson(document);
+  const result = await catchToResult(work);
+  const { exitCode, document, text, note, isOnlyWaiting, ongoingWork } = result;
+  const closing = result.closing?.(args);
+  if (isJson) printJson(closing ? { ...document, ...closing.document } : document);
   else if (text !== undefined) printLine(text);
-  if ("error" in document) printError(`error: ${document.error}`);
+  if ("error" in document && !isOnlyWaiting) printError(`error: ${document.error}`);
   if (note !== undefined) printError(note);
+  if (closing !== undefined) printLine(closing.text);
   try {
     await ongoingWork;
     return exitCode;

@@ -155,11 +155,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
-    later: [
-      ...planned.later,
-      ...(isByHand ? formatImageMove(options, deployment) : []),
-      ...formatWait({ deployment, operation: planned.operation }),
-    ],
+    later: [...planned.later, ...(isByHand ? formatImageMove(options, deployment) : [])],
     pendingOperations: review.pendingOperations,
     warnings: [
       ...review.warnings,
@@ -176,13 +172,10 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   };
 }
 
-/** The lines about an operation that a timelock delays. */
-export function formatWait({
-  operation,
-  deployment,
-}: Pick<ChainPlan, "operation" | "deployment">): readonly string[] {
+/** All that a later run must do, for a dry run and for `--json`. */
+export function listLaterSteps({ later, operation, deployment }: ChainPlan): readonly string[] {
   const holder = deployment.recovery?.unfinished?.holder;
-  return formatOperation(operation, holder && `the account ${holder}`);
+  return [...later, ...formatOperation(operation, holder && `the account ${holder}`)];
 }
 
 async function planSteps(

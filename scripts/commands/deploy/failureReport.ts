@@ -1,4 +1,4 @@
-/** Has each run of `deploy` that fails, or is stopped, write a report. */
+/** Has each run of `deploy` that fails, or is stopped, write a report. On Phala Cloud, each run also lists the billed CVMs. */
 import { join } from "node:path";
 import { catchToResult, exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -6,11 +6,9 @@ import { setRunObserver } from "../../lib/runObserver.ts";
 import { flushOutput, printError } from "../../lib/terminal.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { createObserver, createRecorder, type Recorder } from "../../operations/report/recorder.ts";
+import { describeBilledCvms } from "./billedCvms.ts";
 
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-
-/** The run has stopped for the owner's timelock. Nothing went wrong, so it needs no report. */
-export class TimelockWait extends Error {}
 
 /** The run's error and exit code stay as they are. */
 export async function withFailureReport(
@@ -28,26 +26,47 @@ export async function withFailureReport(
   setRunObserver(createObserver(recorder));
   const running = run(options, recorder);
   const outcome = await Promise.race([catchToResult(() => running), stop.promise]);
+  const billed = listsCvms(options, recorder, outcome)
+    ? describeBilledCvms(options.dir, recorder.provider)
+    : Promise.resolve([]);
   try {
     if (typeof outcome === "string") {
       recorder.isStopped = true;
       printError("\nStopped. Writing a report takes up to ten seconds.");
       const error = `it was stopped by ${outcome}`;
-      printError((await tryToReport(recorder, options, error, {})).note);
+      const { note } = await tryToReport(recorder, options, error, {});
+      printError([note, ...(await billed)].join("\n"));
       await flushOutput();
       return { exitCode: exitCodes.failure, document: { error } };
     }
-    if (outcome.exitCode === exitCodes.success) return outcome;
+    if (outcome.exitCode === exitCodes.success || outcome.isOnlyWaiting) {
+      const lines = await billed;
+      if (lines.length === 0) return outcome;
+      return { ...outcome, text: [outcome.text ?? [], "", lines].flat().join("\n") };
+    }
     const error = await running.then(describeFailure, (thrown: unknown) => thrown);
-    if (error instanceof Error && error.cause instanceof TimelockWait) return outcome;
     const { path: report, note } = await tryToReport(recorder, options, error, outcome.document);
-    return { ...outcome, note, document: { ...outcome.document, report } };
+    return {
+      ...outcome,
+      note: [note, ...(await billed)].join("\n"),
+      document: { ...outcome.document, report },
+    };
   } finally {
     setRunObserver(null);
     for (const signal of stopSignals) process.off(signal, onSignal);
     // A shell ends its script only if the command has died of the signal.
     if (typeof outcome === "string") process.kill(process.pid, outcome);
   }
+}
+
+/** A mistyped option, or a run with nothing to do, has not asked the provider anything. */
+function listsCvms(
+  { phala, rehearse }: DeployOptions,
+  { provider }: Recorder,
+  outcome: Result | NodeJS.Signals,
+): boolean {
+  if (phala !== true || rehearse) return false;
+  return provider !== null || typeof outcome === "string" || outcome.exitCode === exitCodes.failure;
 }
 
 function describeFailure({ exitCode, document, text }: Result): string {

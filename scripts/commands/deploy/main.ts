@@ -16,9 +16,10 @@ import {
 } from "../../operations/deploy/report.ts";
 import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { filterSendable } from "../../operations/deploy/sendSteps.ts";
+import { withTimelockWait } from "../../operations/deploy/timelockWait.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { findAppEffects, formatAppEffects } from "./appsReport.ts";
-import { type ChainPlan, planChain } from "./chainPlan.ts";
+import { type ChainPlan, listLaterSteps, planChain } from "./chainPlan.ts";
 import { parseDeployOptions } from "./cli.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withRecovery } from "./recovery.ts";
@@ -71,7 +72,11 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
   const summary = [transactions, ...appLines].join("\n");
   if (options.dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];
-    return { exitCode, document, text: [summary, ...later, ...extraLines].join("\n") };
+    return {
+      exitCode,
+      document,
+      text: [summary, ...listLaterSteps(plan), ...extraLines].join("\n"),
+    };
   }
   printLine(summary);
   if (!(await confirmSteps(plan)))
@@ -79,7 +84,7 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
 
   const outcome = await sendPlan(plan);
   if (outcome === "plan-again") return await planAndSend(run, true);
-  const { left, isDone, membership } = outcome;
+  const { left, isDone, isFinal, wait, membership } = outcome;
   const isRecovering = deployment.recovery?.unfinished !== undefined && !plan.declaresRecovery;
   // With a provider, the recovery ends only after its restore.
   if (isRecovering && membership.mandate > 0 && deployment.hosting === undefined)
@@ -90,11 +95,12 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
     ? "Run this again once the owner has declared the recovery."
     : null;
   const state = { ...voter, dir: options.dir, deployment, unknown: plan.unknown, membership };
-  return {
+  const result = {
     exitCode: isDone ? exitCode : exitCodes.failure,
     document: { ...document, left: stepsToJson(left, price), members: membersToJson(state) },
     text: [nextSteps ?? formatNextSteps(state), ...restoreHint, ...later, ...proposal].join("\n"),
   };
+  return withTimelockWait(result, wait, { hasFailed: problems.length > 0 || !isFinal });
 }
 
 async function confirmSteps({ steps, signer, price, run }: ChainPlan): Promise<boolean> {
@@ -105,7 +111,7 @@ async function confirmSteps({ steps, signer, price, run }: ChainPlan): Promise<b
 }
 
 function planToJson(plan: ChainPlan): object {
-  const { deployment, steps, price, refusals, problems, warnings, later, operation } = plan;
+  const { deployment, steps, price, refusals, problems, warnings, operation } = plan;
   const { receiptVerifier, jobBook } = deployment.contracts;
   return {
     contract: deployment.contract,
@@ -117,7 +123,7 @@ function planToJson(plan: ChainPlan): object {
     refusals,
     problems,
     warnings,
-    later,
+    later: listLaterSteps(plan),
     pendingOperations: plan.pendingOperations,
     ...(operation && { timelock: operation }),
   };

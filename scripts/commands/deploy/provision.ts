@@ -8,12 +8,11 @@ import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { withTimelockWait } from "../../operations/deploy/timelockWait.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
 import { HopelessError } from "../../operations/provision/wait.ts";
 import type { Recorder } from "../../operations/report/recorder.ts";
-import { formatWait } from "./chainPlan.ts";
 import { checkMembers } from "./checkMembers.ts";
-import { TimelockWait } from "./failureReport.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
@@ -47,7 +46,7 @@ export function provision(
 
 /** Each phase does only what is still missing, so a run that was stopped goes on where it was. */
 async function execute(plan: ProvisionPlan): Promise<Result> {
-  const progress: Progress = { plan, choices: plan.choices, chain: plan.chain };
+  const progress: Progress = { plan, choices: plan.choices, chain: plan.chain, wait: null };
   await tryBackup(progress);
   if ((await prepareContract(progress)) === "delayed") return stopForTimelock(progress);
   const newcomers = await bootNewcomers(progress);
@@ -56,7 +55,9 @@ async function execute(plan: ProvisionPlan): Promise<Result> {
   await restoreBackup(progress);
   await awaitService(progress);
   await removeFormerEntries(progress);
-  return await verifyCluster(progress);
+  const result = await verifyCluster(progress);
+  const hasFailed = result.exitCode !== exitCodes.success;
+  return withTimelockWait(result, progress.wait, { hasFailed });
 }
 
 async function planAndExecute(run: Run): Promise<Result> {
@@ -99,7 +100,8 @@ function printPlan(plan: ProvisionPlan): void {
   if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
 }
 
-function stopForTimelock({ chain }: Progress): Result {
-  printLine(formatWait(chain).join("\n"));
-  throw new TimelockWait("the contract's changes wait for its timelock");
+/** Only `--json` shows the `error`, which scripts have read since 0.5.0. */
+function stopForTimelock({ wait }: Progress): Result {
+  const { message } = new InterruptedRunError("the contract's changes wait for its timelock", null);
+  return withTimelockWait({ exitCode: exitCodes.failure, document: { error: message } }, wait);
 }

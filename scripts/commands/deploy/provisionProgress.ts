@@ -5,9 +5,10 @@ import {
   readDeployment,
   writeDeployment,
 } from "../../operations/deploy/deployment.ts";
+import { formatMultisigCall, type TimelockWait } from "../../operations/deploy/timelockWait.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import type { Choices, SendingPhase } from "./chainPhase.ts";
-import { type ChainPlan, formatWait, planChain } from "./chainPlan.ts";
+import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { sendPlan } from "./sendPlan.ts";
 
@@ -15,8 +16,10 @@ export type Progress = {
   readonly plan: ProvisionPlan;
   /** The plan's choices, and the CVMs, wallets and devices that the phases have learned since. */
   choices: Choices;
-  /** The last plan of transactions. It has what a later run must do, such as a timelock's operation. */
+  /** The last plan of transactions. It has what a later run must do. */
   chain: ChainPlan;
+  /** The operation of that plan that a timelock delays. */
+  wait: TimelockWait | null;
 };
 
 export async function saveHosting(progress: Progress, change: Partial<Hosting>): Promise<void> {
@@ -46,10 +49,15 @@ export async function sendTransactions(
     const outcome = await sendPlan(plan);
     if (outcome === "plan-again") continue;
     progress.chain = plan;
+    progress.wait = outcome.wait;
     for (const line of splitStepsBySender(plan.voter, plan.steps).proposal) printLine(line);
-    if (problems.length > 0) throw new Error(problems.join("\nerror: "));
+    if (problems.length > 0) {
+      // The delay can pass while the operator solves them.
+      for (const line of formatMultisigCall(outcome.wait)) printLine(line);
+      throw new Error(problems.join("\nerror: "));
+    }
     if (outcome.isDone) return "mined";
-    if (formatWait(plan).length > 0) return "delayed";
+    if (outcome.wait !== null) return "delayed";
     throw new Error("the contract is not ready, as the lines above say");
   }
 }

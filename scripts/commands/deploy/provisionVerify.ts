@@ -14,6 +14,7 @@ import {
   reportToJson,
 } from "../../operations/verify/report.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
+import { listLaterSteps } from "./chainPlan.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { type Progress, saveHosting } from "./provisionProgress.ts";
 import { formatClosing, provisionPlanToJson } from "./provisionReport.ts";
@@ -26,7 +27,6 @@ export async function verifyCluster(progress: Progress): Promise<Result> {
   const { recovery, options } = plan.run;
   const { dir, record } = options;
   const { hosting } = progress.choices;
-  const waitLines = progress.chain.later;
   printLine("\nVerification");
   const report = await auditCluster(chooseVerifyOptions(plan), {
     record,
@@ -37,7 +37,7 @@ export async function verifyCluster(progress: Progress): Promise<Result> {
   const verified = {
     ...provisionPlanToJson(plan),
     cvms: hosting.members,
-    later: waitLines,
+    later: listLaterSteps(progress.chain),
     verification: reportToJson(report),
   };
   if (!isAccepted(report))
@@ -56,7 +56,7 @@ export async function verifyCluster(progress: Progress): Promise<Result> {
   return {
     exitCode: exitCodes.success,
     document: verified,
-    text: ["", formatClosing(plan, unused, password !== null), ...waitLines].join("\n"),
+    text: ["", formatClosing(plan, unused, password !== null), ...progress.chain.later].join("\n"),
   };
 }
 

@@ -14,6 +14,7 @@ import { readChain } from "../../operations/deploy/readChain.ts";
 import { keepFormerDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { sendSteps } from "../../operations/deploy/sendSteps.ts";
 import type { TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
+import { findTimelockWait, type TimelockWait } from "../../operations/deploy/timelockWait.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { needsFinality } from "./chainPhase.ts";
 import type { ChainPlan } from "./chainPlan.ts";
@@ -23,6 +24,9 @@ export type Outcome = {
   readonly left: readonly Step[];
   /** Whether the CVMs can rely on the contract now. */
   readonly isDone: boolean;
+  /** false if the wait for finality has failed. */
+  readonly isFinal: boolean;
+  readonly wait: TimelockWait | null;
   readonly membership: Membership;
 };
 
@@ -78,7 +82,9 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
     const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
     if (isDeployed && endsImageMove(plan, membership)) await finishImageMove(dir);
-    return { left, isDone: isDone(left, operation, owner) && isFinal, membership };
+    const holder = deployment.recovery?.unfinished?.holder;
+    const wait = await findTimelockWait(rpc, operation, left, holder);
+    return { left, isDone: isDone(left, operation, owner) && isFinal, isFinal, wait, membership };
   } catch (error) {
     const mined = `${steps.length - left.length} transactions for ${contract} were mined`;
     throw new InterruptedRunError(`${mined} before this error: ${describeError(error)}`, error);

@@ -4,7 +4,6 @@ import assert from "node:assert";
 import { once } from "node:events";
 import { cp, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { z } from "zod";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { nodeCountMax } from "../../clusterAccess/ports.ts";
@@ -110,11 +109,12 @@ export async function rehearseProvider(
         text: `\nThis was a rehearsal: its chain and its machines are gone, and its files are in ${dir}. With --keep they stay.`,
       };
     }
-    const { later } = z.object({ later: z.array(z.string()).default([]) }).parse(result.document);
-    const text = [...later, await keepRehearsal(adapted, providers)].join("\n");
+    const { closing } = result;
+    const provider = formatProvider(providers.vmmUrls).split(" ");
     return {
       ...result,
-      text,
+      text: await keepRehearsal(adapted, providers),
+      ...(closing && { closing: () => closing(["deploy", ...provider, "--account", "operator"]) }),
       ongoingWork: (signal.aborted ? Promise.resolve() : once(signal, "abort")).then(close),
     };
   } catch (error) {

@@ -16,7 +16,8 @@ import {
   type PendingReview,
   reviewPending,
 } from "./timelockConflicts.ts";
-import { formatOperation, routeThroughTimelock } from "./timelockSteps.ts";
+import { routeThroughTimelock } from "./timelockSteps.ts";
+import { findTimelockWait, withTimelockWait } from "./timelockWait.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
   /** The maximum gas price to bid, in wei per gas. */
@@ -66,13 +67,15 @@ export async function confirmAndSend(
     return { exitCode: exitCodes.failure, document, text: "Nothing was sent." };
   }
   const unsentSteps = await sendSteps(rpc, steps, { signer, log: printLine });
-  const waitLines = [
-    ...formatOperation(operation),
-    ...(conflicts.length === 0 ? [] : ["A pending operation can undo this until it is cancelled."]),
-  ];
-  if (waitLines.length > 0)
-    return { exitCode: exitCodes.failure, document, text: waitLines.join("\n") };
-  return { exitCode: unsentSteps.length === 0 ? exitCodes.success : exitCodes.failure, document };
+  const wait = await findTimelockWait(rpc, operation, unsentSteps);
+  const hasFailed = conflicts.length > 0;
+  const isDone = unsentSteps.length === 0 && wait === null && !hasFailed;
+  const result = {
+    exitCode: isDone ? exitCodes.success : exitCodes.failure,
+    document,
+    ...(hasFailed && { text: "A pending operation can undo this until it is cancelled." }),
+  };
+  return withTimelockWait(result, wait, { hasFailed });
 }
 
 /** Prints the result of `reviewPending`, and returns it. */

@@ -87,8 +87,20 @@ export async function onRehearsalChain(
     const continueHint = startsOwnChain
       ? []
       : [formatContinueHint({ dir, record, rpc: chain.url, unlocked: operator })];
+    const { closing } = result;
+    const next = [
+      "--dir",
+      dir,
+      "--record",
+      record,
+      "--rpc",
+      chain.url,
+      "--unlocked",
+      `${operator}`,
+    ];
     return {
       ...result,
+      ...(closing && !startsOwnChain && { closing: () => closing(["deploy", ...next]) }),
       text: [result.text, [closingMessage, ...continueHint].join("\n")].join("\n\n"),
     };
   } finally {

@@ -32,7 +32,12 @@ export function stepsToJson(steps: readonly Step[], price: bigint): readonly obj
   });
 }
 
-export function formatCall({ what, to, data, value }: Step): string {
+export function formatCall({
+  what,
+  to,
+  data,
+  value,
+}: Pick<Step, "what" | "to" | "data" | "value">): string {
   const callArguments = formatCallArguments(data);
   const rows = [
     ["to", to],

@@ -17,8 +17,9 @@ export type SendStepsOptions = {
 
 /**
  * Steps that the signer may not send are printed instead, so that the authorized account can send them from its wallet.
+ * The call of a timelock's multisig is left to `withTimelockWait`, which prints it last.
  *
- * @returns the printed steps, in order
+ * @returns the unsent steps, in order
  * @throws Error naming the step that was refused; the earlier steps are done
  */
 export async function sendSteps(
@@ -29,13 +30,9 @@ export async function sendSteps(
   const sendableSteps = filterSendable(steps, signer);
   if (signer !== null) await send(rpc, sendableSteps, signer, { log, plan });
   const unsentSteps = steps.filter((step) => !sendableSteps.includes(step));
-  const unsentBySender = unsentSteps.map(
-    (step) =>
-      [
-        signer === null && step.by !== "the timelock's multisig" ? "the signer" : step.by,
-        step,
-      ] as const,
-  );
+  const unsentBySender = unsentSteps
+    .filter(({ by }) => by !== "the timelock's multisig")
+    .map((step) => [signer === null ? "the signer" : step.by, step] as const);
   for (const sender of new Set(unsentBySender.map(([by]) => by))) {
     log(`\nTo be sent by ${sender}:`);
     for (const [by, step] of unsentBySender) if (by === sender) log(formatCall(step));

@@ -78,7 +78,7 @@ export async function routeThroughTimelock(
   };
 }
 
-/** @returns what the user has to do next; no lines if the operation is ready */
+/** For a dry run, and for the field `later` of `--json`. @returns no lines if the operation is ready */
 export function formatOperation(
   operation: TimelockOperation | null,
   signer = "any signer",
@@ -87,7 +87,7 @@ export function formatOperation(
   const { address, id, delaySeconds, readyAt, calls } = operation;
   const when =
     readyAt === null
-      ? `${formatDelay(delaySeconds)} after the multisig's call above`
+      ? `${formatDelay(delaySeconds)} after the multisig's call`
       : `after ${readyAt}`;
   return [
     `The timelock ${address} delays this operation:`,

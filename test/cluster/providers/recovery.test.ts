@@ -116,7 +116,9 @@ test.runIf(hasVault)(
     const returning = cvms.all.slice(0, 2);
     for (const cvm of returning) cvm.stop();
     await Promise.all(cvms.all.slice(2).map(cvms.lose));
-    await owner.schedule(expectExit(await deployWithKills(...recover), 1, "wait for its timelock"));
+    await owner.schedule(
+      expectExit(await deployWithKills(...recover), 1, "Waiting for the timelock"),
+    );
     expect(await owner.countRecoveries()).toBe(0);
     await deployUntil(": done, for", ...recover);
     expect(await owner.countRecoveries()).toBe(1);
@@ -142,7 +144,7 @@ test.runIf(hasVault)(
     const calls = (await listTransactions()).map(({ to, input }) => `${to} ${input}`);
     expect(calls).toEqual([...new Set(calls)]);
 
-    await owner.schedule(expectExit(await deploy("--members", "4"), 1, "wait for its timelock"));
+    await owner.schedule(expectExit(await deploy("--members", "4"), 1, "Waiting for the timelock"));
     expectExit(await deploy(), 0, "node12");
   },
   1_800_000,

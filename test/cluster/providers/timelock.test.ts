@@ -57,7 +57,7 @@ test("a cluster is handed to a timelock, passes --strict, and is upgraded throug
   const waiting = await upgrade();
   expect(waiting).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("wait for its timelock"),
+    stdout: expect.stringContaining("Waiting for the timelock"),
   });
   expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual(bootCounts);
   await schedule(waiting);

@@ -108,7 +108,7 @@ test("the timelock gets the contract only after the multisig's call and the dela
   const { first, deploy, timelock, readCluster } = await deployCluster(...terms);
   expect(first).toMatchObject({
     exitCode: 0,
-    text: expect.stringContaining("2d after the multisig's call"),
+    document: { waiting: { state: "unscheduled", delaySeconds: 2 * daySeconds } },
   });
   await paste(first);
   await passDays(1);
