@@ -30,6 +30,7 @@ type WorkspaceOptions = {
 
 const runningFile = "running.json";
 const deletionScript = "delete-cvm.sh";
+const cloudScript = "break-cloud.sh";
 const lossScript = "lose-machines.sh";
 
 /** A terminal may have these for a real cluster. */
@@ -89,12 +90,17 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
     join(dir, deletionScript),
     `# Deletes the CVM with this id or name, as the provider's dashboard does.\n${deletion}\n`,
   );
+  const fault = `curl -sS --fail-with-body --noproxy '*' -X PUT --data-raw "$*" ${machinesUrl}/cloud`;
+  await writeFile(
+    join(dir, cloudScript),
+    `# Takes a machine's name or "machines" to kill hosts, or "images" to delist the OS images.\n${fault}\n`,
+  );
   return running.script;
 }
 
 /** From now on, the terminals that have entered the workspace refuse all commands. Its files stay. */
 export async function closeWorkspace(dir: string): Promise<void> {
-  for (const name of [runningFile, lossScript, deletionScript])
+  for (const name of [runningFile, lossScript, deletionScript, cloudScript])
     await rm(join(dir, name), { force: true });
 }
 

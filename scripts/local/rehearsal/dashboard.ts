@@ -1,6 +1,7 @@
-/** Lists and deletes the simulated CVMs, as a provider's dashboard does, and takes the requests of `fault`. */
+/** Lists and deletes the simulated CVMs, as a provider's dashboard does, and takes the requests of `fault` and break-cloud.sh. */
 import { Hono } from "hono";
 import { describeError } from "../../lib/failure.ts";
+import { breakCloud } from "./cloudFaults.ts";
 import type { HostedCvm } from "./cvms.ts";
 import { injectFault, type Simulation } from "./faults.ts";
 import { faultOrderSchema, type ListedCvm } from "./running.ts";
@@ -22,6 +23,7 @@ export function createDashboard(simulation: Simulation, gatewayPort: number): Ho
     .put("/fault", async ({ req, text }) =>
       text(await injectFault(simulation, faultOrderSchema.parse(await req.json()))),
     )
+    .put("/cloud", async ({ req, text }) => text(await breakCloud(simulation, await req.text())))
     .delete("/", async ({ text }) => {
       const lost = [...cvms.all];
       await Promise.all(lost.map(cvms.lose));

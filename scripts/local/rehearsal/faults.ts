@@ -7,6 +7,7 @@ import type { ProviderSet } from "../network/providerSet.ts";
 import type { RehearsalChain } from "./chain.ts";
 import type { HostedCvm, HostedCvms } from "./cvms.ts";
 import type { MemberNetwork } from "./memberNetwork.ts";
+import type { PhalaConditions } from "./phalaCatalog.ts";
 import type { Processes } from "./processes.ts";
 import { type FaultOrder, refuseFault } from "./running.ts";
 
@@ -16,6 +17,8 @@ export type Simulation = {
   readonly network: MemberNetwork;
   readonly chain: RehearsalChain;
   readonly rpcProviders: ProviderSet;
+  /** null if VMMs are simulated. */
+  readonly cloud: PhalaConditions | null;
 };
 
 type RequestOfKind<Kind> = Extract<FaultRequest, { readonly kind: Kind }>;
@@ -31,7 +34,8 @@ export async function injectFault(
   if (request.kind === "part-fault") return await applyToCluster(simulation, request);
   if (request.kind !== "node-fault") return await network.applyFault(request, members);
   const cvm = cvms.all.find(({ id }) => members[id] === request.number);
-  if (cvm === undefined) throw noCvmError(nodeName(request.number));
+  if (cvm === undefined || simulation.cloud?.deadHosts.has(cvm.machine))
+    throw noCvmError(nodeName(request.number));
   return await applyToCvm(processes, cvm, request);
 }
 

@@ -2,7 +2,7 @@
 import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import type { CvmSettings } from "./cvms.ts";
 import { getDeviceId } from "./kms.ts";
-import { newerImage, simulatedImages } from "./simulatedImages.ts";
+import { allImages, newerImage, simulatedImages } from "./simulatedImages.ts";
 
 /** Ways in which a provider may try to get into a cluster. */
 export type Dishonesty =
@@ -27,7 +27,7 @@ type DeadHost = {
 
 /** What may change at Phala Cloud while it runs. Each request reads it again. */
 export type PhalaConditions = {
-  readonly machineCount: number;
+  machineCount: number;
   /** The names of the images that it offers. A CVM keeps running with a delisted one. */
   readonly listedImages: Set<string>;
   /** By the machine's name. This changes only the API's responses, so stop the CVMs there too. */
@@ -88,7 +88,8 @@ export function getImageSlug({ name, hash }: CvmSettings["image"]): string {
 }
 
 export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }: CatalogOptions) {
-  const nodes = Array.from({ length: conditions.machineCount }, (_, at) => describeNode(at));
+  const listNodes = () =>
+    Array.from({ length: conditions.machineCount }, (_, at) => describeNode(at));
   const kmsInfo = {
     id: "kms_simulated",
     slug: "kms-base-prod2",
@@ -98,10 +99,9 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
     kms_contract_id,
     kms_contract_address: kms,
   };
-  const listImages = () =>
-    [...simulatedImages, newerImage].filter(({ name }) => conditions.listedImages.has(name));
+  const listImages = () => allImages.filter(({ name }) => conditions.listedImages.has(name));
   const listOffered = () =>
-    nodes.filter(({ name }) => conditions.deadHosts.get(name)?.isOffered !== false);
+    listNodes().filter(({ name }) => conditions.deadHosts.get(name)?.isOffered !== false);
   const describeTeepods = () => ({
     tier: "simulated",
     capacity: {
@@ -135,7 +135,7 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
     })),
   });
   return {
-    nodes,
+    listNodes,
     kmsInfo,
     listImages,
     describeAvailable: () => ({ ...describeTeepods(), kms_list: [kmsInfo] }),
@@ -177,7 +177,7 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
   };
 }
 
-function describeNode(at: number) {
+export function describeNode(at: number) {
   const name = `prod${at + 1}`;
   // One machine uses a gateway that the catalog does not name.
   const hasGateway = name !== "prod3";

@@ -254,7 +254,7 @@ function requireRoom({ cvms, conditions }: Cloud, name: string): void {
 
 /** @throws Refusal unless the machine can take a new CVM */
 function requireNode({ catalog, conditions }: Cloud, name: string) {
-  const node = catalog.nodes.find((one) => one.name === name);
+  const node = catalog.listNodes().find((one) => one.name === name);
   if (node === undefined) throw new Refusal(400, "ERR-01-001", "Node not found");
   requireLiveHost(conditions, name);
   if (conditions.fullMachines.has(name))

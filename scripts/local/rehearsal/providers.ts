@@ -33,7 +33,7 @@ import { startPccs } from "./machine.ts";
 import { createMemberNetwork } from "./memberNetwork.ts";
 import { createPhalaConditions, type Dishonesty, type PhalaConditions } from "./phalaCatalog.ts";
 import { createProcesses } from "./processes.ts";
-import { newerImage, simulatedImages } from "./simulatedImages.ts";
+import { allImages } from "./simulatedImages.ts";
 import { createSimulatedVmm } from "./simulatedVmm.ts";
 
 export type SimulatedProviders = {
@@ -104,7 +104,7 @@ export async function startSimulatedProviders(
     const rpc = localRpcUrl(basePort);
     const endpoint = createRpcEndpoint(rpc, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(endpoint, [
-      ...new Set([...[...simulatedImages, newerImage].map(({ hash }) => hash), ...furtherImages]),
+      ...new Set([...allImages.map(({ hash }) => hash), ...furtherImages]),
     ]);
     const processes = createProcesses(await findPrograms(undefined), logDir);
     const network = createMemberNetwork(() => cvms.all, processes);
@@ -145,6 +145,7 @@ export async function startSimulatedProviders(
         PHALA_CLOUD_API_KEY: apiKey,
       });
     }
+    const cloud = vmmCount === 0 ? conditions : null;
     const accounts = await createViemActions(endpoint).getAddresses();
     const getAccount = (at: number) => accounts[at]?.toLowerCase() as Address;
     return {
@@ -164,7 +165,7 @@ export async function startSimulatedProviders(
       environment,
       cvms,
       machinesUrl: await listen(
-        createDashboard({ cvms, processes, network, chain, rpcProviders }, gateway.port),
+        createDashboard({ cvms, processes, network, chain, rpcProviders, cloud }, gateway.port),
       ),
       dishonesty,
       conditions,

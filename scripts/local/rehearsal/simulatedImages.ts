@@ -13,3 +13,12 @@ export const newerImage = {
   is_dev: false,
   hash: `0x${"90".repeat(32)}`,
 } as const;
+
+/** Phala Cloud offers this one only once it has delisted all others. */
+export const successorImage = {
+  name: "dstack-0.9.1",
+  is_dev: false,
+  hash: `0x${"91".repeat(32)}`,
+} as const;
+
+export const allImages = [...simulatedImages, newerImage, successorImage];

@@ -1,0 +1,44 @@
+/** What break-cloud.sh does to the simulated Phala Cloud of a running rehearsal. */
+import type { Simulation } from "./faults.ts";
+import { describeNode, type PhalaConditions } from "./phalaCatalog.ts";
+import { successorImage } from "./simulatedImages.ts";
+
+/** @returns the lines that describe what was done. @throws Error for an unknown target */
+export async function breakCloud(simulation: Simulation, target: string): Promise<string> {
+  const { cvms, cloud } = simulation;
+  if (cloud === null) throw new Error("error: expected a rehearsal with --phala\n");
+  if (target === "images") return delistImages(cloud);
+  const machines = [...new Set(cvms.all.map(({ machine }) => machine))].filter(
+    (machine) => !cloud.deadHosts.has(machine),
+  );
+  const targets = ["images", "machines", ...machines];
+  if (!targets.includes(target))
+    throw new Error(`error: expected one of ${targets.join(", ")}; got "${target}"\n`);
+  const dying = target === "machines" ? machines : [target];
+  const lines = await Promise.all(dying.map((machine) => killHost(simulation, cloud, machine)));
+  return lines.join("");
+}
+
+function delistImages({ listedImages }: PhalaConditions): string {
+  listedImages.clear();
+  listedImages.add(successorImage.name);
+  return `The cloud now offers only ${successorImage.name}:\nNEW_HASH=${successorImage.hash}\n`;
+}
+
+/** The cloud goes on offering the dead machine, and adds a new one, so that a recovery has somewhere to go. */
+async function killHost(
+  { cvms, processes }: Simulation,
+  cloud: PhalaConditions,
+  machine: string,
+): Promise<string> {
+  cloud.deadHosts.set(machine, { status: "running", isOffered: true });
+  const added = describeNode(cloud.machineCount);
+  cloud.machineCount += 1;
+  const hosted = cvms.all.filter((cvm) => cvm.machine === machine);
+  for (const cvm of hosted) {
+    if (processes.findPid(cvm.processName) !== null) processes.signal(cvm.processName, "SIGKILL");
+    cvm.stop();
+  }
+  await Promise.all(hosted.map((cvm) => cvm.settle()));
+  return `${machine} is dead, but its CVMs are listed as running. The cloud has added ${added.name}.\n`;
+}
