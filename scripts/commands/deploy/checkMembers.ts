@@ -29,7 +29,8 @@ export async function checkMembers(
   add(await findEnvironmentProblems(rollout, existing));
   add(
     findSizeProblems(
-      rollout,
+      deployment,
+      options.vmm === undefined ? "phala" : "vmm",
       outdated.filter(({ hasOtherFile }) => hasOtherFile),
     ),
   );

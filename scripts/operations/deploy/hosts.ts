@@ -173,7 +173,7 @@ function phalaScript(
   { public_logs, port_policy }: AppCompose,
   chain: string,
 ): string {
-  const { memory, disk } = chooseMachineSize(deployment.values);
+  const { disk } = chooseMachineSize(deployment.values);
   const logsOption = public_logs === true ? "--public-logs" : "--no-public-logs";
   return `#!/bin/sh
 # Starts a member's CVM on Phala Cloud: sh phala.sh node1 [options of phala deploy]
@@ -194,7 +194,7 @@ log="$(mktemp)"
 trap 'rm -f "$log"' EXIT
 { phala deploy --name "$cvm" --custom-app-id ${deployment.contract} \\
   --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$member.env" \\
-  --instance-type "\${CVM_TYPE:-${choosePhalaInstanceType(memory)}}" --disk-size "\${CVM_DISK:-${disk}G}" \\
+  --instance-type "\${CVM_TYPE:-${choosePhalaInstanceType(deployment)}}" --disk-size "\${CVM_DISK:-${disk}G}" \\
   --image "\${OS_IMAGE:-${productionImages.at(-1)?.name}}" \\
   --no-pre-launch-script --no-dev-os --no-public-sysinfo ${logsOption} --secure-time "$@" 2>&1 ||
   echo "error: phala deploy failed"; } | tee "$log"

@@ -25,7 +25,7 @@ export type Defaults = {
 const anchorEveryMs = 3_600_000;
 /** Gas counts as cheap if a month of hourly anchors costs no more than this. */
 const anchorCostMax = Value.fromEther("0.01");
-/** The smallest CVM has 4 GB. */
+/** For a CVM with 4 GB. */
 const memoryLimit = "3584MiB";
 
 /**

@@ -2,7 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readEnvironment } from "../deploy/files.ts";
-import { chooseMachineSize } from "../deploy/machineSize.ts";
+import type { Deployment, Hosting } from "../deploy/deployment.ts";
+import { chooseMachineSize, choosePhalaMemory, phalaGibibytesMin } from "../deploy/machineSize.ts";
 import { compareWithProcess, readLocalRecord, readSharedRecord } from "./bootRecords.ts";
 import { type EnvironmentSource, listUsedSecrets, optionalSettings } from "./memberEnvironment.ts";
 import type { Member } from "./rollout.ts";
@@ -86,20 +87,33 @@ async function findOutdatedFile(
 
 /** `deploy` resizes no CVM. A node uses the lower of its limit and its CVM's memory, and does not start with too high a quota. */
 export function findSizeProblems(
-  { values }: Pick<Source, "values">,
+  deployment: Pick<Deployment, "values" | "furtherServices">,
+  provider: Hosting["provider"],
   members: readonly Pick<Member, "name" | "cvm">[],
 ): readonly string[] {
-  const [needed, smallest] = [chooseMachineSize(values), chooseMachineSize({})];
+  const { values } = deployment;
+  const needed = chooseMachineSize(values);
+  // At a VMM, CVM_MEMORY and CVM_DISK may have chosen less than the default size.
+  const smallest = chooseMachineSize({});
+  if (provider === "phala") {
+    needed.memory = choosePhalaMemory(deployment);
+    smallest.memory = phalaGibibytesMin;
+  }
+  const isLimitLow =
+    choosePhalaMemory({ values: { ...values, DOCKER_SOCKET: "" } }) === phalaGibibytesMin;
+  const lower = "pass a lower value";
   const causes = [
-    ["memory", "NODE_MEMORY_LIMIT"],
-    ["disk", "STORE_DISK_QUOTA"],
+    isLimitLow
+      ? (["memory", "a node beside other containers", "run it alone"] as const)
+      : (["memory", "NODE_MEMORY_LIMIT", lower] as const),
+    ["disk", "STORE_DISK_QUOTA", lower],
   ] as const;
   return members.flatMap(({ name, cvm: { id, size } }) =>
-    causes.flatMap(([resource, variable]) =>
+    causes.flatMap(([resource, cause, remedy]) =>
       size === undefined || needed[resource] <= Math.max(size[resource], smallest[resource])
         ? []
-        : `${variable} needs ${needed[resource]} GB of ${resource}, and the CVM of ${name}, ${id}, has ${size[resource]}: ` +
-          "first resize the CVMs at your provider, one at a time, or pass a lower value",
+        : `${cause} needs ${needed[resource]} GB of ${resource}, and the CVM of ${name}, ${id}, has ${size[resource]}: ` +
+          `first resize the CVMs at your provider, one at a time, or ${remedy}`,
     ),
   );
 }

@@ -29,7 +29,7 @@ import {
 } from "./provider.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
 
-export type PhalaOptions = Pick<Deployment, "chainId" | "kms" | "values"> & {
+export type PhalaOptions = Pick<Deployment, "chainId" | "kms" | "values" | "furtherServices"> & {
   /** The deployment's folder. */
   readonly dir: string;
   readonly environment: NodeJS.ProcessEnv;
@@ -110,17 +110,17 @@ const preparationSchema = z.object({
 
 /** A request to /cvms without a token or a compose hash creates nothing. */
 async function prepareCvm(
-  { api, chainId, kms, kmsType, values }: Context,
+  { api, chainId, kms, kmsType, values, furtherServices }: Context,
   app: Pick<App, "contract" | "appCompose">,
   { member, machine, image }: Placement,
 ) {
-  const { memory, disk } = chooseMachineSize(values);
+  const { disk } = chooseMachineSize(values);
   // Phala Cloud refuses this field for a new CVM, and adds it to the file itself.
   const { tproxy_enabled: _, ...file } = buildComposeFile(app);
   const body = {
     name: nameCvm(app.contract, member),
     node: machine.name,
-    instance_type: choosePhalaInstanceType(memory),
+    instance_type: choosePhalaInstanceType({ values, furtherServices }),
     disk_size: disk,
     image: image.name,
     prefer_dev: false,

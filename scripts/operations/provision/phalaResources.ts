@@ -6,7 +6,9 @@ import { hexSchema, type PhalaApi } from "./phalaApi.ts";
 import type { CvmReader } from "./phalaCvms.ts";
 import type { Machine } from "./provider.ts";
 
-type Context = Pick<Deployment, "chainId" | "kms" | "values"> & { readonly api: PhalaApi };
+type Context = Pick<Deployment, "chainId" | "kms" | "values" | "furtherServices"> & {
+  readonly api: PhalaApi;
+};
 
 const hoursPerMonth = 730;
 
@@ -146,8 +148,8 @@ const instanceTypesSchema = z.object({
   result: z.array(z.object({ items: z.array(instanceTypeSchema) })),
 });
 
-async function fetchInstanceType({ api, values }: Context) {
-  const name = choosePhalaInstanceType(chooseMachineSize(values).memory);
+async function fetchInstanceType({ api, ...deployment }: Context) {
+  const name = choosePhalaInstanceType(deployment);
   const { result } = await api.query(
     { action: "list its prices", path: "/instance-types" },
     instanceTypesSchema,

@@ -11,7 +11,8 @@ import { hashFile } from "../../../../scripts/local/rehearsal/phalaMeasuredFile.
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import { createSimulatedPhala } from "../../../../scripts/local/rehearsal/simulatedPhala.ts";
 import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
-import { openPhala } from "../../../../scripts/operations/provision/phala.ts";
+import { findSizeProblems } from "../../../../scripts/operations/provision/memberProblems.ts";
+import { openPhala, type PhalaOptions } from "../../../../scripts/operations/provision/phala.ts";
 import type {
   App,
   Cvm,
@@ -92,7 +93,7 @@ type Sent = {
 };
 type Hook = (sent: Sent, forward: (changes?: object) => Promise<Response>) => Promise<Response>;
 
-async function createCloud() {
+async function createCloud(options: Partial<PhalaOptions> = {}) {
   const [cvms, conditions, dir] = [createIdleCvms(), createPhalaConditions(3), temporaryFolder()];
   const service = createSimulatedPhala({
     cvms,
@@ -107,6 +108,7 @@ async function createCloud() {
     chainId: 8_453,
     kms,
     values: {},
+    ...options,
     dir,
     environment: {
       PHALA_CLOUD_API_KEY: apiKey,
@@ -166,6 +168,32 @@ test.each([
   const { provider, place, intercept } = await createCloud();
   intercept((_, forward) => forward(changes));
   await expect(provider.offerCvm(makeApp(), place(1))).rejects.toThrow(message);
+});
+
+const small = { values: { NODE_MEMORY_LIMIT: "1536MiB" } };
+const withDatabase = { ...small, furtherServices: { services: { db: { image: "db" } } } };
+
+test.each([
+  [2, small],
+  [4, { values: { NODE_MEMORY_LIMIT: "1537MiB" } }],
+  [4, { values: { NODE_MEMORY_LIMIT: "" } }],
+  [4, { values: { ...small.values, DOCKER_SOCKET: "/var/run/docker.sock" } }],
+  [4, withDatabase],
+])("a CVM gets %i GB for %j", async (memory, deployment) => {
+  const { create, find } = await createCloud(deployment);
+  await create(1);
+  expect((await find(1)).size).toEqual({ memory, disk: 20 });
+});
+
+test("the smallest CVM must be resized before it gets a higher limit or other containers", async () => {
+  const { create, find } = await createCloud(small);
+  await create(1);
+  const members = [{ name: "node1", cvm: await find(1) }];
+  const usual = { values: { NODE_MEMORY_LIMIT: "3584MiB" } };
+  expect(findSizeProblems(small, "phala", members)).toEqual([]);
+  expect(findSizeProblems(usual, "phala", members).join()).toMatch("NODE_MEMORY_LIMIT needs 4 GB");
+  expect(findSizeProblems(withDatabase, "phala", members).join()).toMatch("containers needs 4 GB");
+  expect(findSizeProblems(usual, "vmm", members)).toEqual([]);
 });
 
 test("a member is added after its cluster's image was delisted, and no other restarts", async () => {
