@@ -11,3 +11,16 @@ export function readMultisigCall({ text }: RunResult) {
 export function isWaitingForTimelock({ text }: RunResult): boolean {
   return text.includes("delays this operation");
 }
+
+/** @returns the arguments of the command that a wait ends with, after those that the bed gives; null if it prints none */
+export function readNextArguments({ text }: RunResult): readonly string[] | null {
+  const [, rest] = /\n {2}npx dstack-cluster deploy .* --wait\b(.*)\n$/.exec(text) ?? [];
+  return rest?.replaceAll("'", "").split(" ").filter(Boolean) ?? null;
+}
+
+/** 0.5.0 called a wait an error. */
+export function readErrors({ stderr }: RunResult): readonly string[] {
+  return stderr
+    .split("\n")
+    .filter((line) => line.startsWith("error: ") && !line.includes("wait for its timelock"));
+}

@@ -1,0 +1,32 @@
+/**
+ * `deploy --phala` on bad days that are drawn from seeds. Following the printed advice reaches the wish, and each refusal on
+ * the way names a true obstacle. properties/invariants.ts has the other properties.
+ */
+import { test } from "vitest";
+import { describeError } from "../../../../scripts/lib/failure.ts";
+import { readWholeNumber, seed as firstSeed } from "../../../support/seed.ts";
+import { useDeployBed } from "./bed/deployBed.ts";
+import { playScenario } from "./properties/operator.ts";
+import { drawScenario } from "./properties/scenario.ts";
+
+const bed = await useDeployBed();
+/** Each has found a fault. A change to `drawScenario` gives them other meanings, so choose them again then. */
+const keptSeeds = [
+  4, // Under a timelock, a replacement waited for a removal that it never sent.
+  196, // A machine filled up during the delay, and the scheduled recovery had to be cancelled.
+  286, // A recovery waited for the CVMs on dead hosts.
+];
+const seedCount = readWholeNumber("DEPLOY_SEEDS", 12);
+const newSeeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);
+
+test.each([...new Set([...newSeeds, ...keptSeeds])])(
+  "deploy's advice reaches the wish of seed %i.",
+  async (seed) => {
+    const scenario = drawScenario(seed);
+    await playScenario(bed, scenario).catch((cause: unknown) => {
+      const hint = `Repeat it with FUZZ_SEED=${seed}, and add -t "seed ${seed}\\." to skip the others.`;
+      const parts = [describeError(cause), hint, JSON.stringify(scenario), ...bed.transcript];
+      throw new Error(parts.join("\n\n"), { cause });
+    });
+  },
+);

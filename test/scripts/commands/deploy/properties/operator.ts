@@ -1,0 +1,74 @@
+/** A model operator, who types the guide's command for a wish, and from then on does only what the runs print. */
+import * as AbiFunction from "ox/AbiFunction";
+import { expect } from "vitest";
+import { timelockControllerAbi } from "../../../../../scripts/contracts/timelockController.ts";
+import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
+import { computeBatchId } from "../../../../../scripts/operations/verify/timelock/operationId.ts";
+import {
+  isWaitingForTimelock,
+  readErrors,
+  readMultisigCall,
+  readNextArguments,
+} from "../bed/advice.ts";
+import { type DeployBed, delaySeconds } from "../bed/deployBed.ts";
+import type { RunResult } from "../bed/process.ts";
+import { checkDelay, checkEnd, checkNewOperation, checkRun } from "./invariants.ts";
+import { followAdvice } from "./obstacles.ts";
+import type { Scenario } from "./scenario.ts";
+import { beginStory, note, type Story, strike } from "./story.ts";
+
+const runsMax = 16;
+const scheduleBatch = AbiFunction.fromAbi(timelockControllerAbi, "scheduleBatch");
+
+/** @throws AssertionError if a property does not hold */
+export async function playScenario(bed: DeployBed, scenario: Scenario): Promise<void> {
+  const story = await beginStory(bed, scenario);
+  for (let count = 0; count < runsMax; count += 1) {
+    const run = await bed.deploy(story.args, scenario.kills[count] ?? undefined);
+    await checkRun(story, run);
+    if (bed.listServing().length > 0) story.backup ??= await bed.backUp();
+    if ((await react(story, run)) === "done") return await checkEnd(story);
+  }
+  expect.fail(`the advice has not reached the wish after ${runsMax} runs`);
+}
+
+async function react(story: Story, run: RunResult): Promise<"done" | "again"> {
+  const errors = readErrors(run);
+  const isWaiting = isWaitingForTimelock(run);
+  if (run.code === null) {
+    if (!story.scenario.isImpatient) await story.bed.pass(600);
+    await strike(story, "kill");
+    return "again";
+  }
+  if (errors.length > 0 || (run.code !== 0 && !isWaiting)) {
+    await followAdvice(story, errors);
+    return "again";
+  }
+  story.acceptsSharing ||= story.args.includes("--share-machines");
+  if (isWaiting) await waitForTimelock(story, run);
+  if (isWaiting || run.text.includes("run this again")) return "again";
+  if (story.postponed === null) return "done";
+  story.args = story.postponed;
+  story.postponed = null;
+  return "again";
+}
+
+async function waitForTimelock(story: Story, run: RunResult): Promise<void> {
+  const { bed, scenario } = story;
+  const call = readMultisigCall(run);
+  story.args = readNextArguments(run) ?? story.args;
+  if (call !== null) {
+    const [targets, , calls, , salt] = AbiFunction.decodeData(scheduleBatch, call.data);
+    const batch = targets.map((to, at) => ({ to, value: 0n, data: calls[at] ?? "0x" }));
+    const operation = { address: call.to as Address, id: computeBatchId(batch, salt), calls };
+    await checkNewOperation(story, operation);
+    await bed.schedule(run);
+    story.operations.push(operation);
+    note(story, "the multisig sends the call");
+  }
+  const looksAgain = call !== null && scenario.isImpatient;
+  if (!looksAgain) await checkDelay(story);
+  await strike(story, "delay");
+  note(story, looksAgain ? "an hour passes" : "the delay passes");
+  await bed.pass(looksAgain ? 3_600 : delaySeconds);
+}
