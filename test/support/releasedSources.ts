@@ -11,10 +11,14 @@ export function hasCommit(commit: string): boolean {
 }
 
 /** @returns the release's root folder, which uses the current `node_modules` */
-export async function unpackRelease(commit: string, parent: string): Promise<string> {
+export async function unpackRelease(
+  commit: string,
+  parent: string,
+  moreParts: readonly string[] = [],
+): Promise<string> {
   const root = join(parent, commit);
   const archive = `${root}.tar`;
-  const parts = ["package.json", "node", "scripts", "simulator"];
+  const parts = ["package.json", "node", "scripts", "simulator", ...moreParts];
   await mkdir(root);
   execFileSync("git", ["archive", "--output", archive, commit, ...parts]);
   execFileSync("tar", ["-xf", archive, "-C", root]);

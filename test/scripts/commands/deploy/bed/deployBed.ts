@@ -8,6 +8,7 @@ import type { Hono } from "hono";
 import { afterAll, expect, vi } from "vitest";
 import { isLoopback } from "../../../../../node/src/config/rpcUrls.ts";
 import { deployDevelopmentKms } from "../../../../../scripts/contracts/kms.ts";
+import { getImageSlug } from "../../../../../scripts/local/rehearsal/phalaCatalog.ts";
 import {
   newerImage,
   simulatedImages,
@@ -290,7 +291,8 @@ export class DeployBed implements Model {
 
   async #askCloud(url: string, init: RequestInit = {}): Promise<Response> {
     const cloud = this.#cloud ?? expect.fail("expected a call of reset");
-    const send = async () => await cloud.request(url, init);
+    const send = async () =>
+      await cloud.request(url, this.#root === "." ? init : withImageSlug(init));
     if (this.#process === null) return await send();
     const { method = "GET", body } = init;
     const what = `${method} ${new URL(url).pathname}`;
@@ -299,4 +301,13 @@ export class DeployBed implements Model {
     if (!isChange) return await this.#process.read(what, send);
     return await this.#process.change(what, () => countOutage(this, send));
   }
+}
+
+/** 0.5.0 sends an image's name where the API describes a slug. Its clusters exist only if the real service accepts that. */
+function withImageSlug(init: RequestInit): RequestInit {
+  const body = JSON.parse(`${init.body ?? "{}"}`);
+  const image = simulatedImages.find(({ name }) => name === body.os_image);
+  return image === undefined
+    ? init
+    : { ...init, body: JSON.stringify({ ...body, os_image: getImageSlug(image) }) };
 }

@@ -1,0 +1,72 @@
+/** The real code of 0.5.0 deploys a cluster, and has an operation scheduled. This version goes on without another delay. */
+import { dirname } from "node:path";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { hashFile } from "../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
+import { sharedFolder } from "../../../support/folders.ts";
+import { hasCommit, unpackRelease } from "../../../support/releasedSources.ts";
+import { isWaitingForTimelock, readErrors, readMultisigCall } from "./bed/advice.ts";
+import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
+
+const commit = "d88a4d09";
+const folder = sharedFolder();
+const bed = await useDeployBed();
+
+describe.skipIf(!hasCommit(commit))("an operation that 0.5.0 has scheduled", () => {
+  let release = "";
+  beforeAll(async () => {
+    release = await unpackRelease(commit, folder, ["tsconfig.json", "compose"]);
+    // The members begin with that release's compose file.
+    const { recordPlaceholderRelease } = await import(
+      `${release}/scripts/operations/deploy/rehearse.ts`
+    );
+    for (const version of ["1.0.0+core", "1.1.0+core"])
+      await recordPlaceholderRelease(dirname(bed.record), version);
+  });
+  beforeEach(async () => {
+    await bed.useProgram(release);
+    await bed.reset({ owner: "timelock", machines: 6 });
+  });
+
+  test("an upgrade goes on", async () => {
+    const oldHash = hashFile(bed.getCvm("node1").appCompose);
+    const args = ["--release", "1.1.0"];
+    await scheduleWithRelease(args);
+    await finishAfterDelay(args);
+    expect(bed.listServing()).toEqual(["node1", "node2", "node3"]);
+    expect(bed.world.cvms.map(({ appCompose }) => hashFile(appCompose))).not.toContain(oldHash);
+  });
+
+  test("a growth goes on", async () => {
+    await scheduleWithRelease(["--members", "5"]);
+    await finishAfterDelay(["--members", "5"]);
+    expect(bed.listServing()).toHaveLength(5);
+  });
+
+  test.each([[[]], [["prod5"]]])("a recovery goes on, with the full machines %j", async (full) => {
+    const args = ["--recover", await bed.backUp()];
+    await bed.deleteCvms();
+    expect(await scheduleWithRelease(args)).toMatch(/node\d +prod5/);
+    for (const machine of full) bed.world.conditions.fullMachines.add(machine);
+    await finishAfterDelay(args);
+    expect(bed.listServing()).toEqual(["node4", "node5", "node6"]);
+  });
+});
+
+/** @returns what the release has printed */
+async function scheduleWithRelease(args: readonly string[]): Promise<string> {
+  const run = await bed.deploy(args);
+  expect(run.stderr).toContain("error: the contract's changes wait for its timelock");
+  await bed.schedule(run);
+  return run.text;
+}
+
+async function finishAfterDelay(args: readonly string[]): Promise<void> {
+  await bed.useProgram(".");
+  const early = await bed.deploy(args);
+  expect(readErrors(early)).toEqual([]);
+  expect(isWaitingForTimelock(early), early.text).toBe(true);
+  expect(readMultisigCall(early), early.text).toBeNull();
+  await bed.pass(delaySeconds);
+  const late = await bed.deploy(args);
+  expect(late.code, late.text).toBe(0);
+}
