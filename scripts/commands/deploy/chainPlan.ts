@@ -9,7 +9,7 @@ import { type Apps, chooseRemovedImages, noApps, readApps } from "../../operatio
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
-import { routeAroundPrunings } from "../../operations/deploy/earlierPrunings.ts";
+import { routeAroundScheduled } from "../../operations/deploy/earlierOperations.ts";
 import {
   addDataFees,
   adjustGas,
@@ -43,7 +43,7 @@ import {
 } from "../../operations/deploy/timelockConflicts.ts";
 import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
 import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
-import { listWaitingMembers } from "../../operations/deploy/tokens.ts";
+import { listMembersWithTokens, listWaitingMembers } from "../../operations/deploy/tokens.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { buildRequest, type ChainPhase, chooseRemovals } from "./chainPhase.ts";
@@ -51,7 +51,7 @@ import { checkSettings } from "./checkSettings.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 import type { Run } from "./run.ts";
 
-export type ChainPlan = Plan &
+export type ChainPlan = Omit<Plan, "delayedTokens"> &
   Pick<PendingReview, "pendingOperations"> &
   ResolvedOptions & {
     readonly run: Run;
@@ -73,6 +73,8 @@ export type ChainPlan = Plan &
     readonly declaresRecovery: boolean;
     /** Whether a new member needs the token of one that the leader has yet to remove. */
     readonly waitsForToken: boolean;
+    /** The new members that get a token without a call by the owner. */
+    readonly membersWithTokens: readonly string[];
     readonly voter: Voter;
     readonly warnings: readonly string[];
   };
@@ -152,6 +154,11 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     operation: planned.operation,
     declaresRecovery: isUndeclared(deployment, chainState.membership),
     waitsForToken: waiting.length > 0,
+    membersWithTokens: listMembersWithTokens(
+      deployment,
+      chainState.membership,
+      chainState.spareTokens,
+    ),
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
@@ -184,7 +191,6 @@ async function planSteps(
   chainState: ChainState,
   { phase, signer }: { readonly phase: ChainPhase; readonly signer: Address | null },
 ): Promise<Plan & Pick<ChainPlan, "operation" | "deployment">> {
-  const { deployment } = desired;
   const planned =
     recovery === undefined
       ? planDeployment(desired, chainState)
@@ -193,8 +199,10 @@ async function planSteps(
           signer,
           isTrial: phase.name === "trial",
         });
+  const delayedTokens = planned.delayedTokens.length === 0 ? undefined : [...planned.delayedTokens];
+  const deployment = { ...desired.deployment, delayedTokens };
   const newTimelock = findNewTimelock(deployment, planned.steps);
-  const routed = await routeAroundPrunings(rpc, planned.steps, signer, newTimelock);
+  const routed = await routeAroundScheduled(rpc, planned.steps, signer, newTimelock);
   if (!isUndeclared(deployment, chainState.membership))
     return { ...planned, ...routed, deployment };
   const recorded = await recordOperation(rpc, deployment, routed.operation);

@@ -16,7 +16,9 @@ import { checkMembers } from "./checkMembers.ts";
 import { withFolderLock } from "./folderLock.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
+import { planAroundDelay } from "./provisionDelay.ts";
 import {
+  admitEarly,
   admitNewcomers,
   awaitService,
   bootNewcomers,
@@ -48,7 +50,10 @@ export function provision(
 async function execute(plan: ProvisionPlan): Promise<Result> {
   const progress: Progress = { plan, choices: plan.choices, chain: plan.chain, wait: null };
   await tryBackup(progress);
-  if ((await prepareContract(progress)) === "delayed") return stopForTimelock(progress);
+  if ((await prepareContract(progress)) === "delayed") {
+    await admitEarly(progress);
+    return stopForTimelock(progress);
+  }
   const newcomers = await bootNewcomers(progress);
   if ((await admitNewcomers(progress, newcomers)) === "delayed") return stopForTimelock(progress);
   await upgradeMembers(progress);
@@ -63,7 +68,7 @@ async function execute(plan: ProvisionPlan): Promise<Result> {
 async function planAndExecute(run: Run): Promise<Result> {
   const { rpc, options } = run;
   const plan = await withMismatches(async (mismatches) => {
-    const planned = await planProvision(run, mismatches);
+    const planned = await planAroundDelay(await planProvision(run, mismatches));
     await checkMembers(planned, mismatches);
     // Somebody who cannot pay yet still wants to see the plan.
     if (mismatches.isEmpty()) printPlan(planned);
@@ -97,6 +102,7 @@ async function planAndExecute(run: Run): Promise<Result> {
 function printPlan(plan: ProvisionPlan): void {
   printLine(formatProvisionPlan(plan));
   for (const warning of plan.chain.warnings) printError(`warning: ${warning}`);
+  if (plan.rollout.loss) printError(`warning: ${plan.rollout.loss.advice}`);
   if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
 }
 

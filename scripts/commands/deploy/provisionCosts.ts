@@ -36,9 +36,19 @@ export async function requireBalance(rpc: Endpoint, plan: ProvisionPlan): Promis
 export async function findLimitProblems({
   rollout: { provider, members },
   choices: { hosting },
+  cvms,
 }: ProvisionPlan): Promise<readonly string[]> {
-  const { length } = members.filter((name) => (hosting.members[name]?.cvm ?? null) === null);
-  return length === 0 ? [] : await provider.findLimitProblems(length);
+  const ids = members.map((name) => hosting.members[name]?.cvm ?? null);
+  const { length } = ids.filter((id) => id === null);
+  const problems = length === 0 ? [] : await provider.findLimitProblems(length, cvms);
+  const unused = cvms
+    .filter(({ id }) => !ids.includes(id))
+    .map(({ id, machine, state }) => `${id} on ${machine} (${state})`);
+  if (problems.length === 0 || unused.length === 0) return problems;
+  return [
+    ...problems,
+    `these CVMs of former members count against the limits: ${unused.join(", ")}. Deleting one also deletes its disk, so begin with those that are lost`,
+  ];
 }
 
 /** The changes of the allowlists that must wait for the CVMs. */

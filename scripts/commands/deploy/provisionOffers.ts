@@ -3,13 +3,17 @@ import { UsageError } from "../../lib/command.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import type { Bytes32, Deployment, Hosting } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { findOfferMismatches, requireProviderForm } from "../../operations/provision/offers.ts";
+import {
+  findOfferMismatches,
+  requireProviderForm,
+  withOtherMachines,
+} from "../../operations/provision/offers.ts";
 import type { Machine, Placement } from "../../operations/provision/provider.ts";
 import type { Member, Rollout } from "../../operations/provision/rollout.ts";
 import type { Mismatches } from "./mismatches.ts";
 import type { Run } from "./run.ts";
 
-type OfferQuery = Pick<Rollout, "provider" | "contract" | "appCompose"> & {
+type OfferQuery = Pick<Rollout, "provider" | "machines" | "contract" | "appCompose"> & {
   readonly placements: readonly Placement[];
   /** The members whose CVMs have another file. */
   readonly stale: readonly Member[];
@@ -18,15 +22,20 @@ type OfferQuery = Pick<Rollout, "provider" | "contract" | "appCompose"> & {
 
 /** Asks what each new CVM, and each CVM with another file, would measure. */
 export async function checkOffers(
-  { provider, placements, stale, recorded, ...app }: OfferQuery,
+  { provider, machines, contract, appCompose, placements, stale, recorded }: OfferQuery,
   { add, attempt }: Mismatches,
 ): Promise<{ readonly form: Hosting["form"]; readonly devices: readonly (Bytes32 | null)[] }> {
+  const app = { contract, appCompose };
   const hashes = new Map<string, Bytes32>();
   const devices: (Bytes32 | null)[] = [];
   // The offer is for a first CVM, which gets a CA key. A further one inherits a file of an earlier release without it.
   const inheritsFile = recorded?.provider === "phala" && recorded.pin === undefined;
   for (const placement of placements) {
-    const offer = await attempt(() => provider.offerCvm(app, placement));
+    const offer = await attempt(() =>
+      provider.offerCvm(app, placement).catch((cause: unknown) => {
+        throw withOtherMachines(cause, placement, machines);
+      }),
+    );
     devices.push(offer?.device ?? placement.machine.device);
     if (offer === null) continue;
     add(findOfferMismatches(offer, { ...placement, composeHash: offer.composeHash }));

@@ -42,6 +42,22 @@ export async function prepareContract(progress: Progress): Promise<"mined" | "de
   return await sendTransactions(progress, { name: "contract" });
 }
 
+/** While the timelock delays an operation, this admits the newcomers that do not need it. */
+export async function admitEarly(progress: Progress): Promise<void> {
+  const { early } = progress.plan;
+  if (early === null) return;
+  const part = { ...progress, plan: { ...progress.plan, ...early, imageChanges: new Map() } };
+  const outcome = await admitNewcomers(part, await bootNewcomers(part));
+  progress.choices = part.choices;
+  progress.chain = part.chain;
+  for (const name of early.newcomers) {
+    await awaitHealth(early.rollout, part.choices.hosting.members, name);
+    printLine(`  ${name} serves`);
+  }
+  if (outcome === "mined")
+    throw new Error("the timelock's delay has ended meanwhile, so the rest needs a new plan");
+}
+
 /** One at a time, so that a file that does not boot costs only one CVM. */
 export async function bootNewcomers(progress: Progress): Promise<readonly Newcomer[]> {
   const { plan } = progress;

@@ -15,7 +15,6 @@ import {
   type Deployment,
   fileNames,
   type Hosting,
-  readDeployment,
 } from "../../operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
@@ -38,18 +37,16 @@ import {
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
-import {
-  claimCvms,
-  hasAcceptedSharing,
-  placeMembers,
-} from "../../operations/provision/placement.ts";
-import type { Image, Placement } from "../../operations/provision/provider.ts";
+import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
+import type { Cvm, Image, Machine, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import type { Choices } from "./chainPhase.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { Mismatches } from "./mismatches.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
+import { checkLoss } from "./provisionLoss.ts";
 import { checkOffers, chooseDevices, placeAnywhere } from "./provisionOffers.ts";
+import { buildPlacementRequest } from "./provisionPlacement.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 import type { Run } from "./run.ts";
 
@@ -67,6 +64,13 @@ export type ProvisionPlan = {
   readonly secrets: Defaults["secrets"];
   /** The CVMs to create. */
   readonly placements: readonly Placement[];
+  /** All CVMs of the app, also those of former members. */
+  readonly cvms: readonly Cvm[];
+  readonly deadMachines: readonly string[];
+  /** The newcomers that need not wait for the timelock's operation; null if there are none. */
+  readonly early: EarlyAdmission | null;
+  /** The machines that this operation allows in reserve. */
+  readonly spares: readonly Machine[];
   /** The size and price of a CVM; null if none is created. */
   readonly cvmDescription: string | null;
   /** The members that have a CVM. */
@@ -84,6 +88,8 @@ export type ProvisionPlan = {
   /** Whether the run ends as with `--prune`. */
   readonly isPruning: boolean;
 };
+
+export type EarlyAdmission = Pick<ProvisionPlan, "rollout" | "placements" | "newcomers">;
 
 /** Stands in until a machine is chosen. */
 const unknownGateway = "gateway.invalid";
@@ -108,22 +114,17 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
     mismatches.add([`the release and the values cannot change yet: ${describeRetired(retired)}`]);
   if (placements.length > 0) await attempt(() => requirePresentKey(source, retiredHashes));
   const hasNewPin = pin?.kmsCaKey !== recorded?.pin?.kmsCaKey;
-  const stale = existing.filter(({ hasOtherFile }) => hasOtherFile);
+  const stale = existing.filter(
+    ({ hasOtherFile, cvm }) => hasOtherFile && cvm.state !== "unreachable",
+  );
   const { form, devices } = await checkOffers(
-    {
-      provider,
-      contract,
-      appCompose,
-      placements,
-      stale,
-      recorded: hasNewPin ? undefined : recorded,
-    },
+    { ...source, appCompose, placements, stale, recorded: hasNewPin ? undefined : recorded },
     mismatches,
   );
   const hosting: Hosting = {
     provider: given.vmm === undefined ? "phala" : "vmm",
     members: addPlacements(placed, placements),
-    ...(draft.shareMachines && { sharesMachines: true }),
+    ...(draft.request.shareMachines && { sharesMachines: true }),
     ...(pin === undefined ? {} : { pin }),
     ...(form === undefined ? {} : { form }),
     kmsRoot:
@@ -167,6 +168,10 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
     newcomers: members.filter((name) => deployment.members[name] === null),
     secrets: draft.secrets,
     placements,
+    cvms: draft.cvms,
+    deadMachines: draft.request.deadMachines ?? [],
+    early: null,
+    spares: [],
     cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
     existing,
     outdated,
@@ -251,9 +256,8 @@ async function draftPlan(run: Run, { attempt }: Mismatches) {
   const machines = listed ?? [];
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
   const placed = claimCvms(previous?.hosting?.members ?? {}, cvms, members);
-  // In a recovery, `previous` has the new members already.
-  const shareMachines = given.shareMachines ?? hasAcceptedSharing(await readDeployment(dir));
-  const request = { members, placed, machines, osImages: draft.osImages, shareMachines };
+  const loss = await checkLoss(run, { previous, members, placed, cvms, provider });
+  const request = await buildPlacementRequest(run, draft, { machines, placed, cvms });
   const placements =
     listed === null
       ? []
@@ -272,10 +276,12 @@ async function draftPlan(run: Run, { attempt }: Mismatches) {
   return {
     previous,
     choices: { ...choices, gateway },
-    shareMachines,
+    request,
+    cvms,
     secrets,
     source: {
       unset: given.unset,
+      loss,
       formerMembers: recovery ? Object.keys(placed).toReversed() : [],
       dir,
       environment,

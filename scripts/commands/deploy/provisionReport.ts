@@ -48,6 +48,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
         image.name,
       ]),
     ),
+    ...describeDelay(plan),
     ...section("Restart these members one at a time. Whichever of them leads goes last:", [
       ...[...plan.imageChanges].map(([name, image]) => [name, `with the OS image ${image.name}`]),
       ...outdated.map(({ name, hasOtherFile }) => [
@@ -155,6 +156,41 @@ function describeSize({ rollout: { members, machines } }: ProvisionPlan): string
   const advised = machines.length < 3 ? 3 : 5;
   const advice = members.length < advised ? ` (use --members ${advised} in production)` : "";
   return `${members.length}${advice}`;
+}
+
+function describeDelay({
+  run,
+  chain,
+  choices,
+  placements,
+  early,
+  spares,
+}: ProvisionPlan): readonly string[] {
+  const lines: string[] = [];
+  if (early !== null)
+    lines.push(
+      `Admit ${early.newcomers.join(", ")} without waiting for the timelock, with a file and an OS image that are allowed already.`,
+    );
+  if (spares.length > 0)
+    lines.push(
+      `Also allow ${spares.map(({ name }) => name).join(", ")}, so that a machine that fills up during the delay costs no second one.`,
+    );
+  const waitsForMachine = placements.some(
+    ({ member, machine: { device } }) =>
+      chain.membersWithTokens.includes(member) &&
+      device !== null &&
+      !chain.allowed.devices.includes(device),
+  );
+  if (
+    waitsForMachine &&
+    chain.operation?.state === "unscheduled" &&
+    !run.recovery &&
+    !choices.hosting.sharesMachines
+  )
+    lines.push(
+      "A new machine waits for the timelock. With --share-machines, an allowed one that has room is used at once.",
+    );
+  return lines;
 }
 
 function describeCrowding({ rollout, choices }: ProvisionPlan): readonly string[] {

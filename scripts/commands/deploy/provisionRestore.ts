@@ -70,9 +70,12 @@ export async function proveBackup(progress: Progress, source: BackupSource): Pro
 async function findAllowedPlacement(plan: ProvisionPlan) {
   const { devices = [], osImages = [] } =
     (await listAllowedEntries(plan.run.rpc, plan.rollout.contract)) ?? {};
+  // A dead machine must not keep the delay from beginning. The run that declares the recovery does try it.
+  const isDelayed = (plan.chain.operation?.state ?? "ready") !== "ready";
   // A VMM does not report its device, which may be any of those that the operator has named.
   return plan.placements.find(
-    ({ machine: { device }, image }) =>
+    ({ machine: { name, device }, image }) =>
+      !(isDelayed && plan.deadMachines.includes(name)) &&
       osImages.includes(image.hash) &&
       (device === null ? plan.run.options.device : [device]).every((one) => devices.includes(one)),
   );

@@ -58,6 +58,7 @@ export function chooseDeployment(
     founder: chooseFounder(previous?.founder ?? null, options),
     contracts: isSameContract ? (previous?.contracts ?? {}) : {},
     lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
+    ...(previous?.delayedTokens && { delayedTokens: previous.delayedTokens }),
     ...(hosting === undefined ? {} : { hosting }),
     ...(isSameContract && previous?.recovery ? { recovery: previous.recovery } : {}),
   };

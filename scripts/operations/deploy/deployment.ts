@@ -118,6 +118,8 @@ const schema = z.strictObject({
     .default({}),
   /** Former wallets of members. Their machines, or their disks, are gone. */
   lost: z.array(address),
+  /** The names of the tokens whose minting waits for the owner. They stay if the members change meanwhile. */
+  delayedTokens: z.array(z.string()).optional(),
   /** Absent if the operator starts the CVMs. */
   hosting: hosting.optional(),
   /** The recovery that `members` belong to; absent if there was none. */

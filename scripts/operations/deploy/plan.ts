@@ -21,6 +21,7 @@ import { findStaleRecords } from "./staleFolder.ts";
 import { planHandover } from "./timelockHandover.ts";
 import {
   listDeferredSteps,
+  listDelayedTokens,
   listFutureLoans,
   listWaitingMembers,
   lossSteps,
@@ -32,6 +33,8 @@ export type Plan = {
   readonly steps: readonly Step[];
   /** The steps that follow once the new members have reported their wallets. */
   readonly admissions: readonly FutureStep[];
+  /** The names of the tokens that an owner with a delay has to mint. */
+  readonly delayedTokens: readonly string[];
   /** Reasons why none of the steps may be sent. Each is one sentence about the damage that the steps would do. */
   readonly refusals: readonly string[];
   /** Problems that no transaction of these accounts can solve; one sentence each. */
@@ -90,6 +93,7 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
       { what: `lend token ${id} to ${name}`, value: 0n, gas: gasLimits.assign },
       { what: `fund ${name}'s wallet`, value: desired.funds, gas: gasLimits.transfer },
     ]),
+    delayedTokens: listDelayedTokens(deployment, membership, spareTokens),
     refusals: findRefusals(desired, chainState),
     problems: [
       ...roots.problems,

@@ -84,6 +84,7 @@ export function replaceMembers(saved: Deployment, { count, tokenNames, cvms }: S
     instances: {},
     // Their tokens become void, so nothing is left to take back.
     lost: [],
+    delayedTokens: undefined,
     ...(hosting && { hosting: { ...hosting, members: placed } }),
   };
 }

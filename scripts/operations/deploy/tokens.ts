@@ -89,13 +89,13 @@ export function tokenSteps(
   const { owner } = membership;
   const { holder, grants } = planGrants(deployment, membership, spareTokenIds);
   const call = { to: deployment.contract, value: 0n } as const;
-  return grants.flatMap(({ name, wallet, id, from }) => {
+  return grants.flatMap(({ name, tokenName = name, wallet, id, from }) => {
     if (from === "member") return [];
     const mintStep = {
       what: `mint token ${id}, for ${name}`,
       by: owner,
       ...call,
-      data: encodeMint(holder, name),
+      data: encodeMint(holder, tokenName),
       gas: gasLimits.mint,
     };
     const isLentLater = wallet === null || (from === "mint" && holder !== owner);
@@ -138,6 +138,30 @@ export function listWaitingMembers(
     );
 }
 
+/** The names for `delayedTokens` in the folder. */
+export function listDelayedTokens(
+  deployment: Deployment,
+  membership: Membership,
+  spareTokenIds: readonly bigint[],
+): readonly string[] {
+  const { holder, grants } = planGrants(deployment, membership, spareTokenIds);
+  if (holder === membership.owner || deployment.hosting === undefined) return [];
+  return grants
+    .filter(({ from }) => from === "mint")
+    .map(({ name, tokenName = name }) => tokenName);
+}
+
+/** The new members that get a token without a call by the owner. */
+export function listMembersWithTokens(
+  deployment: Deployment,
+  membership: Membership,
+  spareTokenIds: readonly bigint[],
+): readonly string[] {
+  const { holder, grants } = planGrants(deployment, membership, spareTokenIds);
+  if (holder === membership.owner) return [];
+  return grants.filter(({ from }) => from !== "mint").map(({ name }) => name);
+}
+
 /** @returns how many unused tokens to look for, and their holder */
 export function countNeededTokens(
   deployment: Deployment,
@@ -149,6 +173,8 @@ export function countNeededTokens(
 
 type Grant = {
   readonly name: string;
+  /** For a token to mint, if it was scheduled under the name of a member that has been replaced since. */
+  readonly tokenName?: string | undefined;
   readonly wallet: Address | null;
   readonly id: bigint;
   /**
@@ -174,7 +200,7 @@ function planGrants(
   membership: Membership,
   spareTokenIds: readonly bigint[],
 ): { readonly holder: Address; readonly grants: readonly Grant[] } {
-  const { members, lost } = deployment;
+  const { members, lost, delayedTokens = [] } = deployment;
   const { owner, nodes, remainingWallets: staying, tokenCount } = membership;
   const holder = chooseHolder(deployment, membership);
   const loans = findLoans(deployment, membership).filter(
@@ -194,10 +220,25 @@ function planGrants(
     const node = wallet === null ? undefined : nodes.get(wallet);
     return node === undefined || (node.tokenId === 0n && node.standing !== "revoked");
   });
-  const grants = newcomers.map(([name, wallet], index) => {
-    const minted = { id: tokenCount + BigInt(index - sources.length + 1), from: "mint" } as const;
-    return { name, wallet, ...(sources[index] ?? minted) };
-  });
+  // The scheduled calls must stay the same, or the timelock would need another delay for them.
+  const mustMint = newcomers.length > sources.length;
+  const first = newcomers
+    .filter(([name]) => !(mustMint && delayedTokens.includes(name)))
+    .slice(0, sources.length);
+  const grants = [...first, ...newcomers.filter((newcomer) => !first.includes(newcomer))].map(
+    ([name, wallet], index): Grant => {
+      const source = sources[index];
+      if (source !== undefined) return { name, wallet, ...source };
+      const at = index - sources.length;
+      return {
+        name,
+        wallet,
+        id: tokenCount + BigInt(at + 1),
+        from: "mint",
+        tokenName: delayedTokens[at],
+      };
+    },
+  );
   return { holder, grants };
 }
 

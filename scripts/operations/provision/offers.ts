@@ -2,7 +2,9 @@
 import type { Bytes32 } from "../deploy/deployment.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
 import { findProviderForm, type ProviderForm } from "../release/providerFile.ts";
-import type { Offer, Placement } from "./provider.ts";
+import { PhalaError } from "./phalaApi.ts";
+import { chooseImage } from "./placement.ts";
+import type { Machine, Offer, Placement } from "./provider.ts";
 
 /**
  * @param hashes by the members' names, the hash of the file that the provider would boot
@@ -56,4 +58,19 @@ export function findOfferMismatches(
 export function requireOffer(offer: Offer, expected: ExpectedOffer): void {
   const mismatches = findOfferMismatches(offer, expected);
   if (mismatches.length > 0) throw new Error(mismatches.join("; "));
+}
+
+/** A machine may be dead without a sign in the provider's lists, so a refused request names the way to another one. */
+export function withOtherMachines(
+  cause: unknown,
+  { machine, image }: Placement,
+  machines: readonly Machine[],
+): unknown {
+  const others = machines
+    .filter(({ name, hasRoom, device }) => name !== machine.name && hasRoom && device !== null)
+    .filter((other) => chooseImage(other, [image.hash]) !== null)
+    .map(({ name, device }) => `--device ${device} for ${name}`);
+  if (!(cause instanceof PhalaError) || others.length === 0) return cause;
+  const advice = `if ${machine.name} is at fault, pass ${others.join(", or ")}`;
+  return new Error(`${cause.message}; ${advice}`, { cause });
 }

@@ -17,7 +17,7 @@ import { findProviderForm } from "../release/providerFile.ts";
 import { requireOffer } from "./offers.ts";
 import { hexSchema, isTransient, openPhalaApi, PhalaError } from "./phalaApi.ts";
 import { buildCvmPath, type CvmReader, fetchBootLog, fetchFile, listCvms } from "./phalaCvms.ts";
-import { describeCvm, findLimitProblems, listMachines } from "./phalaResources.ts";
+import { describeCvm, findLimitProblems, type ImageSlugs, listMachines } from "./phalaResources.ts";
 import {
   type App,
   type Cvm,
@@ -38,7 +38,7 @@ export type PhalaOptions = Pick<Deployment, "chainId" | "kms" | "values" | "furt
 };
 
 type Fields = Readonly<Record<string, unknown>>;
-type Context = PhalaOptions & CvmReader & { readonly kmsType: string };
+type Context = PhalaOptions & CvmReader & ImageSlugs & { readonly kmsType: string };
 
 const kmsLagMsMax = 45 * 60_000;
 const kmsTypes: Readonly<Record<number, string>> = { 1: "ethereum", 8453: "base" };
@@ -58,13 +58,14 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
     kmsType,
     instanceIds: new Map(),
     machineNames: new Map(),
+    imageSlugs: new Map(),
   };
   return {
     name: "Phala Cloud",
     listMachines: () => listMachines(context),
     listCvms: (contract) => listCvms(context, contract),
     describeCvm: () => describeCvm(context),
-    findLimitProblems: (newCvmCount) => findLimitProblems(context, newCvmCount),
+    findLimitProblems: (...args) => findLimitProblems(context, ...args),
     offerCvm: (...args) => offerCvm(context, ...args),
     offerUpdate: (app, cvm) => prepareUpdate(context, app, cvm),
     create: (...args) => create(context, ...args),
@@ -178,13 +179,7 @@ async function create(
   if (cvms.some((cvm) => cvm.name === name)) return;
   const source = cvms.find((cvm) => cvm.composeHash === app.composeHash) ?? chooseSource(cvms);
   if (source === undefined) return await createFirst(context, app, placement);
-  await waitUntilSolved(member, async () => {
-    const isSettled = (cvm: Cvm) =>
-      cvm.composeHash === source.composeHash && cvm.state !== "changing";
-    return (await listCvms(context, app.contract)).some(isSettled)
-      ? null
-      : "the CVM that it is copied from is still changing";
-  });
+  await awaitSource(context, app, member, source);
   if (source.composeHash !== app.composeHash) await requireUpdate(context, app, member, source);
 
   const compose_hash = source.composeHash.slice(2);
@@ -192,13 +187,28 @@ async function create(
   const path = `/apps/${app.contract.slice(2)}/instances`;
   const send = (body: object) =>
     api.change({ action: `create the CVM of ${member}`, method: "POST", path, body });
+  // An instance inherits its image, so the usual request needs no field that few users of the API send.
+  const osImage = cvms.every(({ osImageHash }) => osImageHash === image.hash)
+    ? {}
+    : { os_image: context.imageSlugs.get(image.hash) ?? image.name };
   await beforeRequest();
   try {
-    await send({ name, node: machine.name, os_image: image.name, compose_hash, encrypted_env });
+    await send({ name, node: machine.name, ...osImage, compose_hash, encrypted_env });
   } catch (error) {
     if (!(error instanceof PhalaError) || error.commitToken === undefined) throw error;
     await send({ token: error.commitToken, compose_hash, transaction_hash: "already-registered" });
   }
+}
+
+/** An unreachable CVM is not waited for, because the service has its file, and its host may never return. */
+async function awaitSource(context: Context, app: App, member: string, source: Cvm): Promise<void> {
+  await waitUntilSolved(member, async () => {
+    const cvms = await listCvms(context, app.contract);
+    const sources = cvms.filter(({ composeHash }) => composeHash === source.composeHash);
+    const [first] = sources;
+    if (first === undefined || sources.some(({ state }) => state !== "changing")) return null;
+    return `it is copied from the CVM ${first.id}, for which Phala Cloud reports an operation and the status "${first.status}": if its host is lost, delete it`;
+  });
 }
 
 /**
@@ -208,7 +218,10 @@ async function create(
 function chooseSource(cvms: readonly Cvm[]): Cvm | undefined {
   const countRunning = (source: Cvm) =>
     cvms.filter((cvm) => cvm.state === "running" && cvm.composeHash === source.composeHash).length;
-  return cvms.toSorted((a, b) => countRunning(b) - countRunning(a))[0];
+  const isUnreachable = ({ state }: Cvm) => Number(state === "unreachable");
+  return cvms.toSorted(
+    (a, b) => countRunning(b) - countRunning(a) || isUnreachable(a) - isUnreachable(b),
+  )[0];
 }
 
 async function createFirst(context: Context, app: App, placement: Placement): Promise<void> {

@@ -68,12 +68,14 @@ async function toCvm(
     instanceIds.get(id) ??
     (isRunning ? await fetchInstanceId(api, id) : null);
   if (instanceId !== null) instanceIds.set(id, instanceId);
+  // Without its instance id a healthy member would seem to be down, and so safe to restart.
+  const settledState = isRunning && instanceId !== null ? "running" : "unreachable";
   return {
     id,
     name,
     machine: machineNames.get(node.name) ?? node.name,
-    // Without its instance id a healthy member would seem to be down, and so safe to restart.
-    state: isStopped ? "stopped" : isRunning && instanceId !== null ? "running" : "changing",
+    state: isStopped ? "stopped" : isSettled ? settledState : "changing",
+    status: toLine(status),
     composeHash,
     osImageHash: info.os?.os_image_hash ?? null,
     instanceId,

@@ -4,11 +4,14 @@ import type { Deployment } from "../deploy/deployment.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "../deploy/machineSize.ts";
 import { hexSchema, type PhalaApi } from "./phalaApi.ts";
 import type { CvmReader } from "./phalaCvms.ts";
-import type { Machine } from "./provider.ts";
+import type { Cvm, Machine } from "./provider.ts";
 
 type Context = Pick<Deployment, "chainId" | "kms" | "values" | "furtherServices"> & {
   readonly api: PhalaApi;
 };
+
+/** By the images' hashes. `listMachines` records them. */
+export type ImageSlugs = { readonly imageSlugs: Map<string, string> };
 
 const hoursPerMonth = 730;
 
@@ -64,7 +67,7 @@ const resourcesSchema = z.object({
 
 /** Only the machines that can use the deployment's KMS are listed. */
 export async function listMachines(
-  context: Context & Pick<CvmReader, "machineNames">,
+  context: Context & Pick<CvmReader, "machineNames"> & ImageSlugs,
 ): Promise<readonly Machine[]> {
   const { api, chainId, kms } = context;
   const resources = await api.query(
@@ -98,16 +101,21 @@ export async function listMachines(
         teepod_id === teepod.teepod_id && servers.some(({ id }) => id === kms_id),
     );
     if (relations.length === 0 || machines.get(teepod.node)?.hasRoom) continue;
+    const freePlaces = Math.min(
+      teepod.remaining_cvm_slots,
+      Math.floor(teepod.remaining_vcpu / type.vcpu),
+      Math.floor(teepod.remaining_memory / type.memory_mb),
+    );
+    for (const { os_image_hash: hash, slug } of teepod.images)
+      if (hash && slug) context.imageSlugs.set(hash, slug);
     machines.set(teepod.node, {
       name: teepod.node,
       region: teepod.region_identifier ?? null,
       device: teepod.device_id,
       gateway: (gateways.find(({ teepod_id }) => teepod_id === teepod.teepod_id) ?? anyGateway)
         .domain,
-      hasRoom:
-        teepod.remaining_cvm_slots > 0 &&
-        teepod.remaining_vcpu >= type.vcpu &&
-        teepod.remaining_memory >= type.memory_mb,
+      hasRoom: freePlaces > 0,
+      freePlaces,
       images: listImages(
         teepod,
         relations.flatMap((relation) => relation.supported_os_images ?? []),
@@ -199,6 +207,7 @@ const accountSchema = z.object({
 export async function findLimitProblems(
   context: Context,
   newCvmCount: number,
+  ownCvms: readonly Cvm[] = [],
 ): Promise<readonly string[]> {
   if (newCvmCount === 0) return [];
   const { api, values } = context;
@@ -220,10 +229,8 @@ export async function findLimitProblems(
     ["disk space in GB", chooseMachineSize(values).disk, capacity.max_disk, usage?.quotas.disk_gb],
   ] as const;
   const problems = limits.flatMap(([subject, perCvm, total, quota]) => {
-    const [needed, left] = [
-      newCvmCount * perCvm,
-      Math.max(0, Math.min(total, quota?.remaining ?? total)),
-    ];
+    const needed = newCvmCount * perCvm;
+    const left = Math.max(0, Math.min(total, quota?.remaining ?? total - ownCvms.length * perCvm));
     if (needed <= left) return [];
     return `your Phala Cloud account's limit on ${subject} leaves ${left}, and the new members need ${needed}: delete unused CVMs, or have the limit raised`;
   });

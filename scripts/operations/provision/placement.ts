@@ -13,58 +13,161 @@ export type PlacementRequest = {
   /** The images that the operator has named or pinned, oldest first. If there are none, the known ones count. */
   readonly osImages: readonly Bytes32[];
   readonly shareMachines: boolean;
+  /** By name. They get a member only if no other machine has room. */
+  readonly deadMachines?: readonly string[];
+  /** The operator's own choice, which goes before all other preferences. */
+  readonly chosenDevices?: readonly Bytes32[];
+  readonly delayedOwner?: DelayedOwner | null;
 };
 
+/** Such an owner needs days to allow a machine. */
+export type DelayedOwner = {
+  readonly allowed: readonly Bytes32[];
+  /** The folder's devices, some of which may be scheduled. */
+  readonly requested: readonly Bytes32[];
+  /** A new recovery waits anyway. For one that is planned, another machine would mean a second delay. */
+  readonly otherMachines: "welcome" | "avoided" | "refused";
+};
+
+type Candidate = Omit<Placement, "member">;
+type Site = Pick<Machine, "name" | "region" | "device">;
+
 /**
- * Spreads the members that have no CVM over machines, and then over regions.
+ * Places the members that have no CVM. Each stays where an earlier run has planned it, if it can. The others follow in the
+ * order of `rankMachine`.
  *
  * @throws UsageError if there are too few suitable machines
  */
 export function placeMembers(request: PlacementRequest): readonly Placement[] {
-  const { members, placed, machines, osImages, shareMachines } = request;
+  const { members, placed, machines, shareMachines } = request;
   const hasCvm = (member: string) => (placed[member]?.cvm ?? null) !== null;
   const newcomers = members.filter((member) => !hasCvm(member));
   if (newcomers.length === 0) return [];
-  const options = machines.flatMap((machine) => {
-    const image = machine.hasRoom ? chooseImage(machine, osImages) : null;
-    return image === null ? [] : [{ machine, image }];
-  });
-  const used = members.filter(hasCvm).map((member): Pick<Machine, "name" | "region" | "device"> => {
+  const candidates = listCandidates(request);
+  const used = members.filter(hasCvm).map((member): Site => {
     const name = placed[member]?.machine ?? "";
     return (
       machines.find((machine) => machine.name === name) ?? { name, region: null, device: null }
     );
   });
-  const countOn = ({ name, device }: (typeof used)[number]) =>
-    used.filter((other) => other.name === name || (device !== null && other.device === device))
-      .length;
-  const countIn = ({ region }: Machine) => used.filter((other) => other.region === region).length;
-  // A member is mostly replaced because something is wrong with its machine.
-  const countLostOn = ({ name }: Machine) =>
-    Object.entries(placed).filter(
-      ([member, { machine }]) => machine === name && !members.includes(member),
-    ).length;
-  const hasCvms = used.length > 0;
-  const placements = newcomers.map((member) => {
-    const isPlanned = ({ name }: Machine) => Number(name === placed[member]?.machine);
-    const [best] = options.toSorted(
-      ({ machine: a }, { machine: b }) =>
-        isPlanned(b) - isPlanned(a) ||
-        countOn(a) - countOn(b) ||
-        countLostOn(a) - countLostOn(b) ||
-        countIn(a) - countIn(b),
-    );
+  const placements: Placement[] = [];
+  const hasPlace = ({ machine }: Candidate) =>
+    placements.filter((other) => other.machine === machine).length <
+    (machine.freePlaces ?? Infinity);
+  function place(member: string, candidate: Candidate): void {
+    placements.push({ member, ...candidate });
+    used.push(candidate.machine);
+  }
+
+  const hasChoice = candidates.some(({ machine }) => isChosen(request, machine));
+  const open: string[] = [];
+  for (const member of newcomers) {
+    const planned = candidates.find(({ machine }) => machine.name === placed[member]?.machine);
+    if (planned && hasPlace(planned) && !hasChoice && !isAvoided(request, planned.machine))
+      place(member, planned);
+    else open.push(member);
+  }
+  for (const member of open) {
+    const rank = ({ machine }: Candidate) => rankMachine(request, machine, used, member);
+    const [best] = candidates.filter(hasPlace).toSorted((a, b) => compareRanks(rank(a), rank(b)));
     if (best === undefined)
-      throw new UsageError(describeLackOfMachines(machines, osImages, hasCvms));
-    used.push(best.machine);
-    return { member, ...best };
-  });
-  const crowded = used.find((machine) => isCrowded(countOn(machine), members.length));
-  if (crowded === undefined || shareMachines) return placements;
+      throw new UsageError(describeLackOfMachines(request, candidates, members.some(hasCvm)));
+    place(member, best);
+  }
+  const crowded = used.find((site) => isCrowded(countOn(site, used), members.length));
+  if (crowded === undefined || shareMachines)
+    return newcomers.flatMap((name) => placements.filter(({ member }) => member === name));
   throw new UsageError(
-    `${countOn(crowded)} of ${members.length} members would run on ${crowded.name}, and the cluster would stop with that machine: ` +
-      `expected more machines with room and with the OS image, of which there are ${options.length}, or --share-machines`,
+    `${countOn(crowded, used)} of ${members.length} members would run on ${crowded.name}, and the cluster would stop with that machine: ` +
+      `expected more machines with room and with the OS image, of which there are ${candidates.length}, or --share-machines${describeLeftOut(request, candidates)}`,
   );
+}
+
+/** The lowest rank wins, and its first entry that differs decides. */
+function rankMachine(
+  request: PlacementRequest,
+  machine: Machine,
+  used: readonly Site[],
+  member: string,
+): readonly number[] {
+  const { members, placed, shareMachines } = request;
+  const count = countOn(machine, used);
+  const former = Object.keys(placed).filter((name) => !members.includes(name));
+  return [
+    Number(!shareMachines && isCrowded(count + 1, members.length)),
+    Number(!isChosen(request, machine)),
+    Number(isAvoided(request, machine)),
+    count,
+    // On an allowed machine, a recovery can try its backup before it is declared.
+    countDelays(request, machine),
+    Number(machine.name !== placed[member]?.machine),
+    // A member is mostly replaced because something is wrong with its machine.
+    former.filter((name) => placed[name]?.machine === machine.name).length,
+    used.filter(({ region }) => region === machine.region).length,
+  ];
+}
+
+function compareRanks(first: readonly number[], second: readonly number[]): number {
+  return first.map((value, at) => value - (second[at] ?? 0)).find((gap) => gap !== 0) ?? 0;
+}
+
+function countOn({ name, device }: Site, used: readonly Site[]): number {
+  return used.filter((other) => other.name === name || (device !== null && other.device === device))
+    .length;
+}
+
+function isChosen({ chosenDevices = [] }: PlacementRequest, { device }: Machine): boolean {
+  return device !== null && chosenDevices.includes(device);
+}
+
+function isAvoided(request: PlacementRequest, machine: Machine): boolean {
+  return request.delayedOwner?.otherMachines === "avoided" && countDelays(request, machine) > 0;
+}
+
+/** @returns 0 for an allowed machine, 1 for a requested one, and 2 for one that needs an operation of its own */
+function countDelays(
+  { delayedOwner, placed }: PlacementRequest,
+  { name, device }: Machine,
+): number {
+  if (!delayedOwner) return 0;
+  // A VMM does not report its device.
+  if (device === null)
+    return Object.values(placed).some(({ machine, cvm }) => machine === name && cvm !== null)
+      ? 0
+      : 1;
+  if (delayedOwner.allowed.includes(device)) return 0;
+  return delayedOwner.requested.includes(device) ? 1 : 2;
+}
+
+function listSuitable({ machines, osImages }: PlacementRequest): readonly Candidate[] {
+  return machines.flatMap((machine) => {
+    const image = machine.hasRoom ? chooseImage(machine, osImages) : null;
+    return image === null ? [] : [{ machine, image }];
+  });
+}
+
+function listCandidates(request: PlacementRequest): readonly Candidate[] {
+  const { deadMachines = [], delayedOwner } = request;
+  const inTime = listSuitable(request).filter(
+    ({ machine }) => delayedOwner?.otherMachines !== "refused" || countDelays(request, machine) < 2,
+  );
+  const alive = inTime.filter(
+    ({ machine }) => !deadMachines.includes(machine.name) || isChosen(request, machine),
+  );
+  return alive.length > 0 ? alive : inTime;
+}
+
+/** @returns a sentence to append for each suitable machine that is not a candidate */
+function describeLeftOut(request: PlacementRequest, candidates: readonly Candidate[]): string {
+  return listSuitable(request)
+    .filter(({ machine }) => candidates.every((candidate) => candidate.machine !== machine))
+    .map(({ machine: { name, device } }) => {
+      const reason = request.deadMachines?.includes(name)
+        ? "seems to be dead"
+        : "would cost a second delay of the timelock";
+      return `. ${name} ${reason}${device === null ? "" : `; --device ${device} uses it anyway`}`;
+    })
+    .join("");
 }
 
 /** Whether the cluster would stop with a machine that has `count` of its members. One member on each is the best there is. */
@@ -129,12 +232,17 @@ function findNewest(images: Machine["images"]): Machine["images"][number] | unde
 }
 
 function describeLackOfMachines(
-  machines: readonly Machine[],
-  osImages: readonly Bytes32[],
+  request: PlacementRequest,
+  candidates: readonly Candidate[],
   hasCvms: boolean,
 ): string {
+  const { machines, osImages } = request;
   const withRoom = machines.filter(({ hasRoom }) => hasRoom);
-  if (withRoom.length === 0) return "no machine has room for another CVM: try again later";
+  const leftOut = describeLeftOut(request, candidates);
+  if (leftOut !== "")
+    return `no suitable machine has room for another CVM: try again later${leftOut}`;
+  if (withRoom.length === 0 || candidates.length > 0)
+    return "no machine has room for another CVM: try again later";
   const wanted = listWanted(osImages).map((hash) => findProductionImageName(hash) ?? hash);
   const offered = new Set(withRoom.flatMap(({ images }) => images.map(({ name }) => name)));
   return (

@@ -11,6 +11,8 @@ export type Machine = {
   /** The gateway's domain, with `:PORT` unless that is 443. A CVM's own report overrules it. */
   readonly gateway: string;
   readonly hasRoom: boolean;
+  /** For how many more CVMs, if the provider reports that. */
+  readonly freePlaces?: number;
   /** The production images. The hash and the version, such as 0.6.5, are null if the provider does not report them. */
   readonly images: readonly {
     readonly name: string;
@@ -24,7 +26,13 @@ export type Cvm = {
   /** From `nameCvm`, if the provider reports it. */
   readonly name?: string;
   readonly machine: string;
-  readonly state: "running" | "stopped" | "changing";
+  /**
+   * It is "changing" only while the provider reports an operation. If it is "unreachable", its host is dead, or its guest
+   * has not started yet.
+   */
+  readonly state: "running" | "stopped" | "changing" | "unreachable";
+  /** The provider's own word for its state. */
+  readonly status: string;
   /** The hash of the file that it boots next. */
   readonly composeHash: Bytes32;
   /** The hash of the image that it boots next, or null if the provider does not report it. */
@@ -70,8 +78,11 @@ export type Provider = {
   listCvms(contract: Address): Promise<readonly Cvm[]>;
   /** The size and the price of one CVM, for the plan. */
   describeCvm(): Promise<string>;
-  /** Why the account cannot have this many more CVMs, in one sentence for each limit. Costs nothing. */
-  findLimitProblems(newCvmCount: number): Promise<readonly string[]>;
+  /**
+   * Why the account cannot have this many more CVMs, in one sentence for each limit. Costs nothing.
+   * @param ownCvms count against the limits even if the provider does not report the account's usage
+   */
+  findLimitProblems(newCvmCount: number, ownCvms?: readonly Cvm[]): Promise<readonly string[]>;
   /** Creates nothing, and costs nothing. */
   offerCvm(app: Pick<App, "contract" | "appCompose">, placement: Placement): Promise<Offer>;
   /** The compose hash that `update` would give the CVM. Changes nothing. */

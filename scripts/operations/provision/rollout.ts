@@ -10,6 +10,7 @@ import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findChangedFields } from "../release/providerFile.ts";
 import { forgetBoot, hasBootedWith, recordBoot } from "./bootRecords.ts";
+import { adviseReplacement, describeLoss, findLostMembers, type Loss } from "./lostMembers.ts";
 import { recordAddress } from "./memberAddresses.ts";
 import {
   buildEnvironment,
@@ -18,6 +19,7 @@ import {
   writeEnvironment,
 } from "./memberEnvironment.ts";
 import { fetchMemberState, findRestartObstacle, type MemberState } from "./memberState.ts";
+import { withOtherMachines } from "./offers.ts";
 import { claimCvms } from "./placement.ts";
 import type { App, Cvm, Image, Machine, Placement, Provider } from "./provider.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
@@ -28,6 +30,7 @@ export type Rollout = App &
     readonly machines: readonly Machine[];
     /** The gateway of a member whose CVM and machine name none. */
     readonly gateway: string;
+    readonly loss?: Loss | null;
     readonly retiredHashes?: readonly Bytes32[];
   };
 
@@ -35,6 +38,8 @@ type Placed = Hosting["members"];
 
 /** A provider may go on reporting a CVM as stopped for this long after it was started. */
 const startMsMax = 20_000;
+/** An earlier run may have restarted a CVM, whose guest then needs this long to respond. */
+const unreachableMsMax = 60_000;
 /** A request for a CVM that has had no effect after this time counts as lost. */
 const requestMsMax = 120_000;
 
@@ -62,11 +67,10 @@ export async function listMembers(
   return await Promise.all(
     names.map(async (name) => {
       const cvm = cvms.find(({ id }) => id === placed[name]?.cvm);
-      // A wrong account or host would show none of the CVMs, so nothing is replaced unasked.
       if (cvm === undefined) {
+        const lost = findLostMembers([name], placed, cvms, provider.name);
         throw new HopelessError(
-          `the CVM of ${name}, ${placed[name]?.cvm} on ${placed[name]?.machine}, is not among those of ${provider.name}: ` +
-            `check the account or the host; if the CVM is lost, replace it with --remove ${name} --members ${rollout.members.length}`,
+          describeLoss(lost, adviseReplacement([name], rollout.members.length)),
         );
       }
       const gateway =
@@ -107,9 +111,11 @@ export async function createCvm(
     const variables = await buildEnvironment(rollout, member, machine.gateway);
     await writeEnvironment(dir, member, variables);
     await recordBoot(rollout, member, variables);
-    await provider.create(rollout, placement, () =>
-      save({ ...claimed, [member]: { machine: machine.name, cvm: null, requestedMs: Date.now() } }),
-    );
+    const beforeRequest = () =>
+      save({ ...claimed, [member]: { machine: machine.name, cvm: null, requestedMs: Date.now() } });
+    await provider.create(rollout, placement, beforeRequest).catch((cause: unknown) => {
+      throw withOtherMachines(cause, placement, rollout.machines);
+    });
     await waitUntilSolved(member, async () =>
       (await isListed()) ? null : `its new CVM is not listed on ${machine.name}`,
     );
@@ -169,14 +175,22 @@ export async function updateMembers(
     const startedMs = performance.now();
     let next: Member | undefined;
     let canRejoin = true;
-    await waitUntilSolved("the next member to restart", async () => {
+    let silent: readonly string[] = [];
+    const advise = () => adviseOnSilence(rollout, silent);
+    await waitUntilSolved({ subject: "the next member to restart", advise }, async () => {
       const observed = await observeMembers(rollout, placed);
       const rank = ({ state }: Observed) => (state.problem !== null ? 0 : state.isLeader ? 2 : 1);
       next = observed
         .filter(({ member }) => mustRestart(member))
         .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
       if (next === undefined) return null;
-      if (next.cvm.state === "changing") return `the CVM of ${next.name} is still changing`;
+      silent = observed
+        .filter(({ state }) => state.bootKey === null)
+        .map(({ member }) => member.name);
+      for (const { member } of observed) {
+        const problem = findCvmProblem(rollout, member, startedMs);
+        if (problem !== null && member === next) return `${next.name} is next, but ${problem}`;
+      }
       canRejoin = observed.some(({ state }) => state.problem === null) && !isQuorumBlind(observed);
       if (needsColdStart(observed)) {
         printLine(
@@ -292,12 +306,38 @@ export async function changeImage(
 
 /** A provider takes no update while another one is under way. */
 async function awaitSettledCvm(rollout: Rollout, name: string, cvm: Cvm): Promise<void> {
+  const sinceMs = performance.now();
   await waitUntilSolved(name, async () => {
     const current = (await rollout.provider.listCvms(rollout.contract)).find(
       ({ id }) => id === cvm.id,
     );
-    return current?.state === "changing" ? "its CVM is still changing" : null;
+    return current === undefined ? null : findCvmProblem(rollout, { name, cvm: current }, sinceMs);
   });
+}
+
+/**
+ * @param sinceMs when the caller began to wait
+ * @returns null if the CVM is running or stopped
+ * @throws HopelessError if it was unreachable before this run, and stays so
+ */
+function findCvmProblem(
+  { loss }: Rollout,
+  { name, cvm: { state, status } }: Pick<Member, "name" | "cvm">,
+  sinceMs: number,
+): string | null {
+  if (state === "changing") return `its CVM is changing, with the status "${status}"`;
+  if (state !== "unreachable") return null;
+  const wasLost = loss?.members.some((lost) => lost.name === name);
+  if (loss && wasLost && performance.now() - sinceMs >= unreachableMsMax)
+    throw new HopelessError(loss.advice);
+  return `its CVM is unreachable, with the status "${status}"`;
+}
+
+/** The provider may report any state for a CVM on a dead host, so a member's silence is the only sure sign. */
+function adviseOnSilence({ members }: Rollout, silent: readonly string[]): string | null {
+  if (silent.length === 0 || members.length - silent.length < quorumSize(members.length))
+    return null;
+  return adviseReplacement(silent, members.length);
 }
 
 export async function awaitHealth(rollout: Rollout, placed: Placed, name: string): Promise<void> {
@@ -313,7 +353,10 @@ async function awaitMember(
 ): Promise<{ readonly member: Member; readonly state: MemberState }> {
   let startedMs: number | null = null;
   let last: { member: Member; state: MemberState } | undefined;
-  await waitUntilSolved(name, async () => {
+  const sinceMs = performance.now();
+  const advise = () => adviseOnSilence(rollout, last?.state.bootKey ? [] : [name]);
+  await waitUntilSolved({ subject: name, advise }, async () => {
+    last = undefined;
     const members = await listMembers(rollout, placed);
     for (const {
       url,
@@ -324,7 +367,8 @@ async function awaitMember(
     const member = members.find((one) => one.name === name);
     if (member === undefined) return "it has no CVM";
     const { cvm } = member;
-    if (cvm.state === "changing") return "its CVM boots";
+    const cvmProblem = findCvmProblem(rollout, member, sinceMs);
+    if (cvmProblem !== null) return cvmProblem;
     if (cvm.state === "running" && cvm.bootError === null) {
       last = { member, state: await fetchMemberState(member.url) };
       const problem = findProblem(member, last.state);

@@ -160,13 +160,15 @@ async function readMachine(api: VmmApi, url: string): Promise<Machine> {
     );
   }
   const { images } = await api.query("ListImages", imagesSchema);
+  const freePlaces = await countFreePlaces(api);
   const domain = gateway.base_domain.replace(/^\./, "");
   return {
     name: url,
     region: null,
     device: null,
     gateway: gateway.port === 443 ? domain : `${domain}:${gateway.port}`,
-    hasRoom: (await countFreePlaces(api)) > 0,
+    hasRoom: freePlaces > 0,
+    freePlaces,
     images: images
       .filter(({ is_dev }) => !is_dev)
       .map(({ name, version }) => ({ name, hash: null, version: version || null })),
@@ -193,6 +195,7 @@ async function listCvms(
       name,
       machine: url,
       state: toState(status),
+      status,
       composeHash: hashFile(configuration.compose_file),
       // A VMM reports only an image's name.
       osImageHash:

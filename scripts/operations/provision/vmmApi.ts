@@ -36,7 +36,10 @@ export function openVmmApi(
       headers,
       signal: AbortSignal.timeout(limitMs),
     }).catch((cause: unknown) => {
-      throw new Error(`the VMM at ${url} does not respond: ${describeError(cause)}`, { cause });
+      throw new Error(
+        `the VMM at ${url} does not respond: ${describeError(cause)}; if that host is lost, leave it out of --vmm`,
+        { cause },
+      );
     });
     const text = await response.text();
     if (response.ok) return text;

@@ -8,6 +8,12 @@ export class HopelessError extends Error {
   override readonly name = "HopelessError";
 }
 
+type AdvisedWait = {
+  readonly subject: string;
+  /** What to do after the timeout, if that is known. */
+  readonly advise: () => string | null;
+};
+
 /** A first boot downloads the node's image. */
 const defaultTimeoutMs = 20 * 60_000;
 const pollMs = { first: 250, max: 5_000 };
@@ -19,10 +25,11 @@ const reportEveryMs = 15_000;
  * @throws HopelessError from `findProblem`; Error after the timeout
  */
 export async function waitUntilSolved(
-  subject: string,
+  awaited: string | AdvisedWait,
   findProblem: () => Promise<string | null>,
   timeoutMs = defaultTimeoutMs,
 ): Promise<void> {
+  const { subject, advise } = typeof awaited === "string" ? { subject: awaited } : awaited;
   const startMs = performance.now();
   let reportedMs = startMs;
   for (;;) {
@@ -33,7 +40,8 @@ export async function waitUntilSolved(
     if (problem === null) return;
     const nowMs = performance.now();
     if (nowMs - startMs >= timeoutMs) {
-      throw new Error(`${subject} is not ready after ${timeoutMs / 60_000} minutes: ${problem}`);
+      const details = [problem, advise?.()].filter(Boolean).join("; ");
+      throw new Error(`${subject} is not ready after ${timeoutMs / 60_000} minutes: ${details}`);
     }
     if (nowMs - reportedMs >= reportEveryMs) {
       printLine(

@@ -43,7 +43,7 @@ export function buildTemplate(
   }
   const text = composeFile.replace(imageVariablePattern, () => image);
   const docker_compose_file = isCore ? withValue(text, ["SERVICES_ON", coreNames.join()]) : text;
-  return serialize({
+  return serializeAppCompose({
     manifest_version: 2,
     name: "dstack-cluster",
     runner: "docker-compose",
@@ -184,7 +184,7 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const textWithPorts = fronts === "" ? text : withPorts(text, fronts);
   const textWithEngine = socket === "" ? textWithPorts : withEngine(textWithPorts);
   const docker_compose_file = withHealthMount(textWithEngine, values);
-  return serialize({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
+  return serializeAppCompose({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
 }
 
 /** Whether a release's template has a line for this variable. */
@@ -200,7 +200,7 @@ export function withComposeFile(
 ): string {
   const content = parseAppCompose(Buffer.from(appCompose));
   const { docker_compose_file: before } = content;
-  return serialize({ ...content, docker_compose_file: change(String(before)) });
+  return serializeAppCompose({ ...content, docker_compose_file: change(String(before)) });
 }
 
 /** The same app-compose.json with other values for some of dstack's settings. */
@@ -208,7 +208,7 @@ export function withSettings(
   appCompose: string,
   settings: Readonly<Record<string, unknown>>,
 ): string {
-  return serialize({ ...parseAppCompose(Buffer.from(appCompose)), ...settings });
+  return serializeAppCompose({ ...parseAppCompose(Buffer.from(appCompose)), ...settings });
 }
 
 /**
@@ -237,7 +237,7 @@ function matchLine(name: string): RegExp {
   return new RegExp(`^( +${name}: )"([^"]*)"$`, "m");
 }
 
-function serialize(content: Readonly<Record<string, unknown>>): string {
+export function serializeAppCompose(content: Readonly<Record<string, unknown>>): string {
   return `${JSON.stringify(content, null, 2)}\n`;
 }
 

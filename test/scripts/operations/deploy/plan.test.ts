@@ -100,6 +100,7 @@ test("each step uses between a third and all of its planned gas, and the plan is
   expect(shares.filter(([, share]) => share > 1 || share < 1 / 3)).toEqual([]);
   expect(await planMissingSteps(desired)).toEqual({
     steps: [],
+    delayedTokens: [],
     admissions: ["lend token 2 to node2", "fund node2's wallet"].map((what) =>
       expect.objectContaining({ what }),
     ),

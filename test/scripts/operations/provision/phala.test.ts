@@ -337,7 +337,7 @@ test("a running CVM counts as changing while its instance id is unknown", async 
   intercept(async ({ path }, forward) =>
     path.endsWith("/attestation") ? Response.json({ tcb_info: null }) : forward(),
   );
-  expect(await find(1)).toMatchObject({ state: "changing", instanceId: null });
+  expect(await find(1)).toMatchObject({ state: "unreachable", instanceId: null });
 });
 
 test("a failed boot shows its error and the end of its log, whose server gets no API key", async () => {

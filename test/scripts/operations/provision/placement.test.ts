@@ -94,6 +94,53 @@ test("a replacement avoids the machine of the removed member, unless it would ha
   expect(place(machines.slice(0, 3), 3, { placed })[0]?.machine.name).toBe("m2");
 });
 
+const five = ["a", "b", "c", "d", "e"].map((name) => makeMachine(name, { device: `0x${name}` }));
+const allowed = ["0xa", "0xb", "0xc"] as const;
+
+function placeThree(machines: readonly Machine[], change: Parameters<typeof place>[2]): string {
+  return place(machines, 3, change)
+    .map(({ machine }) => machine.name)
+    .join("");
+}
+
+test("under a delay, a replacement takes an allowed machine, unless that is dead or must not be shared", () => {
+  const request = {
+    placed: {
+      node1: { machine: "a", cvm: "1" },
+      node2: { machine: "b", cvm: "2" },
+      former: { machine: "c", cvm: "3" },
+    },
+    delayedOwner: { allowed, requested: allowed, otherMachines: "avoided" },
+  } as const;
+  const dead = { ...request, deadMachines: ["c"] };
+  expect(placeThree(five, request)).toBe("c");
+  expect(placeThree(five, dead)).toBe("d");
+  expect(placeThree(five, { ...dead, shareMachines: true })).toBe("a");
+  expect(placeThree(five, { ...dead, chosenDevices: ["0xc"] })).toBe("c");
+  expect(() => placeThree(five.slice(0, 3), dead)).toThrow("c seems to be dead; --device 0xc");
+});
+
+test("a planned recovery moves only the member whose machine is full, and only to a scheduled machine", () => {
+  const placed = Object.fromEntries(
+    ["a", "b", "c"].map((machine, at) => [`node${at + 1}`, { machine, cvm: null }]),
+  );
+  const machines = five.map((machine) => ({ ...machine, hasRoom: machine.name !== "a" }));
+  const delayedOwner = { allowed, requested: allowed, otherMachines: "refused" } as const;
+  expect(
+    placeThree(machines, { placed, delayedOwner: { ...delayedOwner, requested: ["0xe"] } }),
+  ).toBe("ebc");
+  expect(() => placeThree(machines, { placed, delayedOwner })).toThrow(
+    "or --share-machines. d would cost a second delay",
+  );
+  expect(placeThree(machines, { placed, delayedOwner, shareMachines: true })).toBe("bbc");
+});
+
+test("a machine gets no more members than it has free places", () => {
+  const small = makeMachine("a", { freePlaces: 1 });
+  expect(placeThree([small, makeMachine("b")], { shareMachines: true })).toBe("abb");
+  expect(() => placeThree([small], { shareMachines: true })).toThrow("no machine has room");
+});
+
 test("--share-machines puts all members on one machine", () => {
   expect(place([makeMachine("m0")], 3, { shareMachines: true })).toHaveLength(3);
 });

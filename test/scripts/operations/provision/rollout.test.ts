@@ -35,6 +35,7 @@ const cvm: Cvm = {
   id: "cvm1",
   machine: "m1",
   state: "running",
+  status: "running",
   composeHash,
   instanceId: null,
   gateway,

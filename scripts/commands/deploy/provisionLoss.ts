@@ -1,0 +1,74 @@
+/** Decides from the provider's list whether lost members can be replaced, or the cluster needs a recovery. */
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { type Deployment, type Hosting, memberName } from "../../operations/deploy/deployment.ts";
+import {
+  adviseReplacement,
+  describeLoss,
+  findLostMembers,
+  type Loss,
+  type LostMember,
+} from "../../operations/provision/lostMembers.ts";
+import { fetchMemberState } from "../../operations/provision/memberState.ts";
+import type { Cvm, Provider } from "../../operations/provision/provider.ts";
+import type { Run } from "./run.ts";
+
+type LossQuery = {
+  readonly previous: Deployment | null;
+  /** After this run. */
+  readonly members: readonly string[];
+  readonly placed: Hosting["members"];
+  readonly cvms: readonly Cvm[];
+  readonly provider: Provider;
+};
+
+/**
+ * @returns the unreachable members that this run keeps; null if there are none
+ * @throws Error if the CVM of such a member is gone, or if no leader is left to change the members
+ */
+export async function checkLoss(
+  run: Run,
+  { previous, members, placed, cvms, provider }: LossQuery,
+): Promise<Loss | null> {
+  const before = Object.keys(previous?.members ?? {});
+  const lost = findLostMembers(before, placed, cvms, provider.name);
+  if (previous === null || lost.length === 0) return null;
+  const kept = lost.filter(({ name }) => members.includes(name));
+  const isGone = kept.some(({ isListed }) => !isListed);
+  if (await lacksQuorum(run, previous, lost)) {
+    const advice = describeLoss(lost, adviseRecovery(run));
+    const changesMembers =
+      members.length < before.length || members.some((name) => !previous.members[name]);
+    if (isGone || changesMembers) throw new Error(advice);
+    return { members: kept, advice };
+  }
+  if (kept.length === 0) return null;
+  const names = lost.map(({ name }) => name);
+  const advice = describeLoss(kept, adviseReplacement(names, members.length));
+  if (isGone) throw new Error(advice);
+  return { members: kept, advice };
+}
+
+/** The provider's word alone is no reason for a recovery, so this also asks the members. */
+async function lacksQuorum(
+  { rpc }: Run,
+  { contract, members: wallets, lost: formerWallets }: Deployment,
+  lost: readonly LostMember[],
+): Promise<boolean> {
+  if (contract === null || lost.every(({ name }) => wallets[name] === null)) return false;
+  const { mandate, members } = await membershipReader(rpc, contract).membership();
+  const left = members
+    .filter(({ wallet }) => !formerWallets.some((former) => former === wallet))
+    .filter(({ wallet }) => !lost.some(({ name }) => name === memberName(wallets, wallet)));
+  if (mandate === 0 || left.length >= quorumSize(members.length)) return false;
+  const states = await Promise.all(members.map(({ endpoint }) => fetchMemberState(endpoint)));
+  return states.every(({ problem }) => problem !== null);
+}
+
+function adviseRecovery({ recovery }: Run): string {
+  const remedy =
+    recovery === undefined
+      ? "recover the cluster with --recover and a backup, as in docs/recover.md"
+      : `begin another recovery with --recovery-number ${recovery.plan.number}`;
+  return `the remaining members are not a quorum, and cannot replace anyone: if the loss is permanent, ${remedy}`;
+}

@@ -1,0 +1,61 @@
+/** Collects from the folder, the contract and the provider all that decides where new members run. */
+import { membershipReader } from "../../contracts/membership.ts";
+import {
+  type Address,
+  type Deployment,
+  readDeployment,
+} from "../../operations/deploy/deployment.ts";
+import { readAllowlists } from "../../operations/deploy/membership.ts";
+import { findDeadMachines } from "../../operations/provision/lostMembers.ts";
+import {
+  type DelayedOwner,
+  hasAcceptedSharing,
+  type PlacementRequest,
+} from "../../operations/provision/placement.ts";
+import type { Cvm } from "../../operations/provision/provider.ts";
+import { readController } from "../../operations/verify/audit/readContractFacts.ts";
+import type { Run } from "./run.ts";
+
+type Stock = Pick<PlacementRequest, "machines" | "placed"> & { readonly cvms: readonly Cvm[] };
+
+export async function buildPlacementRequest(
+  run: Run,
+  draft: Deployment,
+  { machines, placed, cvms }: Stock,
+): Promise<PlacementRequest> {
+  const { dir, shareMachines, device } = run.options;
+  const members = Object.keys(draft.members);
+  const newcomers = members.filter((name) => draft.members[name] === null);
+  const booting = newcomers.flatMap((name) => placed[name]?.cvm ?? []);
+  const isHandover = (run.options.timelock ?? run.options.governed) !== undefined;
+  return {
+    members,
+    placed,
+    machines,
+    osImages: draft.osImages,
+    // In a recovery, only the folder still has the old members.
+    shareMachines: shareMachines ?? hasAcceptedSharing(await readDeployment(dir)),
+    deadMachines: findDeadMachines(cvms, booting),
+    // A handover names spare machines.
+    chosenDevices: isHandover ? [] : device,
+    delayedOwner: newcomers.length === 0 ? null : await readDelayedOwner(run, draft),
+  };
+}
+
+/** @returns null if a new machine needs no delay */
+async function readDelayedOwner(
+  { rpc, recovery }: Run,
+  { contract, creation, devices, members, hosting }: Deployment,
+): Promise<DelayedOwner | null> {
+  if (contract === null || creation !== undefined || devices === "any") return null;
+  const owner = (await membershipReader(rpc, contract).owner()) as Address;
+  if ((await readController(rpc, owner)).kind !== "timelock") return null;
+  const allowed = await readAllowlists(rpc, contract, { composeHashes: [], devices, osImages: [] });
+  const isPlanned = Object.keys(members).some((name) => name in (hosting?.members ?? {}));
+  const recoveryRule = isPlanned ? "refused" : "welcome";
+  return {
+    allowed: allowed.devices,
+    requested: devices,
+    otherMachines: recovery === undefined ? "avoided" : recoveryRule,
+  };
+}
