@@ -1,5 +1,7 @@
 /** Asks the provider what it would boot, and on which devices. These requests are free, and change nothing. */
 import { UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { printError } from "../../lib/terminal.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import type { Bytes32, Deployment, Hosting } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
@@ -8,44 +10,97 @@ import {
   requireProviderForm,
   withOtherMachines,
 } from "../../operations/provision/offers.ts";
-import type { Machine, Placement } from "../../operations/provision/provider.ts";
+import { isMachineRefusal } from "../../operations/provision/phalaApi.ts";
+import { type PlacementRequest, placeMembers } from "../../operations/provision/placement.ts";
+import type { Machine, Offer, Placement } from "../../operations/provision/provider.ts";
 import type { Member, Rollout } from "../../operations/provision/rollout.ts";
 import type { Mismatches } from "./mismatches.ts";
 import type { Run } from "./run.ts";
 
-type OfferQuery = Pick<Rollout, "provider" | "machines" | "contract" | "appCompose"> & {
+type OfferQuery = Pick<Rollout, "provider" | "contract" | "appCompose"> & {
+  readonly request: PlacementRequest;
+  /** As chosen from the provider's lists. */
   readonly placements: readonly Placement[];
   /** The members whose CVMs have another file. */
   readonly stale: readonly Member[];
   readonly recorded: Hosting | undefined;
 };
 
+type CheckedOffers = Omit<NewDevices, "existing"> & { readonly form: Hosting["form"] };
+type Offered = {
+  readonly placement: Placement;
+  readonly offer: Offer | null;
+  readonly error?: unknown;
+};
+
 /** Asks what each new CVM, and each CVM with another file, would measure. */
 export async function checkOffers(
-  { provider, machines, contract, appCompose, placements, stale, recorded }: OfferQuery,
-  { add, attempt }: Mismatches,
-): Promise<{ readonly form: Hosting["form"]; readonly devices: readonly (Bytes32 | null)[] }> {
+  query: OfferQuery,
+  mismatches: Mismatches,
+): Promise<CheckedOffers> {
+  const { provider, contract, appCompose, stale, recorded } = query;
+  const { add, attempt } = mismatches;
   const app = { contract, appCompose };
   const hashes = new Map<string, Bytes32>();
-  const devices: (Bytes32 | null)[] = [];
   // The offer is for a first CVM, which gets a CA key. A further one inherits a file of an earlier release without it.
   const inheritsFile = recorded?.provider === "phala" && recorded.pin === undefined;
-  for (const placement of placements) {
-    const offer = await attempt(() =>
-      provider.offerCvm(app, placement).catch((cause: unknown) => {
-        throw withOtherMachines(cause, placement, machines);
-      }),
-    );
-    devices.push(offer?.device ?? placement.machine.device);
-    if (offer === null) continue;
+  const offered = await fetchOffers(query, mismatches, []);
+  const placements = offered.map(({ placement }) => placement);
+  const devices = offered.map(({ placement, offer }) => offer?.device ?? placement.machine.device);
+  for (const { placement, offer, error } of offered) {
+    if (offer === null) {
+      await attempt(() => Promise.reject(error));
+      continue;
+    }
     add(findOfferMismatches(offer, { ...placement, composeHash: offer.composeHash }));
     if (!inheritsFile) hashes.set(placement.member, offer.composeHash);
   }
   for (const { name, cvm } of stale)
     await attempt(async () => hashes.set(name, await provider.offerUpdate(app, cvm)));
-  if (hashes.size === 0) return { form: recorded?.form, devices };
+  if (hashes.size === 0) return { form: recorded?.form, placements, devices };
   const form = await attempt(() => requireProviderForm(app.appCompose, hashes));
-  return { form: form ?? undefined, devices };
+  return { form: form ?? undefined, placements, devices };
+}
+
+/**
+ * A provider may list a machine on which it refuses every CVM. The members are then placed again without it.
+ *
+ * @param refusing the names of the machines that have refused so far
+ */
+async function fetchOffers(
+  query: OfferQuery,
+  mismatches: Mismatches,
+  refusing: readonly string[],
+): Promise<readonly Offered[]> {
+  const { provider, contract, appCompose, request } = query;
+  const machines = request.machines.filter(({ name }) => !refusing.includes(name));
+  const offered: Offered[] = [];
+  for (const placement of query.placements) {
+    try {
+      offered.push({
+        placement,
+        offer: await provider.offerCvm({ contract, appCompose }, placement),
+      });
+    } catch (error) {
+      if (!isMachineRefusal(error) || !mismatches.isEmpty()) {
+        offered.push({
+          placement,
+          offer: null,
+          error: withOtherMachines(error, placement, machines),
+        });
+        continue;
+      }
+      const { name } = placement.machine;
+      const others = machines.filter((machine) => machine.name !== name);
+      const placements = await mismatches.attempt(() =>
+        placeMembers({ ...request, machines: others }),
+      );
+      if (placements === null) return [...offered, { placement, offer: null, error }];
+      printError(`warning: ${describeError(error)}; the plan uses another machine`);
+      return await fetchOffers({ ...query, placements }, mismatches, [...refusing, name]);
+    }
+  }
+  return offered;
 }
 
 /** For a plan that has failed to place its members: an offer for any machine and image still shows further mismatches. */

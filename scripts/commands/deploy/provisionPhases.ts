@@ -50,6 +50,7 @@ export async function admitEarly(progress: Progress): Promise<void> {
   const outcome = await admitNewcomers(part, await bootNewcomers(part));
   progress.choices = part.choices;
   progress.chain = part.chain;
+  progress.wait = part.wait;
   for (const name of early.newcomers) {
     await awaitHealth(early.rollout, part.choices.hosting.members, name);
     printLine(`  ${name} serves`);

@@ -98,7 +98,7 @@ const unknownGateway = "gateway.invalid";
 export async function planProvision(run: Run, mismatches: Mismatches): Promise<ProvisionPlan> {
   const { rpc, options: given } = run;
   const draft = await draftPlan(run, mismatches);
-  const { previous, source, placed, placements, deployment } = draft;
+  const { previous, source, placed, deployment } = draft;
   const { provider, contract, members } = source;
   const { attempt } = mismatches;
   const { hosting: recorded } = deployment;
@@ -112,13 +112,13 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
   const retired = existing.filter(({ isRetired }) => isRetired);
   if (retired.length > 0 && !previous?.composeHashes.includes(recordedHash))
     mismatches.add([`the release and the values cannot change yet: ${describeRetired(retired)}`]);
-  if (placements.length > 0) await attempt(() => requirePresentKey(source, retiredHashes));
+  if (draft.placements.length > 0) await attempt(() => requirePresentKey(source, retiredHashes));
   const hasNewPin = pin?.kmsCaKey !== recorded?.pin?.kmsCaKey;
   const stale = existing.filter(
     ({ hasOtherFile, cvm }) => hasOtherFile && cvm.state !== "unreachable",
   );
-  const { form, devices } = await checkOffers(
-    { ...source, appCompose, placements, stale, recorded: hasNewPin ? undefined : recorded },
+  const { form, placements, devices } = await checkOffers(
+    { ...draft, ...source, appCompose, stale, recorded: hasNewPin ? undefined : recorded },
     mismatches,
   );
   const hosting: Hosting = {

@@ -2,7 +2,7 @@
 import type { Bytes32 } from "../deploy/deployment.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
 import { findProviderForm, type ProviderForm } from "../release/providerFile.ts";
-import { PhalaError } from "./phalaApi.ts";
+import { isMachineRefusal, PhalaError } from "./phalaApi.ts";
 import { chooseImage } from "./placement.ts";
 import type { Machine, Offer, Placement } from "./provider.ts";
 
@@ -71,6 +71,8 @@ export function withOtherMachines(
     .filter((other) => chooseImage(other, [image.hash]) !== null)
     .map(({ name, device }) => `--device ${device} for ${name}`);
   if (!(cause instanceof PhalaError) || others.length === 0) return cause;
+  // Any other code names a cause that no machine changes, such as the account's limit.
+  if (cause.code !== undefined && !isMachineRefusal(cause)) return cause;
   const advice = `if ${machine.name} is at fault, pass ${others.join(", or ")}`;
   return new Error(`${cause.message}; ${advice}`, { cause });
 }

@@ -51,6 +51,11 @@ export class PhalaError extends Error {
   }
 }
 
+/** Whether the machine is full or not accessible, or lacks the image, so that another one may work. */
+export function isMachineRefusal(error: unknown): boolean {
+  return error instanceof PhalaError && /^ERR-02-0(?:0[2-5]|10|12)$/.test(error.code ?? "");
+}
+
 const defaultPrefix = "https://cloud-api.phala.com/api/v1";
 const apiVersion = "2026-11-11";
 const requestTimeoutMs = 120_000;

@@ -70,8 +70,7 @@ export function placeMembers(request: PlacementRequest): readonly Placement[] {
   for (const member of open) {
     const rank = ({ machine }: Candidate) => rankMachine(request, machine, used, member);
     const [best] = candidates.filter(hasPlace).toSorted((a, b) => compareRanks(rank(a), rank(b)));
-    if (best === undefined)
-      throw new UsageError(describeLackOfMachines(request, candidates, members.some(hasCvm)));
+    if (best === undefined) throw new UsageError(describeLackOfMachines(request, candidates));
     place(member, best);
   }
   const crowded = used.find((site) => isCrowded(countOn(site, used), members.length));
@@ -234,9 +233,9 @@ function findNewest(images: Machine["images"]): Machine["images"][number] | unde
 function describeLackOfMachines(
   request: PlacementRequest,
   candidates: readonly Candidate[],
-  hasCvms: boolean,
 ): string {
-  const { machines, osImages } = request;
+  const { machines, osImages, placed } = request;
+  const hasCvms = Object.values(placed).some(({ cvm }) => cvm !== null);
   const withRoom = machines.filter(({ hasRoom }) => hasRoom);
   const leftOut = describeLeftOut(request, candidates);
   if (leftOut !== "")

@@ -1,0 +1,77 @@
+/** Whole runs of `deploy --phala` in which two things go wrong together, under a timelock. */
+import { expect, test } from "vitest";
+import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
+import { readMultisigCall } from "./bed/advice.ts";
+import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
+
+const bed = await useDeployBed();
+const stillOffered = { status: "running", isOffered: true } as const;
+const replacement = ["--remove", "node2", "--members", "3"];
+
+test.each([
+  { change: ["--release", "1.1.0"], size: 3 },
+  { change: ["--move-to-os-image", newerImage.hash], size: 3 },
+  { change: ["--members", "4"], size: 4 },
+])(
+  "a member is replaced at once while $change.0 waits, which keeps its time",
+  async ({ change, size }) => {
+    await bed.reset({ owner: "timelock" });
+    await bed.schedule(await bed.deploy(change));
+    await bed.killHost(bed.getCvm("node2").machine, stillOffered);
+    const repair = await bed.deploy(["--remove", "node2", "--members", `${size}`]);
+    expect(bed.listServing(), repair.text).toEqual(["node1", "node3", `node${size + 1}`]);
+    expect(repair.text).toContain("Waiting for the timelock");
+    expect(readMultisigCall(repair)).toBeNull();
+
+    await bed.pass(delaySeconds);
+    const last = await bed.deploy();
+    expect(last.code, last.text).toBe(0);
+    const cvms = bed.listServing().map((name) => bed.getCvm(name));
+    expect(cvms).toHaveLength(size);
+    expect(new Set(cvms.map(({ appCompose, image }) => appCompose + image.hash)).size).toBe(1);
+  },
+);
+
+test("a recovery keeps its operation if the CVM that tried the backup dies during the delay", async () => {
+  await bed.reset({ owner: "timelock", machines: 4 });
+  const recovery = ["--recover", await bed.backUp()];
+  await bed.deleteCvms();
+  await bed.schedule(await bed.deploy(recovery));
+  await bed.killHost(bed.getCvm("node4").machine, stillOffered);
+  await bed.pass(delaySeconds);
+  expect((await bed.deploy(recovery)).stderr).toContain("--remove node4 --members 3");
+  expect(await bed.deployFully([...recovery, "--remove", "node4", "--members", "3"])).toHaveLength(
+    1,
+  );
+  expect(bed.listServing()).toEqual(["node5", "node6", "node7"]);
+});
+
+test("a replacement that needs a new machine does not schedule a waiting upgrade again", async () => {
+  await bed.reset({ owner: "timelock", machines: 4 });
+  await bed.schedule(await bed.deploy(["--release", "1.1.0"]));
+  await bed.killHost(bed.getCvm("node2").machine);
+  const repair = await bed.deploy(replacement);
+  expect(repair.text).toMatch(/^schedule in the timelock: allow the device 0x\w+:$/m);
+  await bed.schedule(repair);
+  await bed.pass(delaySeconds);
+  const last = await bed.deploy();
+  expect(last.code, last.text).toBe(0);
+  expect(bed.listServing()).toEqual(["node1", "node3", "node4"]);
+});
+
+test("a dead machine is skipped even if it is still offered, and its CVM was deleted", async () => {
+  await bed.reset({ owner: "timelock" });
+  const cvm = bed.getCvm("node2");
+  await bed.killHost(cvm.machine, stillOffered);
+  await bed.deleteCvms([cvm]);
+  expect(await bed.deployFully(replacement)).toHaveLength(1);
+  expect(bed.listServing()).toEqual(["node1", "node3", "node4"]);
+});
+
+test("without a quorum, a replacement pays for nothing, and advises a recovery", async () => {
+  await bed.reset({ owner: "timelock" });
+  await bed.killHost(bed.getCvm("node1").machine);
+  const run = await bed.deploy(["--remove", "node1", "--remove", "node3", "--members", "3"]);
+  expect(run).toMatchObject({ code: 1, changeCount: 0 });
+  expect(run.stderr).toContain("recover the cluster with --recover");
+});
