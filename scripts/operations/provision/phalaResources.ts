@@ -89,8 +89,9 @@ export async function listMachines(
   const [anyGateway] = gateways;
   if (anyGateway === undefined) {
     const missing = servers.length === 0 ? "no KMS" : "no gateway for the KMS";
+    const remedy = servers.length === 0 ? "check --kms" : "try again later";
     throw new Error(
-      `Phala Cloud offers ${missing} with the contract ${kms} on chain ${chainId}: check --kms`,
+      `Phala Cloud offers ${missing} with the contract ${kms} on chain ${chainId}: ${remedy}`,
     );
   }
   const type = await fetchInstanceType(context);
