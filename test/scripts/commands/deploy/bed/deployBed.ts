@@ -147,6 +147,8 @@ export class DeployBed implements Model {
       this.#prepared.set(key, { world: copyWorld(world), folder: copyFolder(this.dir) });
     }
     this.#snapshot = await rpc.call("evm_snapshot", []);
+    // anvil may have dropped the state of the snapshot's block, so that must not be the final one.
+    await rpc.call("evm_mine", []);
     await this.settle();
     this.transcript = [];
   }

@@ -9,6 +9,7 @@ import { newerImage } from "../../../../../scripts/local/rehearsal/simulatedImag
 import { canSpread, hasLostQuorum, isLost, listKeptCvms, listUsableMachines } from "./facts.ts";
 import {
   firstImage,
+  listMachines,
   listWishArguments,
   note,
   requestRecovery,
@@ -25,6 +26,15 @@ type Obstacle = {
 
 /** If a run names several, the operator deals with the first of this list. */
 const obstacles: readonly Obstacle[] = [
+  {
+    pattern: /offers no gateway .*: try again later/,
+    // The simulated prod3 has no gateway of its own.
+    isTrue: (story) =>
+      listMachines(story).every(
+        (name) => name === "prod3" || story.bed.world.conditions.deadHosts.has(name),
+      ),
+    follow: reviveHosts,
+  },
   {
     pattern: /not a quorum.*with (?:--recover and|(--recovery-number \d+))/,
     isTrue: hasLostQuorum,
@@ -97,6 +107,11 @@ const obstacles: readonly Obstacle[] = [
       await story.bed.deleteCvms(cvms.filter((cvm) => !listKeptCvms(story).includes(cvm)));
       conditions.cvmCountMax = Math.max(conditions.cvmCountMax, cvms.length + Number(needed));
     },
+  },
+  {
+    pattern: /The account has too many CVMs/,
+    isTrue: ({ bed: { world } }) => world.cvms.length >= world.conditions.cvmCountMax,
+    follow: () => expect.fail("the plan has not noticed the account's limit"),
   },
   {
     pattern: /the timelock (\w+) is scheduled to .* cancel\(0x(\w+)\) first/,

@@ -45,6 +45,12 @@ async function react(story: Story, run: RunResult): Promise<"done" | "again"> {
     return "again";
   }
   story.acceptsSharing ||= story.args.includes("--share-machines");
+  // Nobody sits out a delay after being told that members are lost.
+  const losses = run.stderr.match(/^warning: the CVM of .*/gm);
+  if (isWaiting && losses !== null) {
+    await followAdvice(story, losses);
+    return "again";
+  }
   if (isWaiting) await waitForTimelock(story, run);
   if (isWaiting || run.text.includes("run this again")) return "again";
   if (story.postponed === null) return "done";
