@@ -28,6 +28,10 @@ import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { isUndeclared, planRecoverySteps } from "../../operations/deploy/recoverySteps.ts";
 import { recordOperation } from "../../operations/deploy/recoveryTerms.ts";
+import {
+  describeRemovedDevices,
+  withDeviceStates,
+} from "../../operations/deploy/removedDevices.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import {
   isUnlocked,
@@ -95,7 +99,8 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   // The signer must be opened before the chain is read. See `Signer` for the reason.
   const signer = await openSigner(options, { rpc, priceMax: price });
   const payer = signer?.address ?? null;
-  const resolved = await resolveOptions(rpc, buildRequest(run, phase), payer, run.recovery);
+  const request = buildRequest(run, phase);
+  const resolved = await resolveOptions(rpc, request, payer, run.recovery);
   const { appCompose, isDeployed, unknown } = resolved;
   const deployment = await locateContracts(rpc, resolved.deployment);
 
@@ -107,11 +112,10 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const apps = isDeployed ? await readApps(rpc, deployment) : noApps;
   const { prune, removeOsImage } = chooseRemovals(options, phase);
   const removedImages = chooseRemovedImages({ prune, removeOsImage }, deployment, apps);
-  const desiredState = { deployment, composeHashes, prune, removedImages, despiteSilence, funds };
-  const chainState = await readChain(rpc, desiredState, {
-    isDeployed,
-    owner: deployment.creation?.owner,
-  });
+  const wanted = { deployment, composeHashes, prune, removedImages, despiteSilence, funds };
+  const status = { isDeployed, owner: deployment.creation?.owner };
+  const chainState = await readChain(rpc, wanted, status);
+  const desiredState = await withDeviceStates(rpc, wanted, chainState.membership, request.device);
   const { owner } = chainState.membership;
   if ((options.owner ?? owner) !== owner && owner !== deployment.contracts.timelock)
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
@@ -167,6 +171,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     warnings: [
       ...review.warnings,
       ...(isByHand ? findForgottenProvider(options, deployment) : []),
+      ...describeRemovedDevices(desiredState),
       ...checked.warnings,
       ...findSecrets(deployment.values),
       ...findMissingProtections({

@@ -16,6 +16,7 @@ import {
 import { findHostProblems } from "../../operations/release/startProblems.ts";
 import type { Mismatches } from "./mismatches.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
+import { isHandingOver } from "./provisionReadiness.ts";
 
 const pccsTimeoutMs = 15_000;
 
@@ -47,6 +48,12 @@ export async function checkMembers(
   }
   const keyLists = booting.map(({ variables: { RPC_KEYS = "" } }) => RPC_KEYS);
   add(await findEndpointProblems(deployment, options, keyLists, plan.previous));
+  if (keyLists.length === 0 && isHandingOver(plan)) {
+    // This is the last chance to change RPC_URLS without a delay.
+    const present = existing.map(({ variables: { RPC_KEYS = "" } }) => RPC_KEYS);
+    const lenient = { ...options, despiteSilence: true };
+    add(await findEndpointProblems(deployment, lenient, present, plan.previous));
+  }
   await warnOfOwnEndpoint(deployment, options);
   add(await findPccsProblems(plan));
 }

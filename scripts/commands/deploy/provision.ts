@@ -29,6 +29,7 @@ import {
 } from "./provisionPhases.ts";
 import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
 import type { Progress } from "./provisionProgress.ts";
+import { listPlanWarnings } from "./provisionReadiness.ts";
 import { formatProvisionPlan, provisionPlanToJson } from "./provisionReport.ts";
 import { restoreBackup } from "./provisionRestore.ts";
 import { verifyCluster } from "./provisionVerify.ts";
@@ -101,7 +102,7 @@ async function planAndExecute(run: Run): Promise<Result> {
 
 function printPlan(plan: ProvisionPlan): void {
   printLine(formatProvisionPlan(plan));
-  for (const warning of plan.chain.warnings) printError(`warning: ${warning}`);
+  for (const warning of listPlanWarnings(plan)) printError(`warning: ${warning}`);
   if (plan.rollout.loss) printError(`warning: ${plan.rollout.loss.advice}`);
   if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
 }

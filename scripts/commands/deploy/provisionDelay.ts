@@ -60,10 +60,10 @@ function toAllowedPlacement(
   placement: Placement,
 ): Placement | null {
   const { machine, image: wanted } = placement;
-  const { devices, osImages, formerOsImages = [] } = deployment;
-  // A VMM does not report its device, which may be any in the folder.
+  const { requestedDevices = [], osImages, formerOsImages = [] } = deployment;
+  // A VMM does not report its device, which may be any that is not allowed yet.
   const isInUse = existing.some(({ cvm }) => cvm.machine === machine.name);
-  const unreported = isInUse || devices === "any" ? [] : devices;
+  const unreported = isInUse ? [] : requestedDevices;
   const needed = machine.device === null ? unreported : [machine.device];
   if (!needed.every((device) => allowed.devices.includes(device))) return null;
   const isAllowed = (hash: Bytes32) => allowed.osImages.includes(hash);

@@ -11,7 +11,11 @@ import {
   withOtherMachines,
 } from "../../operations/provision/offers.ts";
 import { isMachineRefusal } from "../../operations/provision/phalaApi.ts";
-import { type PlacementRequest, placeMembers } from "../../operations/provision/placement.ts";
+import {
+  isRemoved,
+  type PlacementRequest,
+  placeMembers,
+} from "../../operations/provision/placement.ts";
 import type { Machine, Offer, Placement } from "../../operations/provision/provider.ts";
 import type { Member, Rollout } from "../../operations/provision/rollout.ts";
 import type { Mismatches } from "./mismatches.ts";
@@ -101,6 +105,19 @@ async function fetchOffers(
     }
   }
   return offered;
+}
+
+/** A provider may name a machine's device only in its offer, which is after the placement. */
+export function findRemovedOffers(
+  request: PlacementRequest,
+  placements: readonly Placement[],
+  devices: readonly (Bytes32 | null)[],
+): readonly string[] {
+  return placements.flatMap(({ member, machine }, at) =>
+    machine.device === null && isRemoved(request, { device: devices[at] ?? null })
+      ? `${member} would run on ${machine.name}, which was removed from the contract; if you trust it again, pass --device ${devices[at]}`
+      : [],
+  );
 }
 
 /** For a plan that has failed to place its members: an offer for any machine and image still shows further mismatches. */

@@ -2,10 +2,12 @@
 import { membershipReader } from "../../contracts/membership.ts";
 import {
   type Address,
+  type Bytes32,
   type Deployment,
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
-import { readAllowlists } from "../../operations/deploy/membership.ts";
+import { readAllowlists, readMembership } from "../../operations/deploy/membership.ts";
+import { findRemovedDevices } from "../../operations/deploy/removedDevices.ts";
 import { findDeadMachines } from "../../operations/provision/lostMembers.ts";
 import {
   type DelayedOwner,
@@ -38,8 +40,20 @@ export async function buildPlacementRequest(
     deadMachines: findDeadMachines(cvms, booting),
     // A handover names spare machines.
     chosenDevices: isHandover ? [] : device,
+    removedDevices: newcomers.length === 0 ? [] : await readRemovedDevices(run, draft),
     delayedOwner: newcomers.length === 0 ? null : await readDelayedOwner(run, draft),
   };
+}
+
+async function readRemovedDevices(
+  { rpc, options }: Run,
+  draft: Deployment,
+): Promise<readonly Bytes32[]> {
+  const { contract, creation, devices } = draft;
+  if (contract === null || creation !== undefined || devices === "any") return [];
+  const query = { composeHashes: [], devices, osImages: [], wallets: [] };
+  const membership = await readMembership(rpc, contract, query);
+  return await findRemovedDevices(rpc, { ...draft, contract }, membership, options.device);
 }
 
 /** @returns null if a new machine needs no delay */

@@ -37,7 +37,7 @@ import {
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
-import { claimCvms, placeMembers } from "../../operations/provision/placement.ts";
+import { claimCvms, isRemoved, placeMembers } from "../../operations/provision/placement.ts";
 import type { Cvm, Image, Machine, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import type { Choices } from "./chainPhase.ts";
@@ -45,7 +45,7 @@ import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { Mismatches } from "./mismatches.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
 import { checkLoss } from "./provisionLoss.ts";
-import { checkOffers, chooseDevices, placeAnywhere } from "./provisionOffers.ts";
+import { checkOffers, chooseDevices, findRemovedOffers, placeAnywhere } from "./provisionOffers.ts";
 import { buildPlacementRequest } from "./provisionPlacement.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 import type { Run } from "./run.ts";
@@ -121,6 +121,7 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
     { ...draft, ...source, appCompose, stale, recorded: hasNewPin ? undefined : recorded },
     mismatches,
   );
+  mismatches.add(findRemovedOffers(draft.request, placements, devices));
   const hosting: Hosting = {
     provider: given.vmm === undefined ? "phala" : "vmm",
     members: addPlacements(placed, placements),
@@ -288,7 +289,8 @@ async function draftPlan(run: Run, { attempt }: Mismatches) {
       values,
       contract,
       provider,
-      machines,
+      // No advice may name a removed machine as an alternative.
+      machines: machines.map((one) => (isRemoved(request, one) ? { ...one, hasRoom: false } : one)),
       members,
       gateway,
     },

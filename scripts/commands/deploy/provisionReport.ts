@@ -12,6 +12,7 @@ import type { Cvm } from "../../operations/provision/provider.ts";
 import { findAppEffects, formatAppEffects, formatKeptImages } from "./appsReport.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
+import { formatSpareOffer, listPlanWarnings } from "./provisionReadiness.ts";
 import { recoveryToJson } from "./recoveryReport.ts";
 
 export function formatProvisionPlan(plan: ProvisionPlan): string {
@@ -63,6 +64,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
     "Verify the cluster.",
     ...(appLines.length > 0 ? ["", ...appLines] : []),
     ...describeCrowding(plan),
+    ...formatSpareOffer(plan),
   ];
   return [`The plan for ${rollout.provider.name}:`, ...indent(columns(facts)), "", ...actions].join(
     "\n",
@@ -94,7 +96,7 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
     pendingOperations: chain.pendingOperations,
     crowdedMachines: findCrowdedMachines(rollout.members, plan.choices.hosting.members),
     ...recoveryToJson(plan.run),
-    warnings: chain.warnings,
+    warnings: listPlanWarnings(plan),
   };
 }
 

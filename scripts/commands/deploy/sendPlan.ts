@@ -12,6 +12,7 @@ import type { Membership } from "../../operations/deploy/membership.ts";
 import type { Step } from "../../operations/deploy/planTypes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { keepFormerDeployment } from "../../operations/deploy/recoveryFolder.ts";
+import { finishDeviceRequests } from "../../operations/deploy/removedDevices.ts";
 import { sendSteps } from "../../operations/deploy/sendSteps.ts";
 import type { TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import { findTimelockWait, type TimelockWait } from "../../operations/deploy/timelockWait.ts";
@@ -81,6 +82,7 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
   try {
     const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
+    await finishDeviceRequests(dir, membership);
     if (isDeployed && endsImageMove(plan, membership)) await finishImageMove(dir);
     const holder = deployment.recovery?.unfinished?.holder;
     const wait = await findTimelockWait(rpc, operation, left, holder);

@@ -34,14 +34,16 @@ export type RunningMember = {
 
 /** The lists after the deployment's changes. */
 export function applyToAllowlists(
-  { deployment, composeHashes, prune, removedImages = [] }: DesiredState,
+  { deployment, composeHashes, prune, removedImages = [], removedDevices = [] }: DesiredState,
   before: Allowlists,
 ): Allowlists {
   const { devices, osImages } = deployment;
   return {
     composeHashes: union(prune ? [] : before.composeHashes, composeHashes),
     allowAnyDevice: devices === "any",
-    devices: union(before.devices, devices === "any" ? [] : devices),
+    devices: union(before.devices, devices === "any" ? [] : devices).filter(
+      (id) => !removedDevices.includes(id),
+    ),
     restrictsOsImages: before.restrictsOsImages || osImages.length > 0,
     osImages: union(before.osImages, osImages).filter((hash) => !removedImages.includes(hash)),
   };

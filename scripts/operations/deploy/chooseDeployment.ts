@@ -46,6 +46,7 @@ export function chooseDeployment(
     gateway: chooseGateway(previous, options),
     ...(publicLogs === undefined ? {} : { publicLogs }),
     devices: chooseDevices(previous?.devices ?? [], options),
+    ...(previous?.requestedDevices && { requestedDevices: previous.requestedDevices }),
     ...chooseOsImages(previous, options),
     composeHashes: union(previous?.composeHashes ?? [], options.composeHash),
     members: chooseMembers(

@@ -87,6 +87,8 @@ const schema = z.strictObject({
   devices: z.union([z.literal("any"), z.array(bytes32)], {
     error: 'expected "any", or a list of device ids, each 0x and 64 lower-case hex digits',
   }),
+  /** Those of `devices` that the contract has yet to allow. `deploy` adds no other one by itself. */
+  requestedDevices: z.array(bytes32).optional(),
   osImages: z.array(bytes32),
   /** The images that the members are leaving; absent once they are removed, or kept for apps. */
   formerOsImages: z.array(bytes32).optional(),

@@ -124,7 +124,7 @@ function registrationStep({ kms, contract }: DesiredState["deployment"]): Step {
 }
 
 export function allowlistSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
-  const { deployment, composeHashes } = desired;
+  const { deployment, composeHashes, removedDevices = [] } = desired;
   const { devices, osImages } = deployment;
   const anyDevice = devices === "any";
   const step = (what: string, data: `0x${string}`) =>
@@ -146,9 +146,10 @@ export function allowlistSteps(desired: DesiredState, { membership }: ChainState
       const data = AbiFunction.encodeData(functions.removeComposeHash, [hash]);
       return step(`no longer allow the compose hash ${hash}`, data);
     }),
-    ...(anyDevice ? [] : devices.filter(isMissingFrom(membership.devices))).map(
-      addEntryStep("addDevice", "the device"),
-    ),
+    ...(anyDevice
+      ? []
+      : devices.filter(isMissingFrom([...membership.devices, ...removedDevices]))
+    ).map(addEntryStep("addDevice", "the device")),
     ...(anyDevice === membership.allowAnyDevice
       ? []
       : [

@@ -27,6 +27,8 @@ export type DesiredState = {
   readonly prune: boolean;
   /** The OS images to remove, if the contract lists them. */
   readonly removedImages?: readonly Bytes32[];
+  /** The deployment's devices that the owner has removed, and that stay so. */
+  readonly removedDevices?: readonly Bytes32[];
   /** Whether to shorten allowlists even if members do not report what they run. */
   readonly despiteSilence: boolean;
   /**

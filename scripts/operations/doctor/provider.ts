@@ -79,7 +79,8 @@ async function askProvider(
   const image = toDiagnosis("offered image", judgeImage(query));
   // The folder lists the new members already, and `deploy` checks the room for them.
   if (recovery?.unfinished !== undefined) return [image];
-  const problems = await provider.findLimitProblems(Object.keys(members).length);
+  const cvms = await provider.listCvms(contract);
+  const problems = await provider.findLimitProblems(Object.keys(members).length, cvms);
   const isDelayed = (await readOwnerDelayMs(rpc, contract)) > 0;
   return [
     image,

@@ -17,6 +17,8 @@ export type PlacementRequest = {
   readonly deadMachines?: readonly string[];
   /** The operator's own choice, which goes before all other preferences. */
   readonly chosenDevices?: readonly Bytes32[];
+  /** The owner has removed them from the contract, so they get no member. */
+  readonly removedDevices?: readonly Bytes32[];
   readonly delayedOwner?: DelayedOwner | null;
 };
 
@@ -119,6 +121,13 @@ function isChosen({ chosenDevices = [] }: PlacementRequest, { device }: Machine)
   return device !== null && chosenDevices.includes(device);
 }
 
+export function isRemoved(
+  { removedDevices = [] }: PlacementRequest,
+  { device }: Pick<Machine, "device">,
+): boolean {
+  return device !== null && removedDevices.includes(device);
+}
+
 function isAvoided(request: PlacementRequest, machine: Machine): boolean {
   return request.delayedOwner?.otherMachines === "avoided" && countDelays(request, machine) > 0;
 }
@@ -147,9 +156,12 @@ function listSuitable({ machines, osImages }: PlacementRequest): readonly Candid
 
 function listCandidates(request: PlacementRequest): readonly Candidate[] {
   const { deadMachines = [], delayedOwner } = request;
-  const inTime = listSuitable(request).filter(
-    ({ machine }) => delayedOwner?.otherMachines !== "refused" || countDelays(request, machine) < 2,
-  );
+  const inTime = listSuitable(request)
+    .filter(({ machine }) => !isRemoved(request, machine))
+    .filter(
+      ({ machine }) =>
+        delayedOwner?.otherMachines !== "refused" || countDelays(request, machine) < 2,
+    );
   const alive = inTime.filter(
     ({ machine }) => !deadMachines.includes(machine.name) || isChosen(request, machine),
   );
@@ -161,6 +173,8 @@ function describeLeftOut(request: PlacementRequest, candidates: readonly Candida
   return listSuitable(request)
     .filter(({ machine }) => candidates.every((candidate) => candidate.machine !== machine))
     .map(({ machine: { name, device } }) => {
+      if (isRemoved(request, { device }))
+        return `. ${name} was removed from the contract; if you trust it again, pass --device ${device}`;
       const reason = request.deadMachines?.includes(name)
         ? "seems to be dead"
         : "would cost a second delay of the timelock";

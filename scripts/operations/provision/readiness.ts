@@ -58,11 +58,13 @@ export function judgeRecoveryRoom(
   const found = `a recovery needs ${cvms} beside the old ones`;
   if (limitProblems.length > 0)
     return { result: "refused", found, remedy: limitProblems.join("; ") };
-  if (machines.some(({ hasRoom }) => hasRoom))
-    return { result: "passed", found: `the provider's limits allow ${cvms}` };
+  const places = machines
+    .filter(({ hasRoom }) => hasRoom)
+    .reduce((sum, { freePlaces = Infinity }) => sum + freePlaces, 0);
+  if (places >= count) return { result: "passed", found: `the provider's limits allow ${cvms}` };
   return {
     result: "refused",
-    found: `${found}, but no machine has room`,
+    found: `${found}, but the machines have room for ${places}`,
     remedy: "if that lasts, ask the provider for more capacity",
   };
 }

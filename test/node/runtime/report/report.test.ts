@@ -411,6 +411,11 @@ test("a node that waits for a removed member says that it must register again", 
   expect(getNodeStatus(nodeState, nowMs).waitingFor).toContain("so that it registers again");
 });
 
+test("a node that lacks a quorum of the members from before a removal says that no permit helps", () => {
+  const nodeState = createNodeState(outage("recovering", []), [viewWith(all.slice(0, 1))]);
+  expect(getNodeStatus(nodeState, nowMs).waitingFor).toContain("a permit cannot replace");
+});
+
 test("a node reports the members that it waits for after an outage, and the remedy", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {
     const nodeState = createNodeState(replica, [view]);

@@ -1,0 +1,32 @@
+/** The advice in a provider's plan that keeps a later repair short. */
+import { findVoteContracts } from "../../operations/deploy/votes.ts";
+import {
+  formatDeployCommand,
+  judgeImage,
+  offerSpareMachines,
+  type ReadinessQuery,
+} from "../../operations/provision/readiness.ts";
+import type { ProvisionPlan } from "./provisionPlan.ts";
+
+export function listPlanWarnings(plan: ProvisionPlan): readonly string[] {
+  const image = judgeImage(toQuery(plan));
+  const { warnings } = plan.chain;
+  return image.result === "refused" ? [...warnings, `${image.found}; ${image.remedy}`] : warnings;
+}
+
+/** @returns a paragraph, or nothing */
+export function formatSpareOffer(plan: ProvisionPlan): readonly string[] {
+  const lines = isHandingOver(plan) ? offerSpareMachines(toQuery(plan)) : [];
+  return lines.length === 0 ? [] : ["", ...lines];
+}
+
+/** Whether an owner with a delay has yet to take over the contract. */
+export function isHandingOver({ run, chain: { deployment, owner } }: ProvisionPlan): boolean {
+  const next = findVoteContracts(deployment)?.timelock ?? deployment.contracts.timelock;
+  return next !== undefined && next !== owner && run.recovery === undefined;
+}
+
+function toQuery({ run, rollout, chain: { deployment, allowed } }: ProvisionPlan): ReadinessQuery {
+  const command = formatDeployCommand(run.options.dir, deployment);
+  return { deployment, allowed, machines: rollout.machines, command };
+}
