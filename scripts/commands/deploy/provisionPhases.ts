@@ -9,6 +9,7 @@ import { storeSecrets } from "../../operations/provision/defaults.ts";
 import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
 import { isCrowded } from "../../operations/provision/placement.ts";
+import type { Image } from "../../operations/provision/provider.ts";
 import {
   awaitHealth,
   awaitWallet,
@@ -31,7 +32,7 @@ export async function tryBackup(progress: Progress): Promise<void> {
   if (run.recovery === undefined || !chain.declaresRecovery) return;
   printLine("\nTrial of the backup");
   await sendTransactions(progress, { name: "trial" });
-  await updateNewcomers(progress.plan);
+  await updateNewcomers(progress.plan, (image) => isAllowedInTrial(progress.plan, image));
   await proveBackup(progress, run.recovery.plan.source);
 }
 
@@ -64,7 +65,10 @@ export async function bootNewcomers(progress: Progress): Promise<readonly Newcom
   const { plan } = progress;
   const { rollout, placements, newcomers } = plan;
   if (newcomers.length > 0) printLine("\nCVMs");
-  if (!plan.chain.declaresRecovery) await updateNewcomers(plan);
+  await updateNewcomers(
+    plan,
+    (image) => !plan.chain.declaresRecovery || !isAllowedInTrial(plan, image),
+  );
   const booted: Newcomer[] = [];
   for (const name of rollout.members) {
     const placement = placements.find(({ member }) => member === name);
@@ -127,17 +131,20 @@ export async function removeFormerEntries(progress: Progress): Promise<void> {
   await sendTransactions(progress, { name: "removal", isPruning });
 }
 
+/** Any other image is allowed only together with the declaration, and would not boot before it. */
+function isAllowedInTrial({ chain }: ProvisionPlan, { hash }: Image): boolean {
+  return chain.signer?.address === chain.owner || chain.allowed.osImages.includes(hash);
+}
+
 /** These are not members yet, so the cluster does not notice their restarts. */
-async function updateNewcomers({
-  rollout,
-  choices,
-  newcomers,
-  imageChanges,
-}: ProvisionPlan): Promise<void> {
+async function updateNewcomers(
+  { rollout, choices, newcomers, imageChanges }: ProvisionPlan,
+  isDue: (image: Image) => boolean,
+): Promise<void> {
   const placed = choices.hosting.members;
   for (const member of await listMembers({ ...rollout, members: newcomers }, placed)) {
     const image = imageChanges.get(member.name);
-    if (image !== undefined) await changeImage(rollout, placed, member, image);
+    if (image !== undefined && isDue(image)) await changeImage(rollout, placed, member, image);
     if (member.isOutdated) await updateMember(rollout, placed, member);
   }
 }

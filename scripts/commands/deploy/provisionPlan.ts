@@ -148,6 +148,9 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
     ...(await attempt(() => chooseDevices(run, previous, { placements, devices, existing }))),
     // Otherwise a lack of machines would also be reported as a lack of devices.
     ...(previous === null && !mismatches.isEmpty() ? { anyDevice: true, device: [] } : {}),
+    // A failed placement must not look like a change to an operation that is scheduled.
+    ...(previous !== null &&
+      !mismatches.isEmpty() && { osImage: given.osImage, device: given.device }),
   };
   const former = {
     composeHashes: formerHashes,
