@@ -202,7 +202,7 @@ function requireImage({ catalog }: Cloud, name: string) {
 }
 
 function requireSlug({ catalog }: Cloud, slug: string) {
-  const image = catalog.listImages().find((one) => getImageSlug(one) === slug || one.name === slug);
+  const image = catalog.listImages().find((one) => getImageSlug(one) === slug);
   if (image === undefined)
     throw new Refusal(400, "ERR-03-006", `The node offers no image with the slug ${slug}`);
   return image;
