@@ -16,7 +16,7 @@ import { requireFreePorts } from "../../../scripts/clusterAccess/ports.ts";
 import { sharedFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { freePort } from "../../support/processes.ts";
-import { findBlock } from "./blocks.ts";
+import { findBlock, readBlocks } from "./blocks.ts";
 import { prepareClock } from "./clock/clock.ts";
 import { outlastGrace, removeGrant, removeVersion } from "./outages/refusals.ts";
 import { openScene, type Scene } from "./outages/scene.ts";
@@ -245,15 +245,24 @@ step("the alarm fails until an operation is acknowledged or cancelled", async ()
   expect(await runAlarm()).not.toContain(id);
 });
 
-step("replace-a-member.md replaces node2 without a delay, and keeps the data", async () => {
+step("replace-a-member.md replaces node2, whose host is dead, without a delay", async () => {
   await startApp();
   const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
   const former = await readWallet("node2");
-  await expectCalls(0, () => follow("replace-a-member"));
+  const readHosting = (field: string) =>
+    run(`jq -er .hosting.members.node2.${field} deployment/deployment.json`);
+  const deadCvm = await readHosting("cvm");
+  await run(`sh deployment/break-cloud.sh ${await readHosting("machine")}`);
+  const [check = "", ...blocks] = readBlocks("replace-a-member").pasted;
+  await expect(run(check)).rejects.toThrow("node2");
+  await expectCalls(0, async () => {
+    for (const block of blocks) await run(block);
+  });
+  await run(`sh deployment/delete-cvm.sh ${deadCvm}`);
   const report = await verifyStrictly();
   expect(report).toContain(await readWallet("node4"));
   expect(report).not.toContain(former);
-  // A removed member's connections are cut. With a write, a watch and a lease in flight, that opens the client's circuit breaker.
+  // A dead member's connections are cut. With a write, a watch and a lease in flight, that opens the client's circuit breaker.
   for (const failure of app?.shop.takeFailedWrites() ?? [])
     expect(failure).toMatch(/UNAVAILABLE|circuit breaker/);
   expect(await readColor()).toBe("blue");
@@ -361,17 +370,32 @@ step("revocation: a removed version loses its access within an hour", async () =
   await restartProgram();
 });
 
-step("recover.md brings the app's keys back after all machines are lost", async () => {
+step("recover.md needs one delay after all hosts died and the image was delisted", async () => {
   await backUp();
   const before = await readComposeHash();
   // A recovery ends the app's watch and lease. Its sidecar keeps running.
   const { cvm } = await stopApp();
-  await paste("recover", "lose-machines");
-  await expectCalls(1, () => paste("recover", "--recover today.backup"));
-  expect(await verify(`--compose-hash ${before}`)).toMatch(/recovery 1/i);
+  const [, osImage = ""] = /NEW_HASH=(\w+)/.exec(await paste("recover", "break-cloud")) ?? [];
+  variables.set("NEW_HASH", osImage);
+  await expectCalls(1, async () => {
+    await expect(paste("recover", "--recover today.backup")).rejects.toThrow("--move-to-os-image");
+    await paste("recover", "--move-to-os-image");
+  });
+  const report = await verifyStrictly(`--compose-hash ${before} --os-image ${osImage}`);
+  expect(report).toMatch(/recovery 1/i);
+  expect(report).toContain(`${osImage} on node`);
   expect(await readColor()).toBe("blue");
   const read = `etcdctl --endpoints ${await cvm.readVariable("ETCD_ENDPOINT")} get orders/1`;
   await expect.poll(() => run(read), slowly).toBe("orders/1\n1");
+
+  // The same file also signs in anew, from the delisted image.
+  const restarted = await bootApp(`--os-image ${cvm.osImage}`);
+  expect(restarted.hash).toBe(cvm.hash);
+  const url = await restarted.readVariable("ETCD_ENDPOINT");
+  // The backup has the app's lock, until its lease expires.
+  await expect.poll(() => run(`etcdctl --endpoints ${url} get till`), slowly).toBe("");
+  app = { cvm: restarted, shop: await startShop(url) };
+  expect(app.shop.foundOrders).toContain("orders/1");
 });
 
 step("a terminal that has not entered the workspace does not trust the simulator", async () => {
