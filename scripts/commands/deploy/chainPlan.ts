@@ -291,7 +291,8 @@ function findFundProblems(
   prices: Prices,
   costs: StateCosts,
 ): readonly string[] {
-  const needed = estimateWalletFunds(0, null, costs, prices);
+  // The chain demands a balance for the node's whole bid: up to twice the price, for more gas than it uses.
+  const needed = 3n * estimateWalletFunds(0, null, costs, prices);
   if (fund === 0n || fund >= needed) return [];
   return [
     `--fund is too little for a node to register at the present gas price: expected at least ${formatEther(needed)}`,

@@ -1,4 +1,5 @@
 /** `deploy` names each protection that is missing, before it sends anything. */
+import * as Value from "ox/Value";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { deployDevelopmentKms } from "../../../../scripts/contracts/kms.ts";
 import { createRetryingEndpoint } from "../../../../scripts/lib/patientEndpoint.ts";
@@ -39,7 +40,9 @@ const safe = {
 const toArgs = (change: object) => Object.values({ ...safe, ...change }).flat();
 
 test("funds with which no node can register are refused", async () => {
-  const { code, complaint } = await deploy(...toArgs({}), "--dry-run", "--fund", "0.000000001");
+  // That is more than a registration costs, but less than a node may bid for it.
+  const fund = Value.formatEther(800_000n * BigInt(`${await anvil.rpc("eth_gasPrice")}`));
+  const { code, complaint } = await deploy(...toArgs({}), "--dry-run", "--fund", fund);
   expect([code, complaint]).toEqual([1, expect.stringContaining("--fund is too little")]);
 });
 
