@@ -93,7 +93,7 @@ function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, o
   const role = findSeat(roster.members, cvm)?.slot === roster.leader ? "leader" : "follower";
   const number = roster.recoveryCount;
   const status = {
-    node: { wallet: identity.wallet, bootKey: node?.bootKey },
+    node: { wallet: identity.wallet, bootKey: node?.bootKey, appEpoch: 0 },
     role: listJoined(model).includes(cvm) ? role : "starting",
     chain: { ageMs: 0 },
     ...(number > 0 && { recovery: { number, isComplete: number === world.restoredRecovery } }),
