@@ -4,7 +4,7 @@
  */
 import { test } from "vitest";
 import { describeError } from "../../../../scripts/lib/failure.ts";
-import { readWholeNumber, seed as firstSeed } from "../../../support/seed.ts";
+import { seed as firstSeed, readWholeNumber } from "../../../support/seed.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 import { playScenario } from "./properties/operator.ts";
 import { drawScenario } from "./properties/scenario.ts";
