@@ -61,8 +61,12 @@ async function findScheduledCalls(
   );
   for (let start = 0; start < candidates.length; start += 1) {
     for (let end = candidates.length; end > start; end -= 1) {
-      const calls = candidates.slice(start, end);
-      if ((await findNextBatch(rpc, timelock, calls)).readySeconds > 0n) return calls;
+      const batches = [candidates.slice(start, end)];
+      // A new call may stand between the scheduled ones, as an OS image does between devices and tokens.
+      if (start > 0 && end < candidates.length)
+        batches.push(candidates.toSpliced(start, end - start));
+      for (const calls of batches)
+        if ((await findNextBatch(rpc, timelock, calls)).readySeconds > 0n) return calls;
     }
   }
   return null;
