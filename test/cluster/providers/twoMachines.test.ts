@@ -29,7 +29,10 @@ test("a cluster on two machines needs --share-machines once, and keeps its old i
   await schedule(expectExit(await deploy("--move-to-os-image", newerImage.hash), 1, app));
   expectExit(await deploy(), 0, `--remove-os-image ${oldImage.hash}`);
   expectExit(await verify(contract, "--strict", "--os-image", newerImage.hash), 0);
-  expectExit(await tryCli(["doctor", "--dir", dir, "--record", record], environment), 0);
+  const doctor = await tryCli(["doctor", "--dir", dir, "--record", record], environment);
+  expectExit(doctor, 0);
+  for (const check of ["offered image", "room to recover", "rpc 1 .*: requests"])
+    expect(doctor.stdout).toMatch(new RegExp(`^ok +${check} `, "m"));
   expectExit(await deploy("--remove", "node2", "--members", "3"), 0);
   expect(cvms.all.map(({ image }) => image.hash)).toEqual(Array(4).fill(newerImage.hash));
 
