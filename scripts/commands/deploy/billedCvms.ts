@@ -18,19 +18,23 @@ export async function describeBilledCvms(
   dir: string,
   provider: Lister | null,
 ): Promise<readonly string[]> {
-  const { contract, hosting } = (await readDeployment(dir).catch(() => null)) ?? {};
+  const { contract, hosting, members = {} } = (await readDeployment(dir).catch(() => null)) ?? {};
   if (contract == null || hosting?.provider !== "phala") return [];
   const places = Object.entries(hosting.members);
   const dashboardHint = `look for ${nameCvm(contract, "*")} in Phala Cloud's dashboard`;
   try {
     const cvms = await listInTime(provider, contract);
-    const rows = cvms.map(({ id, name = "", machine, state }) => [id, name, machine, state]);
+    const rows = cvms.map(({ id, name = "", machine, state }) => {
+      const [member, place] = places.find(([, { cvm }]) => cvm === id) ?? [];
+      const role = member === undefined ? "" : member in members ? "member" : "former member";
+      return [id, name, place?.machine ?? machine, state, role];
+    });
     const heading =
       cvms.length === 0
         ? "Phala Cloud lists no CVM of this cluster."
         : "These CVMs are billed until you delete them in Phala Cloud's dashboard:";
     // A request whose response was lost may still create a CVM.
-    const mayGrow = places.some(([, { cvm }]) => cvm === null);
+    const mayGrow = places.some(([member, { cvm }]) => cvm === null && member in members);
     const caution = `If a request is still under way, one more may appear: ${dashboardHint}.`;
     return [heading, ...indent(rows), ...(mayGrow ? [caution] : [])];
   } catch (error) {

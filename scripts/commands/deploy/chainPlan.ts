@@ -10,6 +10,7 @@ import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
 import { routeAroundScheduled } from "../../operations/deploy/earlierOperations.ts";
+import { buildAppCompose } from "../../operations/deploy/files.ts";
 import {
   addDataFees,
   adjustGas,
@@ -191,17 +192,20 @@ export function listLaterSteps({ later, operation, deployment }: ChainPlan): rea
 }
 
 async function planSteps(
-  { rpc, recovery }: Run,
+  { rpc, options, recovery }: Run,
   desired: DesiredState,
   chainState: ChainState,
   { phase, signer }: { readonly phase: ChainPhase; readonly signer: Address | null },
 ): Promise<Plan & Pick<ChainPlan, "operation" | "deployment">> {
+  const { contract } = desired.deployment;
   const planned =
     recovery === undefined
       ? planDeployment(desired, chainState)
       : planRecoverySteps(desired, chainState, {
           ...recovery,
           signer,
+          folderHash: (await buildAppCompose(options.record, { ...recovery.deployment, contract }))
+            .hash,
           isTrial: phase.name === "trial",
         });
   const delayedTokens = planned.delayedTokens.length === 0 ? undefined : [...planned.delayedTokens];

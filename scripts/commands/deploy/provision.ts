@@ -10,6 +10,7 @@ import { confirm } from "../../operations/deploy/confirm.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { withTimelockWait } from "../../operations/deploy/timelockWait.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
+import { LossError } from "../../operations/provision/lostMembers.ts";
 import { HopelessError } from "../../operations/provision/wait.ts";
 import type { Recorder } from "../../operations/report/recorder.ts";
 import { checkMembers } from "./checkMembers.ts";
@@ -91,7 +92,9 @@ async function planAndExecute(run: Run): Promise<Result> {
   try {
     return await execute(plan);
   } catch (error) {
-    if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
+    // These say themselves how to go on.
+    if ([UsageError, InterruptedRunError, LossError].some((kind) => error instanceof kind))
+      throw error;
     const orMove = plan.deployment.formerOsImages
       ? ", or give --move-to-os-image another image"
       : "";

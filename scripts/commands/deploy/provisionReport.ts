@@ -169,6 +169,10 @@ function describeDelay({
   spares,
 }: ProvisionPlan): readonly string[] {
   const lines: string[] = [];
+  if (run.recovery && !chain.allowed.composeHashes.includes(chain.appCompose.hash))
+    lines.push(
+      "This also finishes the upgrade that the folder has begun. To recover without it, pass the earlier release and values.",
+    );
   if (early !== null)
     lines.push(
       `Admit ${early.newcomers.join(", ")} without waiting for the timelock, with a file and an OS image that are allowed already.`,

@@ -42,7 +42,7 @@ export async function proveBackup(progress: Progress, source: BackupSource): Pro
   const name = existing[0]?.name ?? placement?.member;
   if (name === undefined) {
     printLine(
-      "  Skipped, because the new machines or their image are allowed only together with the declaration. If the new members refuse the file, you can declare another.",
+      "  Skipped, because the new machines, their image or their file are allowed only together with the declaration. If the new members refuse the file, you can declare another.",
     );
     return;
   }
@@ -68,8 +68,12 @@ export async function proveBackup(progress: Progress, source: BackupSource): Pro
 }
 
 async function findAllowedPlacement(plan: ProvisionPlan) {
-  const { devices = [], osImages = [] } =
-    (await listAllowedEntries(plan.run.rpc, plan.rollout.contract)) ?? {};
+  const {
+    devices = [],
+    osImages = [],
+    composeHashes = [],
+  } = (await listAllowedEntries(plan.run.rpc, plan.rollout.contract)) ?? {};
+  if (!composeHashes.includes(plan.rollout.composeHash)) return undefined;
   // A dead machine must not keep the delay from beginning. The run that declares the recovery does try it.
   const isDelayed = (plan.chain.operation?.state ?? "ready") !== "ready";
   // A VMM does not report its device, which may be any of those that the operator has named.

@@ -2,7 +2,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { toRecoveryRequest } from "../recovery/planRecovery.ts";
-import type { Address } from "./deployment.ts";
+import type { Address, Bytes32 } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
 import { allowlistSteps, type ChainState, type Plan, planDeployment } from "./plan.ts";
@@ -13,6 +13,8 @@ type RecoveryQuery = Pick<RecoveryRun, "plan"> & {
   readonly signer: Address | null;
   /** Whether to send only what lets a new CVM boot, and needs no other account. */
   readonly isTrial: boolean;
+  /** That of the folder's release and values, before this run's options. */
+  readonly folderHash: Bytes32;
 };
 
 const declareRecovery = AbiFunction.fromAbi(membershipAbi, "declareRecovery");
@@ -31,13 +33,13 @@ export function isUndeclared(
 export function planRecoverySteps(
   desired: DesiredState,
   chainState: ChainState,
-  { plan, isTrial, signer }: RecoveryQuery,
+  { plan, isTrial, signer, folderHash }: RecoveryQuery,
 ): Plan {
   const { deployment } = desired;
   const { membership } = chainState;
   // If an endpoint lags behind the declaration, the contract refuses this number. It would accept the next one.
   const { number = 0, unfinished } = deployment.recovery ?? {};
-  const refusals = findRefusals(desired, chainState);
+  const refusals = findRefusals(desired, chainState, folderHash);
   if (unfinished === undefined || !isUndeclared(deployment, membership)) {
     const planned = planDeployment(desired, chainState);
     return { ...planned, refusals: [...refusals, ...planned.refusals] };
@@ -74,9 +76,13 @@ export function planRecoverySteps(
 function findRefusals(
   { deployment, composeHashes }: DesiredState,
   { membership, kmsRoot }: ChainState,
+  folderHash: Bytes32,
 ): readonly string[] {
+  const isAllowed = (hash: Bytes32) => membership.composeHashes.includes(hash);
+  // The machines may be lost while an upgrade waits for the owner. An old copy of the folder has no allowed hash at all.
+  const isUpgrading = deployment.composeHashes.some(isAllowed);
   const refusals = composeHashes
-    .filter((hash) => !membership.composeHashes.includes(hash))
+    .filter((hash) => !isAllowed(hash) && !(isUpgrading && hash === folderHash))
     .map(
       (hash) =>
         `a recovery allows no new compose hash, and the new members would have ${hash}: expected the release and the values that the cluster last had. To change one, first run deploy with it, without --recover and without a provider`,

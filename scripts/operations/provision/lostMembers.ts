@@ -1,6 +1,7 @@
 /** Finds the members whose CVMs are gone or unreachable, and what repairs that. This file does no I/O. */
 import type { Hosting } from "../deploy/deployment.ts";
 import type { Cvm } from "./provider.ts";
+import { HopelessError } from "./wait.ts";
 
 export type LostMember = {
   readonly name: string;
@@ -15,6 +16,9 @@ export type Loss = {
   /** Names these members, and the options that repair the cluster. */
   readonly advice: string;
 };
+
+/** The same command would fail again, so the message names another. */
+export class LossError extends HopelessError {}
 
 export function findLostMembers(
   names: readonly string[],

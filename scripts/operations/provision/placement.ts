@@ -284,8 +284,9 @@ export function claimCvms(
     const cvm = cvms.find(record.cvm === null ? isFree : ({ id }) => id === record.cvm);
     if (cvm === undefined) return [member, record];
     claimed.add(cvm.id);
-    // The URL of a host may change.
-    return [member, { machine: cvm.machine, cvm: cvm.id }];
+    // The URL of a host may change. Phala Cloud reports another name for a machine that it no longer offers.
+    const machine = record.cvm === null || URL.canParse(cvm.machine) ? cvm.machine : record.machine;
+    return [member, { machine, cvm: cvm.id }];
   });
   return Object.fromEntries(entries);
 }

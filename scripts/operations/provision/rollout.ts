@@ -10,7 +10,13 @@ import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findChangedFields } from "../release/providerFile.ts";
 import { forgetBoot, hasBootedWith, recordBoot } from "./bootRecords.ts";
-import { adviseReplacement, describeLoss, findLostMembers, type Loss } from "./lostMembers.ts";
+import {
+  adviseReplacement,
+  describeLoss,
+  findLostMembers,
+  type Loss,
+  LossError,
+} from "./lostMembers.ts";
 import { recordAddress } from "./memberAddresses.ts";
 import {
   buildEnvironment,
@@ -69,9 +75,7 @@ export async function listMembers(
       const cvm = cvms.find(({ id }) => id === placed[name]?.cvm);
       if (cvm === undefined) {
         const lost = findLostMembers([name], placed, cvms, provider.name);
-        throw new HopelessError(
-          describeLoss(lost, adviseReplacement([name], rollout.members.length)),
-        );
+        throw new LossError(describeLoss(lost, adviseReplacement([name], rollout.members.length)));
       }
       const gateway =
         cvm.gateway ?? machines.find((one) => one.name === cvm.machine)?.gateway ?? rollout.gateway;
@@ -329,7 +333,7 @@ function findCvmProblem(
   if (state !== "unreachable") return null;
   const wasLost = loss?.members.some((lost) => lost.name === name);
   if (loss && wasLost && performance.now() - sinceMs >= unreachableMsMax)
-    throw new HopelessError(loss.advice);
+    throw new LossError(loss.advice);
   return `its CVM is unreachable, with the status "${status}"`;
 }
 

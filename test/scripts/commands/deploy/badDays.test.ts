@@ -46,6 +46,22 @@ test("a recovery keeps its operation if the CVM that tried the backup dies durin
   expect(bed.listServing()).toEqual(["node5", "node6", "node7"]);
 });
 
+test("a recovery finishes an upgrade that waits, but begins none", async () => {
+  await bed.reset({ owner: "timelock" });
+  const recovery = ["--recover", await bed.backUp()];
+  const oldFile = bed.getCvm("node1").appCompose;
+  await bed.schedule(await bed.deploy(["--release", "1.1.0"]));
+  await bed.killHost(bed.getCvm("node1").machine);
+  expect((await bed.deploy([...recovery, "BACKUP_KEEP=3"])).stderr).toContain(
+    "no new compose hash",
+  );
+  const runs = await bed.deployFully(recovery);
+  expect(runs).toHaveLength(2);
+  expect(runs[0]?.text).toContain("This also finishes the upgrade");
+  expect(bed.listServing()).toEqual(["node4", "node5", "node6"]);
+  expect(bed.getCvm("node4").appCompose).not.toBe(oldFile);
+});
+
 test("a replacement that needs a new machine does not schedule a waiting upgrade again", async () => {
   await bed.reset({ owner: "timelock", machines: 4 });
   await bed.schedule(await bed.deploy(["--release", "1.1.0"]));
