@@ -10,6 +10,7 @@ import type { Allowlists } from "./allowlists.ts";
 import { type Bytes32, readDeployment, writeDeployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState } from "./planTypes.ts";
+import { isUndeclared } from "./recoverySteps.ts";
 
 /**
  * @param named the devices that this run asks for
@@ -17,16 +18,18 @@ import type { DesiredState } from "./planTypes.ts";
  */
 export async function findRemovedDevices(
   rpc: Endpoint,
-  { contract, devices, requestedDevices = [] }: DesiredState["deployment"],
+  deployment: DesiredState["deployment"],
   membership: Membership,
   named: readonly Bytes32[],
 ): Promise<readonly Bytes32[]> {
+  const { contract, devices, requestedDevices = [] } = deployment;
   const hasStarted = membership.mandate > 0 || membership.recovery !== undefined;
   if (devices === "any" || membership.allowAnyDevice || !hasStarted) return [];
   const wanted = [...membership.devices, ...requestedDevices, ...named];
   const missing = devices.filter((device) => !wanted.includes(device));
   if (missing.length === 0) return [];
   // Releases before 0.6.0 did not mark their requests.
+  if (hasUnmarkedRecovery(deployment, membership)) return [];
   const { operations } = await listPending([rpc], { contract });
   const calls = operations.flatMap(({ calls, state }) =>
     state === "expired" ? [] : (calls ?? []),
@@ -35,6 +38,17 @@ export async function findRemovedDevices(
     const addition = AbiFunction.encodeData(membershipAbi, "addDevice", [device]);
     return !calls.some(({ to, data }) => to === contract && data === addition);
   });
+}
+
+/** Its operation has all missing devices, even if the endpoint no longer shows the events of its calls. */
+function hasUnmarkedRecovery(
+  deployment: DesiredState["deployment"],
+  membership: Membership,
+): boolean {
+  const { hosting, recovery, delayedTokens } = deployment;
+  const isWaiting =
+    recovery?.unfinished?.operation !== undefined && isUndeclared(deployment, membership);
+  return isWaiting && hosting !== undefined && delayedTokens === undefined;
 }
 
 /** Adds the devices that the plan leaves out, and marks in the deployment those that it requests. */

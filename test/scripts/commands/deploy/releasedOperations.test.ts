@@ -50,6 +50,14 @@ describe.skipIf(!hasCommit(commit))("an operation that 0.5.0 has scheduled", () 
     await finishAfterDelay(args);
     expect(bed.listServing()).toEqual(["node4", "node5", "node6"]);
   });
+
+  test("a recovery's call that the multisig has yet to send stays the same", async () => {
+    const args = ["--recover", await bed.backUp()];
+    await bed.deleteCvms();
+    const call = readMultisigCall(await bed.deploy(args)) ?? expect.fail("expected a call");
+    await bed.useProgram(".");
+    expect(readMultisigCall(await bed.deploy(args))).toEqual(call);
+  });
 });
 
 /** @returns what the release has printed */
