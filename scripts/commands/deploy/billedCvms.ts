@@ -33,8 +33,11 @@ export async function describeBilledCvms(
       cvms.length === 0
         ? "Phala Cloud lists no CVM of this cluster."
         : "These CVMs are billed until you delete them in Phala Cloud's dashboard:";
-    // A request whose response was lost may still create a CVM.
-    const mayGrow = places.some(([member, { cvm }]) => cvm === null && member in members);
+    // A request whose response was lost may still create a CVM. The folder does not record the request for an app's first one.
+    const mayGrow = places.some(
+      ([member, { cvm, requestedMs }]) =>
+        cvm === null && member in members && (requestedMs !== undefined || cvms.length === 0),
+    );
     const caution = `If a request is still under way, one more may appear: ${dashboardHint}.`;
     return [heading, ...indent(rows), ...(mayGrow ? [caution] : [])];
   } catch (error) {

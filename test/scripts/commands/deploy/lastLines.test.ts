@@ -82,6 +82,7 @@ describe("the wait for a timelock", () => {
     expect(account).toBe(
       line.includes("--recover") ? `the account ${bed.operator}` : "any account",
     );
+    if (line.includes("--members")) expect(first.text).not.toContain("one more may appear");
     const pasted = shellWords(command)?.slice(2) ?? [];
 
     await bed.schedule(first);
