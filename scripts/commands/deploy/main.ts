@@ -16,7 +16,7 @@ import {
 } from "../../operations/deploy/report.ts";
 import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
 import { filterSendable } from "../../operations/deploy/sendSteps.ts";
-import { withTimelockWait } from "../../operations/deploy/timelockWait.ts";
+import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { findAppEffects, formatAppEffects } from "./appsReport.ts";
 import { type ChainPlan, listLaterSteps, planChain } from "./chainPlan.ts";
@@ -25,7 +25,7 @@ import { withFolderLock } from "./folderLock.ts";
 import { withRecovery } from "./recovery.ts";
 import { formatRestoreHint, recoveryToJson } from "./recoveryReport.ts";
 import { createRun, type Run } from "./run.ts";
-import { sendPlan } from "./sendPlan.ts";
+import { sendPlan, waitsOnlyForVote } from "./sendPlan.ts";
 
 const addressText =
   "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
@@ -100,6 +100,8 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
     document: { ...document, left: stepsToJson(left, price), members: membersToJson(state) },
     text: [nextSteps ?? formatNextSteps(state), ...restoreHint, ...later, ...proposal].join("\n"),
   };
+  // The text ends with the proposal already.
+  if (waitsOnlyForVote(plan, outcome)) return withVoteWait(result, []);
   return withTimelockWait(result, wait, { hasFailed: problems.length > 0 || !isFinal });
 }
 

@@ -8,7 +8,7 @@ import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { withTimelockWait } from "../../operations/deploy/timelockWait.ts";
+import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
 import { LossError } from "../../operations/provision/lostMembers.ts";
 import { HopelessError } from "../../operations/provision/wait.ts";
@@ -29,7 +29,7 @@ import {
   upgradeMembers,
 } from "./provisionPhases.ts";
 import { type ProvisionPlan, planProvision } from "./provisionPlan.ts";
-import type { Progress } from "./provisionProgress.ts";
+import { type Progress, VoteNeeded } from "./provisionProgress.ts";
 import { listPlanWarnings } from "./provisionReadiness.ts";
 import { formatProvisionPlan, provisionPlanToJson } from "./provisionReport.ts";
 import { restoreBackup } from "./provisionRestore.ts";
@@ -92,6 +92,8 @@ async function planAndExecute(run: Run): Promise<Result> {
   try {
     return await execute(plan);
   } catch (error) {
+    if (error instanceof VoteNeeded)
+      return withVoteWait(toUnfinished(error.message), error.proposal);
     // These say themselves how to go on.
     if ([UsageError, InterruptedRunError, LossError].some((kind) => error instanceof kind))
       throw error;
@@ -110,8 +112,12 @@ function printPlan(plan: ProvisionPlan): void {
   if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
 }
 
-/** Only `--json` shows the `error`, which scripts have read since 0.5.0. */
 function stopForTimelock({ wait }: Progress): Result {
-  const { message } = new InterruptedRunError("the contract's changes wait for its timelock", null);
-  return withTimelockWait({ exitCode: exitCodes.failure, document: { error: message } }, wait);
+  return withTimelockWait(toUnfinished("the contract's changes wait for its timelock"), wait);
+}
+
+/** Only `--json` shows the `error`, which scripts have read since 0.5.0. */
+function toUnfinished(reason: string): Result {
+  const { message } = new InterruptedRunError(reason, null);
+  return { exitCode: exitCodes.failure, document: { error: message } };
 }

@@ -10,7 +10,7 @@ import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import type { Choices, SendingPhase } from "./chainPhase.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
-import { sendPlan } from "./sendPlan.ts";
+import { sendPlan, waitsOnlyForVote } from "./sendPlan.ts";
 
 export type Progress = {
   readonly plan: ProvisionPlan;
@@ -22,6 +22,18 @@ export type Progress = {
   wait: TimelockWait | null;
 };
 
+const notReady = "the contract is not ready, as the lines above say";
+
+/** Ends the run in any phase, although nothing has gone wrong. */
+export class VoteNeeded extends Error {
+  readonly proposal: readonly string[];
+
+  constructor(proposal: readonly string[]) {
+    super(notReady);
+    this.proposal = proposal;
+  }
+}
+
 export async function saveHosting(progress: Progress, change: Partial<Hosting>): Promise<void> {
   const { dir } = progress.plan.run.options;
   const hosting = { ...progress.choices.hosting, ...change };
@@ -32,7 +44,7 @@ export async function saveHosting(progress: Progress, change: Partial<Hosting>):
 
 /**
  * @returns "delayed" if some wait for the owner's timelock
- * @throws Error unless all others are mined
+ * @throws VoteNeeded; Error unless all others are mined
  */
 export async function sendTransactions(
   progress: Progress,
@@ -50,7 +62,9 @@ export async function sendTransactions(
     if (outcome === "plan-again") continue;
     progress.chain = plan;
     progress.wait = outcome.wait;
-    for (const line of splitStepsBySender(plan.voter, plan.steps).proposal) printLine(line);
+    const { proposal } = splitStepsBySender(plan.voter, plan.steps);
+    if (waitsOnlyForVote(plan, outcome)) throw new VoteNeeded(proposal);
+    for (const line of proposal) printLine(line);
     if (problems.length > 0) {
       // The delay can pass while the operator solves them.
       for (const line of formatMultisigCall(outcome.wait)) printLine(line);
@@ -58,6 +72,6 @@ export async function sendTransactions(
     }
     if (outcome.isDone) return "mined";
     if (outcome.wait !== null) return "delayed";
-    throw new Error("the contract is not ready, as the lines above say");
+    throw new Error(notReady);
   }
 }

@@ -93,6 +93,14 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
   }
 }
 
+export function waitsOnlyForVote(
+  { voter, problems }: ChainPlan,
+  { left, isFinal }: Outcome,
+): boolean {
+  const { otherSteps } = splitStepsBySender(voter, left);
+  return left.length > 0 && otherSteps.length === 0 && problems.length === 0 && isFinal;
+}
+
 /** By hand, `--prune` says that the members have moved. A run with a provider sees that itself. */
 function endsImageMove(
   { desiredState, deployment, apps }: ChainPlan,

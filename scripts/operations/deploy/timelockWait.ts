@@ -63,6 +63,18 @@ export function withTimelockWait(
   };
 }
 
+/** A governance's timelock takes calls only from a vote, so the proposal stands in place of the call and the time. */
+export function withVoteWait(result: Result, proposal: readonly string[]): Result {
+  return {
+    ...result,
+    isOnlyWaiting: true,
+    closing: (args) => ({
+      text: [...proposal, `  ${repeatCommand(args, process.env)}`].join("\n"),
+      document: {},
+    }),
+  };
+}
+
 /** @returns no lines if the multisig has nothing to send */
 export function formatMultisigCall(wait: TimelockWait | null): readonly string[] {
   if (wait === null || wait.call === null) return [];

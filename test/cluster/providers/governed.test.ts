@@ -34,6 +34,8 @@ test("deploy prints the proposal for a change that needs a vote", async () => {
 
   const { code, stdout, stderr } = await deploy("SUSPECT_AFTER_MS=3000");
   expect(stdout, stderr).toContain(`governance propose --call ${contract}`);
+  expect(stdout).toMatch(/\n {2}npx dstack-cluster deploy .*SUSPECT_AFTER_MS=3000.*\n$/);
+  expect(stderr).not.toMatch(/error:|report\.json/);
   expect(code).toBe(1);
   expect(cvms.all).toEqual([]);
 }, 300_000);
