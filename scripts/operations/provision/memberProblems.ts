@@ -1,8 +1,8 @@
 /** Finds what a run would take from the existing members unasked, or would report as applied without effect. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { readEnvironment } from "../deploy/files.ts";
 import type { Deployment, Hosting } from "../deploy/deployment.ts";
+import { readEnvironment } from "../deploy/files.ts";
 import { chooseMachineSize, choosePhalaMemory, phalaGibibytesMin } from "../deploy/machineSize.ts";
 import { compareWithProcess, readLocalRecord, readSharedRecord } from "./bootRecords.ts";
 import { type EnvironmentSource, listUsedSecrets, optionalSettings } from "./memberEnvironment.ts";
