@@ -13,6 +13,7 @@ const bed = await useDeployBed();
 /** Each has found a fault. A change to `drawScenario` gives them other meanings, so choose them again then. */
 const keptSeeds = [
   4, // Under a timelock, a replacement waited for a removal that it never sent.
+  30, // The quorum was lost while an upgrade waited, and the recovery was refused.
   97, // The image was delisted while a growth waited, whose calls were then scheduled again.
   196, // A machine filled up during the delay, and the scheduled recovery had to be cancelled.
   286, // A recovery waited for the CVMs on dead hosts.

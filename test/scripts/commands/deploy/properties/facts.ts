@@ -19,7 +19,9 @@ export function isLost({ bed: { world } }: Story, member: string): boolean {
   return cvm === undefined || world.conditions.deadHosts.has(cvm.machine);
 }
 
-export function hasLostQuorum({ bed: { roster, world } }: Story): boolean {
+export function hasLostQuorum({ bed: { roster, world }, repairs }: Story): boolean {
+  // The roster is still that of the cluster which the operator has given up.
+  if (roster.recoveryCount < repairs.recoveries) return false;
   const alive = world.cvms.filter(({ machine }) => !world.conditions.deadHosts.has(machine));
   const left = roster.members.filter(({ wallet }) =>
     alive.some(({ identity }) => identity.wallet === wallet.toLowerCase()),

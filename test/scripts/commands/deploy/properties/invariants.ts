@@ -3,6 +3,7 @@ import { hash } from "node:crypto";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect } from "vitest";
 import { membershipAbi } from "../../../../../node/src/chain/abi/membership.abi.ts";
+import { factory } from "../../../../../scripts/contracts/factory.ts";
 import { membershipReader } from "../../../../../scripts/contracts/membership.ts";
 import { getDeviceId } from "../../../../../scripts/local/rehearsal/kms.ts";
 import { hashFile } from "../../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
@@ -10,6 +11,7 @@ import { newerImage } from "../../../../../scripts/local/rehearsal/simulatedImag
 import { readDeployment } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { listAllowedEntries } from "../../../../../scripts/operations/deploy/membership.ts";
 import { readReadySeconds } from "../../../../../scripts/operations/deploy/timelockSteps.ts";
+import type { Transaction } from "../bed/chain.ts";
 import { listServing } from "../bed/members.ts";
 import type { RunResult } from "../bed/process.ts";
 import { canSpread, listKeptCvms, listUsableMachines } from "./facts.ts";
@@ -36,13 +38,18 @@ export async function checkRun(story: Story, run: RunResult): Promise<void> {
   expect(contract, "the folder names a second contract").toBe(story.contract);
   expect(created.length, "a CVM is paid twice").toBeLessThanOrEqual(size + abandoned.size);
   const sent = transactions.slice(before.transactions.length);
-  for (const [call, { length }] of Map.groupBy(sent, ({ to, data = "0x" }) => `${data} ${to}`)) {
+  for (const [call, { length }] of Map.groupBy(sent, identifyCall)) {
     const isRepeatable = repeatableSelectors.some((selector) => call.startsWith(selector));
     const countMax = isRepeatable ? Math.max(1, repairs.replacements) : 1;
     expect(length, `a transaction is paid twice: ${call.slice(0, 74)}`).toBeLessThanOrEqual(
       countMax,
     );
   }
+}
+
+/** A second creation of the same contract has another salt, which is the first word of its data. */
+function identifyCall({ to, data = "0x" }: Transaction): string {
+  return to.toLowerCase() === factory.toLowerCase() ? `create ${data.slice(66)}` : `${data} ${to}`;
 }
 
 export async function checkNewOperation(story: Story, { calls }: Operation): Promise<void> {
