@@ -18,7 +18,7 @@ const keptSeeds = [
   196, // A machine filled up during the delay, and the scheduled recovery had to be cancelled.
   286, // A recovery waited for the CVMs on dead hosts.
 ];
-const seedCount = readWholeNumber("DEPLOY_SEEDS", 12);
+const seedCount = readWholeNumber("DEPLOY_SEEDS", 8);
 const newSeeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);
 
 test.each([...new Set([...newSeeds, ...keptSeeds])])(

@@ -3,7 +3,7 @@ import { createRandom, type Random } from "../../../../../scripts/lib/random.ts"
 import type { DeadHost, Start } from "../bed/deployBed.ts";
 import type { Kill } from "../bed/process.ts";
 
-export type Wish = "create" | "upgrade" | "replace" | "grow" | "new image" | "recover";
+type Wish = "create" | "upgrade" | "replace" | "grow" | "new image" | "recover";
 
 export type Mishap = {
   /** Before the first run, after the first kill, or during the first delay. */
