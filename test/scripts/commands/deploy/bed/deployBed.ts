@@ -254,9 +254,9 @@ export class DeployBed implements Model {
     );
   }
 
-  /** The names of the members that serve. */
+  /** The names of the members that serve, sorted. */
   listServing(): readonly string[] {
-    return listServing(this).map(getMemberName);
+    return listServing(this).map(getMemberName).toSorted();
   }
 
   async readContract(): Promise<Address> {
