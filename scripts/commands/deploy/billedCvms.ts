@@ -18,15 +18,23 @@ export async function describeBilledCvms(
   dir: string,
   provider: Lister | null,
 ): Promise<readonly string[]> {
-  const { contract, hosting, members = {} } = (await readDeployment(dir).catch(() => null)) ?? {};
+  const {
+    contract,
+    hosting,
+    members = {},
+    recovery,
+  } = (await readDeployment(dir).catch(() => null)) ?? {};
   if (contract == null || hosting?.provider !== "phala") return [];
   const places = Object.entries(hosting.members);
   const dashboardHint = `look for ${nameCvm(contract, "*")} in Phala Cloud's dashboard`;
+  const formerRole = recovery?.unfinished
+    ? "keep it until the recovery has succeeded"
+    : "former member";
   try {
     const cvms = await listInTime(provider, contract);
     const rows = cvms.map(({ id, name = "", machine, state }) => {
       const [member, place] = places.find(([, { cvm }]) => cvm === id) ?? [];
-      const role = member === undefined ? "" : member in members ? "member" : "former member";
+      const role = member === undefined ? "" : member in members ? "member" : formerRole;
       return [id, name, place?.machine ?? machine, state, role];
     });
     const heading =

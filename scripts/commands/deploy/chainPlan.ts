@@ -9,7 +9,7 @@ import { type Apps, chooseRemovedImages, noApps, readApps } from "../../operatio
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
-import { routeAroundScheduled } from "../../operations/deploy/earlierOperations.ts";
+import { type Routing, routeAroundScheduled } from "../../operations/deploy/earlierOperations.ts";
 import { buildAppCompose } from "../../operations/deploy/files.ts";
 import {
   addDataFees,
@@ -24,7 +24,12 @@ import {
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { type ChainState, type Plan, planDeployment } from "../../operations/deploy/plan.ts";
+import {
+  allowlistSteps,
+  type ChainState,
+  type Plan,
+  planDeployment,
+} from "../../operations/deploy/plan.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { isUndeclared, planRecoverySteps } from "../../operations/deploy/recoverySteps.ts";
@@ -48,7 +53,7 @@ import {
 } from "../../operations/deploy/timelockConflicts.ts";
 import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
 import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
-import { listMembersWithTokens, listWaitingMembers } from "../../operations/deploy/tokens.ts";
+import { type Lending, listWaitingMembers, planLending } from "../../operations/deploy/tokens.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
 import { buildRequest, type ChainPhase, chooseRemovals } from "./chainPhase.ts";
@@ -58,6 +63,7 @@ import type { Run } from "./run.ts";
 
 export type ChainPlan = Omit<Plan, "delayedTokens"> &
   Pick<PendingReview, "pendingOperations"> &
+  Lending &
   ResolvedOptions & {
     readonly run: Run;
     readonly phase: ChainPhase;
@@ -78,8 +84,6 @@ export type ChainPlan = Omit<Plan, "delayedTokens"> &
     readonly declaresRecovery: boolean;
     /** Whether a new member needs the token of one that the leader has yet to remove. */
     readonly waitsForToken: boolean;
-    /** The new members that get a token without a call by the owner. */
-    readonly membersWithTokens: readonly string[];
     readonly voter: Voter;
     readonly warnings: readonly string[];
   };
@@ -124,8 +128,9 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
   const former = phase.name === "plan" ? phase.former : undefined;
   const goal = deploymentGoal(desiredState, chainState.membership, former);
+  const earlierIds = planned.earlier.flatMap(({ operation }) => operation?.id ?? []);
   const review = isDeployed
-    ? await reviewPending(rpc, goal, planned.operation?.id)
+    ? await reviewPending(rpc, goal, planned.operation?.id, earlierIds)
     : nothingToReview;
   const checked = await checkSettings(run, phase, resolved);
   const refusals = [...rootRefusals, ...review.conflicts, ...planned.refusals, ...checked.refusals];
@@ -159,11 +164,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     operation: planned.operation,
     declaresRecovery: isUndeclared(deployment, chainState.membership),
     waitsForToken: waiting.length > 0,
-    membersWithTokens: listMembersWithTokens(
-      deployment,
-      chainState.membership,
-      chainState.spareTokens,
-    ),
+    ...planLending(deployment, chainState.membership, chainState.spareTokens),
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
@@ -186,9 +187,11 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
 }
 
 /** All that a later run must do, for a dry run and for `--json`. */
-export function listLaterSteps({ later, operation, deployment }: ChainPlan): readonly string[] {
-  const holder = deployment.recovery?.unfinished?.holder;
-  return [...later, ...formatOperation(operation, holder && `the account ${holder}`)];
+export function listLaterSteps({ later, operation, lender }: ChainPlan): readonly string[] {
+  return [
+    ...later,
+    ...formatOperation(operation, lender === null ? undefined : `the account ${lender}`),
+  ];
 }
 
 async function planSteps(
@@ -196,17 +199,15 @@ async function planSteps(
   desired: DesiredState,
   chainState: ChainState,
   { phase, signer }: { readonly phase: ChainPhase; readonly signer: Address | null },
-): Promise<Plan & Pick<ChainPlan, "operation" | "deployment">> {
+): Promise<Plan & Routing & Pick<ChainPlan, "deployment">> {
   const { contract } = desired.deployment;
   const planned =
     recovery === undefined
       ? planDeployment(desired, chainState)
       : planRecoverySteps(desired, chainState, {
           ...recovery,
-          signer,
           folderHash: (await buildAppCompose(options.record, { ...recovery.deployment, contract }))
             .hash,
-          isTrial: phase.name === "trial",
         });
   const delayedTokens = planned.delayedTokens.length === 0 ? undefined : [...planned.delayedTokens];
   const deployment = { ...desired.deployment, delayedTokens };
@@ -214,6 +215,11 @@ async function planSteps(
   const routed = await routeAroundScheduled(rpc, planned.steps, signer, newTimelock);
   if (!isUndeclared(deployment, chainState.membership))
     return { ...planned, ...routed, deployment };
+  if (phase.name === "trial") {
+    const own = allowlistSteps(desired, chainState).filter(({ by }) => by === signer);
+    const steps = [...routed.earlier.flatMap((ready) => ready.steps), ...own];
+    return { ...planned, ...routed, steps, operation: null, deployment };
+  }
   const recorded = await recordOperation(rpc, deployment, routed.operation);
   return {
     ...planned,

@@ -154,8 +154,8 @@ function findRunEffects({ chain, run, formerImages, outdated }: ProvisionPlan) {
 }
 
 /** On two machines, five members survive the loss of the fuller one no better than three. */
-function describeSize({ rollout: { members, machines } }: ProvisionPlan): string {
-  const advised = machines.length < 3 ? 3 : 5;
+function describeSize({ rollout: { members, machines }, deadMachines }: ProvisionPlan): string {
+  const advised = machines.filter(({ name }) => !deadMachines.includes(name)).length < 3 ? 3 : 5;
   const advice = members.length < advised ? ` (use --members ${advised} in production)` : "";
   return `${members.length}${advice}`;
 }
@@ -199,9 +199,14 @@ function describeDelay({
   return lines;
 }
 
-function describeCrowding({ rollout, choices }: ProvisionPlan): readonly string[] {
+function describeCrowding({ rollout, choices, deadMachines }: ProvisionPlan): readonly string[] {
   const crowded = findCrowdedMachines(rollout.members, choices.hosting.members);
   if (crowded.length === 0) return [];
+  const homes = rollout.members.map((name) => choices.hosting.members[name]?.machine);
+  const unused = rollout.machines.filter(
+    ({ name, device, hasRoom }) =>
+      hasRoom && device !== null && ![...homes, ...deadMachines].includes(name),
+  );
   return [
     "",
     ...crowded.map(
@@ -210,6 +215,10 @@ function describeCrowding({ rollout, choices }: ProvisionPlan): readonly string[
     ),
     "If that machine is lost, the cluster needs --recover, which waits for a timelock's delay.",
     "Backups are the protection: see docs/backup.md.",
+    ...unused.map(
+      ({ name, device }) =>
+        `To move a member to ${name}, first allow that with --device ${device}, and then replace the member.`,
+    ),
   ];
 }
 

@@ -42,7 +42,7 @@ export async function proveBackup(progress: Progress, source: BackupSource): Pro
   const name = existing[0]?.name ?? placement?.member;
   if (name === undefined) {
     printLine(
-      "  Skipped, because the new machines, their image or their file are allowed only together with the declaration. If the new members refuse the file, you can declare another.",
+      "  Skipped, because the new machines, their image or their file are not allowed yet. If the new members refuse the file, you can declare another.",
     );
     return;
   }

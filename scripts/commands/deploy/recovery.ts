@@ -15,14 +15,14 @@ import { withSource } from "../../operations/backup/openSource.ts";
 import { type Deployment, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
-import { replaceMembers } from "../../operations/deploy/recoveryFolder.ts";
+import { formatWayBack, replaceMembers } from "../../operations/deploy/recoveryFolder.ts";
 import { findRecoveryStage } from "../../operations/deploy/recoveryStage.ts";
 import { chooseRecoveryTerms } from "../../operations/deploy/recoveryTerms.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
 import { planRecovery, toRecoveryRequest } from "../../operations/recovery/planRecovery.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
-import { describeFinished, formatWayBack, printRecoveryPlan } from "./recoveryReport.ts";
+import { describeFinished, printRecoveryPlan } from "./recoveryReport.ts";
 import type { Run } from "./run.ts";
 
 type Deployed = DesiredState["deployment"];

@@ -1,16 +1,11 @@
 /** The texts of `deploy --recover`. */
-import { join } from "node:path";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import {
-  type Address,
-  fileNames,
-  type UnfinishedRecovery,
-} from "../../operations/deploy/deployment.ts";
+import type { Address, UnfinishedRecovery } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import type { RecoveryRun } from "../../operations/deploy/recoveryFolder.ts";
@@ -79,14 +74,6 @@ export function formatRestoreHint(
     `  npx dstack-cluster verify ${contract} --rpc …`,
     `  npx dstack-cluster restore ${shellWord(recover)}${key} --url … --pin …`,
   ];
-}
-
-export function formatWayBack(dir: string, { operation }: UnfinishedRecovery): string {
-  const withdrawal =
-    operation === undefined
-      ? "make sure that the owner does not send the declaration"
-      : `have the multisig call cancel(${operation.id}) if it has scheduled that`;
-  return `To give it up, ${withdrawal}, and rename ${join(dir, fileNames.beforeRecovery)} to ${fileNames.deployment}`;
 }
 
 export function recoveryToJson({ recovery }: Run): object {

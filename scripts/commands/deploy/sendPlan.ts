@@ -84,8 +84,7 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
     await finishDeviceRequests(dir, membership);
     if (isDeployed && endsImageMove(plan, membership)) await finishImageMove(dir);
-    const holder = deployment.recovery?.unfinished?.holder;
-    const wait = await findTimelockWait(rpc, operation, left, holder);
+    const wait = await findTimelockWait(rpc, operation, left, plan.lender);
     return { left, isDone: isDone(left, operation, owner) && isFinal, isFinal, wait, membership };
   } catch (error) {
     const mined = `${steps.length - left.length} transactions for ${contract} were mined`;

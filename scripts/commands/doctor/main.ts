@@ -13,6 +13,7 @@ import { type Address, type Bytes32, fileNames } from "../../operations/deploy/d
 import { toEndpointUse } from "../../operations/deploy/endpointProbes.ts";
 import { awaitFinality, toApp } from "../../operations/deploy/finality.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
+import { checkPlannedRecovery } from "../../operations/doctor/armedRecovery.ts";
 import { checkChain, checkRequests } from "../../operations/doctor/chain.ts";
 import { checkCompose } from "../../operations/doctor/compose.ts";
 import { checkContract } from "../../operations/doctor/contract.ts";
@@ -142,6 +143,8 @@ async function checkDstackCluster(
       "PCCS",
       "check PCCS_URL, and that the network allows access to it",
     ),
+    // The check of the contract reports a chain that cannot be read.
+    deployment ? checkPlannedRecovery(rpc, contract, deployment, dir).catch(() => []) : [],
     deployment && checkProvider
       ? checkProvider(rpc, {
           deployment: { ...deployment, contract },

@@ -9,7 +9,12 @@ import { decodeCall } from "../verify/timelock/describeCall.ts";
 import { findNextBatch } from "../verify/timelock/findOperations.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./planTypes.ts";
-import { type NewTimelock, routeThroughTimelock } from "./timelockSteps.ts";
+import { type NewTimelock, type RoutedSteps, routeThroughTimelock } from "./timelockSteps.ts";
+
+export type Routing = RoutedSteps & {
+  /** The other scheduled operations that the steps need. Their steps execute those that may go first. */
+  readonly earlier: readonly RoutedSteps[];
+};
 
 /** The calls that do not depend on the others of their operation. */
 const listings = [
@@ -26,11 +31,11 @@ export async function routeAroundScheduled(
   steps: readonly Step[],
   signer: Address | null,
   newTimelock: NewTimelock | null,
-): ReturnType<typeof routeThroughTimelock> {
+): Promise<Routing> {
   const routed = await routeThroughTimelock(rpc, steps, signer, newTimelock);
-  if (routed.operation?.state !== "unscheduled") return routed;
+  if (routed.operation?.state !== "unscheduled") return { ...routed, earlier: [] };
   const scheduled = await findScheduledCalls(rpc, routed.operation.address, steps);
-  if (scheduled === null) return routed;
+  if (scheduled === null) return { ...routed, earlier: [] };
   const earlier = await routeThroughTimelock(rpc, scheduled, signer);
   const otherSteps = steps.filter((step) => !scheduled.includes(step));
   const rest = await routeAroundScheduled(rpc, otherSteps, signer, newTimelock);
@@ -43,6 +48,7 @@ export async function routeAroundScheduled(
   return {
     steps: [...earlier.steps, ...rest.steps],
     operation: (isLast ? earlier : rest).operation,
+    earlier: [isLast ? { ...rest, steps: [] } : earlier, ...rest.earlier],
   };
 }
 

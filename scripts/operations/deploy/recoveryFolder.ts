@@ -11,6 +11,7 @@ import {
   fileNames,
   type Hosting,
   readDeployment,
+  type UnfinishedRecovery,
   writeDeployment,
 } from "./deployment.ts";
 
@@ -43,6 +44,14 @@ export async function keepFormerDeployment(dir: string, { recovery }: Deployment
     return;
   const text = await readFile(join(dir, fileNames.deployment), "utf8");
   await writeDurably(join(dir, fileNames.beforeRecovery), text);
+}
+
+export function formatWayBack(dir: string, { operation }: UnfinishedRecovery): string {
+  const withdrawal =
+    operation === undefined
+      ? "make sure that the owner does not send the declaration"
+      : `have the multisig call cancel(${operation.id}) if it has scheduled that`;
+  return `To give it up, ${withdrawal}, and rename ${join(dir, fileNames.beforeRecovery)} to ${fileNames.deployment}`;
 }
 
 export async function finishRecovery(dir: string): Promise<void> {

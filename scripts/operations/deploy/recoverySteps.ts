@@ -2,17 +2,14 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { toRecoveryRequest } from "../recovery/planRecovery.ts";
-import type { Address, Bytes32 } from "./deployment.ts";
+import type { Bytes32 } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
-import { allowlistSteps, type ChainState, type Plan, planDeployment } from "./plan.ts";
+import { type ChainState, type Plan, planDeployment } from "./plan.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
 import type { RecoveryRun } from "./recoveryFolder.ts";
 
 type RecoveryQuery = Pick<RecoveryRun, "plan"> & {
-  readonly signer: Address | null;
-  /** Whether to send only what lets a new CVM boot, and needs no other account. */
-  readonly isTrial: boolean;
   /** That of the folder's release and values, before this run's options. */
   readonly folderHash: Bytes32;
 };
@@ -33,7 +30,7 @@ export function isUndeclared(
 export function planRecoverySteps(
   desired: DesiredState,
   chainState: ChainState,
-  { plan, isTrial, signer, folderHash }: RecoveryQuery,
+  { plan, folderHash }: RecoveryQuery,
 ): Plan {
   const { deployment } = desired;
   const { membership } = chainState;
@@ -67,9 +64,7 @@ export function planRecoverySteps(
       gasLimits.declareRecovery +
       gasLimits.abandonedNode * BigInt(membership.remainingWallets.length),
   };
-  const steps = isTrial
-    ? allowlistSteps(desired, chainState).filter(({ by }) => by === signer)
-    : [declaration, ...afterwards.steps];
+  const steps = [declaration, ...afterwards.steps];
   return { ...afterwards, steps, refusals: [...refusals, ...afterwards.refusals] };
 }
 

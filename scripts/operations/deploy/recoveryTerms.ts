@@ -73,8 +73,9 @@ export async function recordOperation(
     (await readReadySeconds(rpc, earlier)) !== null
   ) {
     const refusal =
-      `the timelock ${address} is scheduled to declare this recovery with another backup, or other members or machines: ` +
-      `repeat that run's options, or have the multisig call cancel(${earlier.id}) first`;
+      `the timelock ${address} is scheduled to declare this recovery with another backup, or other members, machines or code: ` +
+      "repeat that run's options. If an upgrade was withdrawn since, pass the release, the values and the image from before it. " +
+      `Otherwise have the multisig call cancel(${earlier.id}) first, which costs another delay`;
     return { deployment, refusals: [refusal] };
   }
   const unfinished = { ...recovery.unfinished, operation: { address, id } };

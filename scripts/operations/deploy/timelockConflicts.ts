@@ -51,12 +51,14 @@ export const nothingToReview: PendingReview = {
 
 /**
  * @param ownId the command's own operation, which the command describes itself
+ * @param neededIds earlier operations that have some of the command's calls
  * @throws ChainError, RpcRefusal
  */
 export async function reviewPending(
   rpc: Endpoint,
   goal: Goal,
   ownId?: Bytes32,
+  neededIds: readonly Bytes32[] = [],
 ): Promise<PendingReview> {
   const pending = await listPending([rpc], goal);
   const ownSlotHash = ownId && computeSlotHash(ownId);
@@ -75,8 +77,14 @@ export async function reviewPending(
       : `have the multisig call cancel(${operation.id}) first`;
     return `the timelock ${operation.timelock} is scheduled to ${undoing}: ${remedy}`;
   });
-  const notices = listNotices({ ...pending, operations });
-  const warnings = notices.map(({ found, remedy }) => `${found}; ${remedy}`);
+  const neededSlots = neededIds.map(computeSlotHash);
+  const others = operations.filter(({ slotHash }) => !neededSlots.includes(slotHash));
+  const warnings = [
+    ...listNotices({ ...pending, operations: others }).map(
+      ({ found, remedy }) => `${found}; ${remedy}`,
+    ),
+    ...neededIds.map((id) => `this also needs the scheduled operation ${id}: do not withdraw it`),
+  ];
   return { pendingOperations: pending, warnings, conflicts };
 }
 

@@ -29,7 +29,7 @@ export type TimelockOperation = {
   readonly calls: readonly Pick<Step, "what" | "to" | "data">[];
 };
 
-type RoutedSteps = {
+export type RoutedSteps = {
   readonly steps: readonly Step[];
   /** null if no step needs a timelock. */
   readonly operation: TimelockOperation | null;

@@ -151,15 +151,23 @@ export function listDelayedTokens(
     .map(({ name, tokenName = name }) => tokenName);
 }
 
-/** The new members that get a token without a call by the owner. */
-export function listMembersWithTokens(
+export type Lending = {
+  /** The account that has yet to lend tokens; null if nobody has, or only the owner. */
+  readonly lender: Address | null;
+  /** The new members that get a token without a call by the owner. */
+  readonly membersWithTokens: readonly string[];
+};
+
+export function planLending(
   deployment: Deployment,
   membership: Membership,
   spareTokenIds: readonly bigint[],
-): readonly string[] {
+): Lending {
   const { holder, grants } = planGrants(deployment, membership, spareTokenIds);
-  if (holder === membership.owner) return [];
-  return grants.filter(({ from }) => from !== "mint").map(({ name }) => name);
+  if (holder === membership.owner || grants.length === 0)
+    return { lender: null, membersWithTokens: [] };
+  const membersWithTokens = grants.filter(({ from }) => from !== "mint").map(({ name }) => name);
+  return { lender: holder, membersWithTokens };
 }
 
 /** @returns how many unused tokens to look for, and their holder */

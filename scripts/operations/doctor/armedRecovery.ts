@@ -1,6 +1,6 @@
 /**
  * Finds a recovery that waits in the timelock. An operator schedules one early in an outage, because the delay is long.
- * If the old members return, anyone can still execute it. Only the chain is read, so the folder's state does not matter.
+ * If the old members return, anyone can still execute it. That is read from the chain, whatever the folder says.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
@@ -9,7 +9,8 @@ import { readNewestBlock } from "../../../node/src/chain/contract/contractReader
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { timelockControllerAbi } from "../../contracts/timelockController.ts";
-import type { Address } from "../deploy/deployment.ts";
+import type { Address, Deployment } from "../deploy/deployment.ts";
+import { formatWayBack } from "../deploy/recoveryFolder.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { decodeCall } from "../verify/timelock/describeCall.ts";
 import { describeCancel, formatTime, isGoverned } from "../verify/timelock/describePending.ts";
@@ -55,6 +56,20 @@ export async function checkArmedRecovery(
       ? failure(check, `members serve, but ${danger}`, `unless you want that, ${cancel}`)
       : doubtful(check, `no member was seen to serve, and ${danger}`, `if they return, ${cancel}`);
   });
+}
+
+/** Cancelling the operation leaves the folder with the recovery's members, and `deploy` then refuses all else. */
+export async function checkPlannedRecovery(
+  rpc: Endpoint,
+  contract: Address,
+  { recovery }: Deployment,
+  dir: string,
+): Promise<readonly Diagnosis[]> {
+  if (recovery?.unfinished === undefined) return [];
+  if ((await readRecoveries(rpc, contract)).length >= recovery.number) return [];
+  const found = `${dir} describes the planned recovery ${recovery.number}, and not the present members`;
+  const remedy = `finish it with \`deploy --recover\`. ${formatWayBack(dir, recovery.unfinished)}`;
+  return [doubtful("folder", found, remedy)];
 }
 
 export function isFullyKnown({ isComplete, operations }: PendingOperations): boolean {

@@ -37,7 +37,7 @@ export async function checkContract(
           `it accepts keys of the app ${appId}`,
           "expected the contract's own address, which its owner can set before the cluster starts",
         ),
-    ...(composeHash === null ? [] : checkComposeHash(composeHash, membership)),
+    ...(composeHash === null ? [] : checkComposeHash(composeHash, membership, deployment)),
     ...(deployment === null ? [] : checkDevices(listedDevices, membership)),
     ...(await checkAppEpochs(rpc, contract)),
     ...(kms === null ? [] : await checkKms(rpc, { kms, contract, osImages, membership })),
@@ -62,9 +62,14 @@ async function checkAppEpochs(rpc: Endpoint, contract: Address): Promise<readonl
 }
 
 /** An allowed hash is fine only if a member runs it, which `checkWeaknesses` reports. */
-function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): readonly Diagnosis[] {
+function checkComposeHash(
+  hash: Bytes32,
+  { composeHashes }: Membership,
+  deployment: Deployment | null,
+): readonly Diagnosis[] {
   if (composeHashes.includes(hash)) return [];
-  return [failure("compose hash", `${hash} is not allowed: its nodes get no keys`, deployRemedy)];
+  const remedy = deployment?.recovery?.unfinished ? "the planned recovery allows it" : deployRemedy;
+  return [failure("compose hash", `${hash} is not allowed: its nodes get no keys`, remedy)];
 }
 
 function checkDevices(wanted: readonly Bytes32[], membership: Membership): readonly Diagnosis[] {

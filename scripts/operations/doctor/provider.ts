@@ -1,8 +1,15 @@
 /** Asks the provider whether it could replace a member, or run a recovery, today. All requests are free. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Address, Deployment } from "../deploy/deployment.ts";
 import { readAllowlists } from "../deploy/membership.ts";
+import {
+  findDeadMachines,
+  findLostMembers,
+  formatReplacement,
+  type LostMember,
+} from "../provision/lostMembers.ts";
 import { openProvider } from "../provision/openProvider.ts";
 import {
   formatDeployCommand,
@@ -32,8 +39,9 @@ export async function checkProvider(
   rpc: Endpoint,
   query: ProviderQuery,
 ): Promise<readonly Diagnosis[]> {
-  const { hosting } = query.deployment;
-  if (hosting === undefined) return [];
+  const { hosting, recovery } = query.deployment;
+  // During a recovery the folder describes the new members, which `deploy` checks.
+  if (hosting === undefined || recovery?.unfinished !== undefined) return [];
   const missing = findMissingKey(hosting.provider, query.environment);
   if (missing !== null)
     return [unjudged("provider", `without a key, it was not asked ${subject}`, `set ${missing}`)];
@@ -62,10 +70,15 @@ async function askProvider(
   rpc: Endpoint,
   { deployment, dir, environment }: ProviderQuery,
 ): Promise<readonly Diagnosis[]> {
-  const { contract, members, hosting, recovery } = deployment;
+  const { contract, members, hosting } = deployment;
   const hosts = hosting?.provider === "vmm" ? { vmm: [...new Set(listHomes(deployment))] } : {};
   const provider = await openProvider(deployment, { dir, ...hosts }, environment);
-  const machines = await provider.listMachines();
+  const listed = await provider.listMachines();
+  const cvms = await provider.listCvms(contract);
+  const dead = findDeadMachines(cvms, []);
+  const machines = listed.filter(({ name }) => !dead.includes(name));
+  const names = Object.keys(members);
+  const lost = findLostMembers(names, hosting?.members ?? {}, cvms, provider.name);
   const devices = [
     ...machines.flatMap(({ device }) => device ?? []),
     ...(deployment.devices === "any" ? [] : deployment.devices),
@@ -77,16 +90,31 @@ async function askProvider(
   });
   const query = { deployment, machines, allowed, command: formatDeployCommand(dir, deployment) };
   const image = toDiagnosis("offered image", judgeImage(query));
-  // The folder lists the new members already, and `deploy` checks the room for them.
-  if (recovery?.unfinished !== undefined) return [image];
-  const cvms = await provider.listCvms(contract);
-  const problems = await provider.findLimitProblems(Object.keys(members).length, cvms);
+  const problems = await provider.findLimitProblems(names.length, cvms);
   const isDelayed = (await readOwnerDelayMs(rpc, contract)) > 0;
   return [
+    ...checkLost(lost, names.length, query.command),
     image,
     toDiagnosis("room to recover", judgeRecoveryRoom(query, problems)),
     ...(isDelayed ? [toDiagnosis("replacement", judgeReplacement(query))] : []),
   ];
+}
+
+function checkLost(
+  lost: readonly LostMember[],
+  count: number,
+  command: string,
+): readonly Diagnosis[] {
+  if (lost.length === 0) return [];
+  const options =
+    count - lost.length < quorumSize(count)
+      ? "--recover FILE"
+      : formatReplacement(
+          lost.map(({ name }) => name),
+          count,
+        );
+  const found = lost.map(({ description }) => description).join("; ");
+  return [doubtful("CVMs", found, `if that is permanent, run \`${command} ${options}\``)];
 }
 
 function toDiagnosis(check: string, readiness: Readiness): Diagnosis {

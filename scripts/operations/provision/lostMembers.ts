@@ -47,8 +47,12 @@ export function describeLoss(lost: readonly LostMember[], remedy: string): strin
   return `${lost.map(({ description }) => description).join("; ")}: ${check}; ${remedy}`;
 }
 
+export function formatReplacement(names: readonly string[], memberCount: number): string {
+  return `${names.map((name) => `--remove ${name}`).join(" ")} --members ${memberCount}`;
+}
+
 export function adviseReplacement(names: readonly string[], memberCount: number): string {
-  const options = `${names.map((name) => `--remove ${name}`).join(" ")} --members ${memberCount}`;
+  const options = formatReplacement(names, memberCount);
   return names.length === 1
     ? `if the CVM is lost, replace it with ${options}`
     : `if these CVMs are lost, replace them with ${options}`;

@@ -6,7 +6,7 @@ import { shellWord } from "../../lib/shellWord.ts";
 import type { Allowlists } from "../deploy/allowlists.ts";
 import type { Bytes32, Deployment } from "../deploy/deployment.ts";
 import { findProductionImageName } from "../release/osImages.ts";
-import { chooseImage, hasAcceptedSharing, isCrowded } from "./placement.ts";
+import { chooseImage, findCrowdedMachines, hasAcceptedSharing, isCrowded } from "./placement.ts";
 import type { Machine } from "./provider.ts";
 
 export type Readiness =
@@ -84,8 +84,14 @@ export function judgeReplacement(query: ReadinessQuery): Readiness {
   const findStranded = (machines: readonly Machine[], shares: boolean) =>
     [...new Set(homes)].filter((home) => !canReplace(home, homes, machines, shares));
   const stranded = findStranded(usable, hasAcceptedSharing(deployment));
-  if (stranded.length === 0)
-    return { result: "passed", found: "each member can be replaced on an allowed machine" };
+  if (stranded.length === 0) {
+    const crowded = findCrowdedMachines(
+      Object.keys(deployment.members),
+      deployment.hosting?.members ?? {},
+    );
+    const limit = crowded.map(({ machine }) => `; the loss of ${machine} needs a backup`).join("");
+    return { result: "passed", found: `each member can be replaced on an allowed machine${limit}` };
+  }
   if (deployment.hosting?.provider === "vmm" && allowed.devices.length > new Set(homes).size) {
     return {
       result: "unjudged",
@@ -153,12 +159,14 @@ export function offerSpareMachines(query: ReadinessQuery): readonly string[] {
 function listSpareMachines({ deployment, machines, allowed }: ReadinessQuery): readonly Machine[] {
   if (allowed.allowAnyDevice || deployment.devices === "any") return [];
   const known: readonly Bytes32[] = [...allowed.devices, ...deployment.devices];
+  const hasImage = (machine: Machine) => chooseImage(machine, deployment.osImages) !== null;
+  const isDelisted = !machines.some(hasImage);
   return machines.filter(
     (machine) =>
       machine.device !== null &&
       !known.includes(machine.device) &&
       machine.hasRoom &&
-      chooseImage(machine, deployment.osImages) !== null,
+      (isDelisted || hasImage(machine)),
   );
 }
 

@@ -58,6 +58,10 @@ test("a recovery finishes an upgrade that waits, but begins none", async () => {
   const runs = await bed.deployFully(recovery);
   expect(runs).toHaveLength(2);
   expect(runs[0]?.text).toContain("This also finishes the upgrade");
+  expect(runs[0]?.stderr).toContain("do not withdraw it");
+  expect(runs[0]?.stderr).not.toContain("cancel(");
+  expect(runs[0]?.text).not.toContain("former member");
+  expect(runs[1]?.text).toMatch(/node4 can open the backup.*declare recovery 1/s);
   expect(bed.listServing()).toEqual(["node4", "node5", "node6"]);
   expect(bed.getCvm("node4").appCompose).not.toBe(oldFile);
 });

@@ -80,7 +80,7 @@ describe("the wait for a timelock", () => {
     } = unscheduledEnd.exec(first.text)?.groups ?? expect.fail(first.text);
     expect(first.text.split(data)).toHaveLength(2);
     expect(account).toBe(
-      line.includes("--recover") ? `the account ${bed.operator}` : "any account",
+      /--recover|--members/.test(line) ? `the account ${bed.operator}` : "any account",
     );
     if (line.includes("--members")) expect(first.text).not.toContain("one more may appear");
     const pasted = shellWords(command)?.slice(2) ?? [];

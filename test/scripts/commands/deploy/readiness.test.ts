@@ -11,6 +11,7 @@ import {
   writeDeployment,
 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { listAllowedEntries } from "../../../../scripts/operations/deploy/membership.ts";
+import { checkPlannedRecovery } from "../../../../scripts/operations/doctor/armedRecovery.ts";
 import { checkContract } from "../../../../scripts/operations/doctor/contract.ts";
 import { checkProvider } from "../../../../scripts/operations/doctor/provider.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -141,4 +142,21 @@ test("the plan refuses RPC_URLS that lack a method before it pays, and warns of 
   expect(stderr).toMatch(/error: RPC_URLS: entry 1: .*refuses eth_sendRawTransaction/);
   expect(stderr).toContain("warning: --rpc: it refuses eth_getLogs");
   expect(await readDeployment(bed.dir)).toBeNull();
+});
+
+test("doctor names the command that repairs a loss", async () => {
+  await bed.reset({ owner: "timelock" });
+  await bed.killHost(bed.getCvm("node2").machine);
+  expect((await listWarnings())[0]?.remedy).toContain(replaceSecond.join(" "));
+  await bed.deleteCvms([bed.getCvm("node1")]);
+  expect((await listWarnings())[0]?.remedy).toContain("--recover FILE");
+});
+
+test("doctor names the way back from a recovery that is only planned", async () => {
+  await bed.reset({ owner: "timelock" });
+  const check = async () =>
+    checkPlannedRecovery(bed.chain.rpc, await bed.readContract(), await readSaved(), bed.dir);
+  expect(await check()).toEqual([]);
+  await bed.deploy(["--recover", await bed.backUp()]);
+  expect((await check())[0]?.remedy).toContain("before-recovery.json to deployment.json");
 });
