@@ -18,6 +18,7 @@ import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import { formatWayBack, replaceMembers } from "../../operations/deploy/recoveryFolder.ts";
 import { findRecoveryStage } from "../../operations/deploy/recoveryStage.ts";
 import { chooseRecoveryTerms } from "../../operations/deploy/recoveryTerms.ts";
+import { findScheduledRecovery } from "../../operations/deploy/scheduledRecovery.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
 import { planRecovery, toRecoveryRequest } from "../../operations/recovery/planRecovery.ts";
@@ -68,7 +69,8 @@ export async function withRecovery(
       );
       return await deploy({ ...run, recovery: { plan, deployment: saved, identity } });
     }
-    const earlier = stage === "planned" ? saved.recovery?.unfinished : undefined;
+    const scheduled = await findScheduledRecovery(rpc, saved.contract, { number, ticketHash });
+    const earlier = stage === "planned" ? saved.recovery?.unfinished : scheduled?.terms;
     const signer = (await openSigner(options, { rpc, priceMax: 0n }))?.address ?? null;
     const unfinished = await chooseRecoveryTerms(rpc, {
       deployment: saved,
@@ -80,8 +82,9 @@ export async function withRecovery(
       printLine("The earlier declaration expires before it can be executed, so this is a new one.");
     const renewed = stage === "new" ? await chooseMembers(run, saved) : saved;
     await printRecoveryPlan(rpc, saved.contract, plan, unfinished);
-    const deployment = { ...renewed, recovery: { number, unfinished } };
-    return await deploy({ ...run, recovery: { plan, deployment, identity } });
+    const names = stage === "new" && scheduled ? { delayedTokens: [...scheduled.tokenNames] } : {};
+    const deployment = { ...renewed, ...names, recovery: { number, unfinished } };
+    return await deploy({ ...run, recovery: { plan, deployment, identity, scheduled } });
   });
 }
 

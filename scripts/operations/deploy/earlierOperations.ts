@@ -39,9 +39,10 @@ export async function routeAroundScheduled(
   const earlier = await routeThroughTimelock(rpc, scheduled, signer);
   const otherSteps = steps.filter((step) => !scheduled.includes(step));
   const rest = await routeAroundScheduled(rpc, otherSteps, signer, newTimelock);
-  // The operator is told of the one that is ready last.
+  // The operator is told of the one that is ready last. But the folder records that of a recovery.
   const restReadyAt = rest.operation?.readyAt;
   const isLast =
+    !declaresRecovery(steps) &&
     earlier.operation?.state === "waiting" &&
     restReadyAt &&
     restReadyAt < (earlier.operation.readyAt ?? "");
@@ -58,10 +59,8 @@ async function findScheduledCalls(
   timelock: Address,
   steps: readonly Step[],
 ): Promise<readonly Step[] | null> {
-  const readName = ({ data }: Step) => decodeCall(membershipAbi, data)?.name ?? "";
   // A recovery voids the tokens that were minted before it.
-  const isRecovery = steps.some((step) => readName(step) === "declareRecovery");
-  const separable = isRecovery ? listings : [...listings, "mintNodeAccess"];
+  const separable = declaresRecovery(steps) ? listings : [...listings, "mintNodeAccess"];
   const candidates = steps.filter(
     (step) => step.by === timelock && separable.includes(readName(step)),
   );
@@ -76,4 +75,12 @@ async function findScheduledCalls(
     }
   }
   return null;
+}
+
+function declaresRecovery(steps: readonly Step[]): boolean {
+  return steps.some((step) => readName(step) === "declareRecovery");
+}
+
+function readName({ data }: Step): string {
+  return decodeCall(membershipAbi, data)?.name ?? "";
 }

@@ -14,11 +14,13 @@ import {
   type UnfinishedRecovery,
   writeDeployment,
 } from "./deployment.ts";
+import type { ScheduledRecovery } from "./scheduledRecovery.ts";
 
 export type RecoveryRun = {
   readonly plan: RecoveryPlan;
   /** With the new members, and the record of this recovery. */
   readonly deployment: Deployment;
+  readonly scheduled?: ScheduledRecovery | null;
   /** The file with the backup's key. */
   readonly identity: string | undefined;
 };

@@ -8,8 +8,9 @@ import type { Membership } from "./membership.ts";
 import { type ChainState, type Plan, planDeployment } from "./plan.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
 import type { RecoveryRun } from "./recoveryFolder.ts";
+import { withScheduledCalls } from "./scheduledRecovery.ts";
 
-type RecoveryQuery = Pick<RecoveryRun, "plan"> & {
+type RecoveryQuery = Pick<RecoveryRun, "plan" | "scheduled"> & {
   /** That of the folder's release and values, before this run's options. */
   readonly folderHash: Bytes32;
 };
@@ -30,7 +31,7 @@ export function isUndeclared(
 export function planRecoverySteps(
   desired: DesiredState,
   chainState: ChainState,
-  { plan, folderHash }: RecoveryQuery,
+  { plan, scheduled = null, folderHash }: RecoveryQuery,
 ): Plan {
   const { deployment } = desired;
   const { membership } = chainState;
@@ -64,7 +65,7 @@ export function planRecoverySteps(
       gasLimits.declareRecovery +
       gasLimits.abandonedNode * BigInt(membership.remainingWallets.length),
   };
-  const steps = [declaration, ...afterwards.steps];
+  const steps = withScheduledCalls([declaration, ...afterwards.steps], scheduled);
   return { ...afterwards, steps, refusals: [...refusals, ...afterwards.refusals] };
 }
 

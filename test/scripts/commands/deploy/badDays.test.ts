@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import { readMultisigCall } from "./bed/advice.ts";
 import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
+import { copyFolder, restoreFolder } from "./bed/process.ts";
 
 const bed = await useDeployBed();
 const stillOffered = { status: "running", isOffered: true } as const;
@@ -64,6 +65,23 @@ test("a recovery finishes an upgrade that waits, but begins none", async () => {
   expect(runs[1]?.text).toMatch(/node4 can open the backup.*declare recovery 1/s);
   expect(bed.listServing()).toEqual(["node4", "node5", "node6"]);
   expect(bed.getCvm("node4").appCompose).not.toBe(oldFile);
+});
+
+test("an older copy of the folder finishes a scheduled recovery, one of whose calls is no longer needed", async () => {
+  await bed.reset({ owner: "timelock" });
+  const recovery = ["--recover", await bed.backUp()];
+  const upgrade = await bed.deploy(["--release", "1.1.0"]);
+  const copy = copyFolder(bed.dir);
+  await bed.deleteCvms();
+  await bed.schedule(await bed.deploy(recovery));
+  await bed.schedule(upgrade);
+  await bed.pass(delaySeconds);
+  restoreFolder(bed.dir, copy);
+  const files = ["--dir", bed.dir, "--record", bed.record];
+  const byHand = await bed.run(["deploy", ...files, "--unlocked", bed.operator, "--yes"]);
+  expect(byHand.text).toContain("execute in the timelock: allow the compose hash");
+  expect(await bed.deployFully(recovery)).toHaveLength(1);
+  expect(bed.listServing()).toEqual(["node4", "node5", "node6"]);
 });
 
 test("a replacement that needs a new machine does not schedule a waiting upgrade again", async () => {
