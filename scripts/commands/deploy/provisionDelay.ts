@@ -3,8 +3,9 @@
  * operation joins at once. For any other, the operation also allows the spare machines, so that one delay is enough even
  * if its machine is full by then.
  */
+import { printError } from "../../lib/terminal.ts";
 import type { Bytes32 } from "../../operations/deploy/deployment.ts";
-import { hasBootedWith } from "../../operations/provision/bootRecords.ts";
+import { hasBootedWithSecrets } from "../../operations/provision/bootRecords.ts";
 import { chooseImage } from "../../operations/provision/placement.ts";
 import type { Machine, Placement } from "../../operations/provision/provider.ts";
 import type { Rollout } from "../../operations/provision/rollout.ts";
@@ -85,12 +86,15 @@ async function withAllowedFile({
   for (const { name, cvm, variables, url } of existing) {
     const { composeHash, state } = cvm;
     if (state !== "running" || !allowed.includes(composeHash)) continue;
-    if (!(await hasBootedWith({ ...rollout, composeHash }, name, variables, url))) continue;
+    if (!(await hasBootedWithSecrets({ ...rollout, composeHash }, name, variables, url))) continue;
     const appCompose = serializeAppCompose(await rollout.provider.fetchFile(cvm));
     // Phala Cloud copies the file by its hash. A VMM boots the text that it is sent.
     const isSame = `0x${computeComposeHash(Buffer.from(appCompose))}` === composeHash;
     if (isSame || choices.hosting.provider === "phala")
       return { ...rollout, appCompose, composeHash };
   }
+  printError(
+    "warning: the new member waits for the upgrade, because no member is known to run an allowed file with this run's secrets. To admit it now, pass the earlier release, values and secrets",
+  );
   return null;
 }

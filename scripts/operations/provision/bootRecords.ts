@@ -62,6 +62,25 @@ export async function hasBootedWith(
   return record.replaces === null || record.replaces !== (await fetchMemberState(url)).bootKey;
 }
 
+/** Like `hasBootedWith`, but the variables that are not secret may differ. */
+export async function hasBootedWithSecrets(
+  source: Source,
+  member: string,
+  variables: Variables,
+  url: string | null,
+): Promise<boolean> {
+  const record = readSharedRecord(source.dir, member);
+  if (record === null) return await hasBootedWith(source, member, variables, url);
+  const secrets = listSet(variables).filter(([name]) => !publicNames.includes(name));
+  if (secrets.length + record.secretNames.length === 0) return true;
+  return await hasBootedWith(
+    source,
+    member,
+    { ...record.variables, ...Object.fromEntries(secrets) },
+    url,
+  );
+}
+
 /** @returns whether the running process has this file and these variables; null if the shared record cannot show it */
 export async function compareWithProcess(
   source: Source,

@@ -1,6 +1,7 @@
 /** Whole runs of `deploy --phala` in which two things go wrong together, under a timelock. */
 import { expect, test } from "vitest";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
+import { writeEnvironment } from "../../../../scripts/operations/provision/memberEnvironment.ts";
 import { readMultisigCall } from "./bed/advice.ts";
 import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
 import { copyFolder, restoreFolder } from "./bed/process.ts";
@@ -17,6 +18,8 @@ test.each([
   "a member is replaced at once while $change.0 waits, which keeps its time",
   async ({ change, size }) => {
     await bed.reset({ owner: "timelock" });
+    for (const name of ["node1", "node3"])
+      await writeEnvironment(bed.dir, name, { LOG_LEVEL: "debug" });
     await bed.schedule(await bed.deploy(change));
     await bed.killHost(bed.getCvm("node2").machine, stillOffered);
     const repair = await bed.deploy(["--remove", "node2", "--members", `${size}`]);
