@@ -381,7 +381,9 @@ step("recover.md needs one delay after all hosts died and the image was delisted
     await expect(paste("recover", "--recover today.backup")).rejects.toThrow("--move-to-os-image");
     await paste("recover", "--move-to-os-image");
   });
-  const report = await verifyStrictly(`--compose-hash ${before} --os-image ${osImage}`);
+  // The app's image stays allowed, and may also be newer than this release.
+  const images = `--os-image ${osImage} --os-image ${cvm.osImage}`;
+  const report = await verifyStrictly(`--compose-hash ${before} ${images}`);
   expect(report).toMatch(/recovery 1/i);
   expect(report).toContain(`${osImage} on node`);
   expect(await readColor()).toBe("blue");
