@@ -23,8 +23,8 @@ type LossQuery = {
 };
 
 /**
- * @returns the unreachable members that this run keeps; null if there are none
- * @throws Error if the CVM of such a member is gone, or if no leader is left to change the members
+ * @returns the lost members that this run keeps; null if there are none
+ * @throws Error if the members must change, and no quorum is left for that
  */
 export async function checkLoss(
   run: Run,
@@ -45,7 +45,6 @@ export async function checkLoss(
   if (kept.length === 0) return null;
   const names = lost.map(({ name }) => name);
   const advice = describeLoss(kept, adviseReplacement(names, members.length));
-  if (isGone) throw new Error(advice);
   return { members: kept, advice };
 }
 

@@ -74,6 +74,8 @@ export async function listMembers(
     names.map(async (name) => {
       const cvm = cvms.find(({ id }) => id === placed[name]?.cvm);
       if (cvm === undefined) {
+        const { loss } = rollout;
+        if (loss?.members.some((lost) => lost.name === name)) throw new LossError(loss.advice);
         const lost = findLostMembers([name], placed, cvms, provider.name);
         throw new LossError(describeLoss(lost, adviseReplacement([name], rollout.members.length)));
       }

@@ -109,6 +109,15 @@ test("a dead machine is skipped even if it is still offered, and its CVM was del
   expect(bed.listServing()).toEqual(["node1", "node3", "node4"]);
 });
 
+test("a copy of the folder from before a replacement is told that it is old", async () => {
+  await bed.reset({ owner: "timelock" });
+  const copy = copyFolder(bed.dir);
+  await bed.deleteCvms([bed.getCvm("node2")]);
+  await bed.deployFully(replacement);
+  restoreFolder(bed.dir, copy);
+  expect((await bed.deploy()).stderr).toContain("expected the newest copy of the folder");
+});
+
 test("without a quorum, a replacement pays for nothing, and advises a recovery", async () => {
   await bed.reset({ owner: "timelock" });
   await bed.killHost(bed.getCvm("node1").machine);
