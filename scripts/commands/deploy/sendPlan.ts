@@ -80,7 +80,8 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
   const unblocks = operation === null ? isDeclaration : operation.state === "ready";
   if (unblocks && left.length === 0) return "plan-again";
   try {
-    const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore));
+    const isDelayed = operation !== null && !isDone(left, operation, owner);
+    const isFinal = !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore, isDelayed));
     const { membership } = await readChain(rpc, desiredState, { isDeployed, owner });
     await finishDeviceRequests(dir, membership);
     if (isDeployed && endsImageMove(plan, membership)) await finishImageMove(dir);
@@ -125,15 +126,17 @@ function isDone(
 
 /**
  * Waits until this run's changes are final. It also waits for earlier changes, unless the endpoint shows that they are
- * final already.
+ * final already, or a timelock delays the run: the multisig's call is printed last, and must not wait for them.
  */
 async function waitUntilFinal(
   rpc: Endpoint,
   app: App,
   viewBefore: string | null,
+  isDelayed: boolean,
 ): Promise<boolean> {
   const view = await readKmsView(rpc, app, "latest");
   if (view === viewBefore) {
+    if (isDelayed) return true;
     const finalizedView = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
       printLine(
         `${rpc.name} cannot report whether earlier changes are final: ${describeError(error)}`,

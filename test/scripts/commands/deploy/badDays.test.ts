@@ -109,6 +109,16 @@ test("a dead machine is skipped even if it is still offered, and its CVM was del
   expect(bed.listServing()).toEqual(["node1", "node3", "node4"]);
 });
 
+test("the multisig's call does not wait for the finality of earlier changes", async () => {
+  await bed.reset({ owner: "timelock" });
+  await bed.schedule(await bed.deploy(["--device", "d1".repeat(32)]));
+  await bed.pass(delaySeconds);
+  expect((await bed.deploy([], { change: 1, when: "after" })).code).toBeNull();
+  const run = await bed.deploy(["--release", "1.1.0"]);
+  expect(readMultisigCall(run), run.text).not.toBeNull();
+  expect(run.text).not.toContain("Waiting for finality");
+});
+
 test("a copy of the folder from before a replacement is told that it is old", async () => {
   await bed.reset({ owner: "timelock" });
   const copy = copyFolder(bed.dir);

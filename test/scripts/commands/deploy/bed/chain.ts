@@ -63,6 +63,12 @@ export async function startBedChain() {
       await rpc.call("eth_call", [transaction, "latest"]);
       throw new Error(`the transaction to ${transaction.to} has failed`);
     },
+    /** anvil prunes states by their blocks' hashes, so a block that came twice would lose its state too early. */
+    async revert(snapshot: unknown): Promise<void> {
+      await rpc.call("evm_revert", [snapshot]);
+      await rpc.call("anvil_setCoinbase", [`0xc0${`${changeCount}`.padStart(38, "0")}`]);
+      await rpc.call("evm_mine", []);
+    },
     /** @returns whether anything was not final yet */
     async finalize(): Promise<boolean> {
       if (finalCount === changeCount) return false;

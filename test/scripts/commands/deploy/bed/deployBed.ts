@@ -127,7 +127,7 @@ export class DeployBed implements Model {
   /** Each kind of cluster is deployed only once. All of them stay on the chain, under one snapshot. */
   async reset({ machines = 2, members = 3, owner = "account" }: Start = {}): Promise<void> {
     const { rpc } = this.chain;
-    if (this.#snapshot !== null) await rpc.call("evm_revert", [this.#snapshot]);
+    if (this.#snapshot !== null) await this.chain.revert(this.#snapshot);
     const key = JSON.stringify([this.#root, machines, members, owner]);
     const prepared = this.#prepared.get(key);
     this.world = prepared === undefined ? createWorld(machines) : copyWorld(prepared.world);
