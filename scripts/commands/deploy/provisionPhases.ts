@@ -12,6 +12,7 @@ import { isCrowded } from "../../operations/provision/placement.ts";
 import type { Image } from "../../operations/provision/provider.ts";
 import {
   awaitHealth,
+  awaitResponse,
   awaitWallet,
   changeImage,
   createCvm,
@@ -117,6 +118,8 @@ export async function upgradeMembers({ plan, choices }: Progress): Promise<void>
 
 export async function awaitService({ plan: { rollout }, choices }: Progress): Promise<void> {
   const placed = choices.hosting.members;
+  // The others may be waiting for a lost member, as they do before the cluster's first start.
+  for (const { name } of rollout.loss?.members ?? []) await awaitResponse(rollout, placed, name);
   for (const name of rollout.members) await awaitHealth(rollout, placed, name);
   for (const member of await listMembers(rollout, placed))
     if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);

@@ -17,6 +17,7 @@ const keptSeeds = [
   97, // The image was delisted while a growth waited, whose calls were then scheduled again.
   196, // A machine filled up during the delay, and the scheduled recovery had to be cancelled.
   286, // A recovery waited for the CVMs on dead hosts.
+  721_123, // A new cluster waited for a lost member, and the run blamed another one.
 ];
 const seedCount = readWholeNumber("DEPLOY_SEEDS", 8);
 const newSeeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);
