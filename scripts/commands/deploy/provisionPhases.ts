@@ -21,12 +21,15 @@ import {
   updateMember,
   updateMembers,
 } from "../../operations/provision/rollout.ts";
-import { waitUntilSolved } from "../../operations/provision/wait.ts";
+import { HopelessError, waitUntilSolved } from "../../operations/provision/wait.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { type Progress, saveHosting, sendTransactions } from "./provisionProgress.ts";
 import { proveBackup } from "./provisionRestore.ts";
 
 type Newcomer = { readonly name: string; readonly url: string; readonly wallet: Address };
+
+/** Time enough for the members to read the request, and to elect another leader. */
+const removalMsMax = 5 * 60_000;
 
 export async function tryBackup(progress: Progress): Promise<void> {
   const { run, chain } = progress.plan;
@@ -154,10 +157,19 @@ async function updateNewcomers(
 
 /** A member that is being removed still has its token and counts for the quorum, so no other one may restart yet. */
 async function awaitRemovals({ run: { rpc }, deployment }: ProvisionPlan): Promise<void> {
+  const sinceMs = performance.now();
   await waitUntilSolved("the leader", async () => {
     const { members } = await membershipReader(rpc, deployment.contract).membership();
     const former = members.find(({ wallet }) => deployment.lost.some((lost) => lost === wallet));
-    return former === undefined ? null : `it has not removed ${former.wallet} yet`;
+    if (former === undefined) return null;
+    const problem = `it has not removed ${former.wallet} yet`;
+    if (performance.now() - sinceMs < removalMsMax) return problem;
+    const states = await Promise.all(members.map(({ endpoint }) => fetchMemberState(endpoint)));
+    if (states.some((state) => state.problem === null)) return problem;
+    const reason = states.find(({ bootKey }) => bootKey !== null)?.problem ?? "none responds";
+    throw new HopelessError(
+      `no member serves, so none can remove ${former.wallet}: ${reason}. If they wait for that member, permit a cold start without it, as in docs/recover.md`,
+    );
   });
 }
 

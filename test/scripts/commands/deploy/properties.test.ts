@@ -18,6 +18,7 @@ const keptSeeds = [
   196, // A machine filled up during the delay, and the scheduled recovery had to be cancelled.
   286, // A recovery waited for the CVMs on dead hosts.
   721_123, // A new cluster waited for a lost member, and the run blamed another one.
+  721_138, // A removal waited for a leader, while the members waited for the lost one.
 ];
 const seedCount = readWholeNumber("DEPLOY_SEEDS", 8);
 const newSeeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);

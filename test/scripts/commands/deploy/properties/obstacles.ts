@@ -6,6 +6,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { expect } from "vitest";
 import { timelockControllerAbi } from "../../../../../scripts/contracts/timelockController.ts";
 import { newerImage } from "../../../../../scripts/local/rehearsal/simulatedImages.ts";
+import { findSeat } from "../bed/members.ts";
 import { canSpread, hasLostQuorum, isLost, listKeptCvms, listUsableMachines } from "./facts.ts";
 import {
   firstImage,
@@ -49,6 +50,18 @@ const obstacles: readonly Obstacle[] = [
     isTrue: (story, [options]) =>
       !hasLostQuorum(story) && listNames(options).every((name) => isLost(story, name)),
     follow: (story, [options, size]) => requestReplacement(story, listNames(options), Number(size)),
+  },
+  {
+    pattern: /no member serves, so none can remove .* permit a cold start/,
+    isTrue: (story) => story.bed.listServing().length === 0 && !hasLostQuorum(story),
+    async follow(story) {
+      const { world, roster } = story.bed;
+      // The model has no permits, so this is their effect.
+      note(story, "the guardian permits a cold start");
+      for (const cvm of world.cvms)
+        if (findSeat(roster.members, cvm)) cvm.node &&= { ...cvm.node, standing: "joined" };
+      await story.bed.pass(60);
+    },
   },
   {
     pattern: /change the members first, in a run of its own/,
