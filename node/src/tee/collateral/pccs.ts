@@ -1,7 +1,8 @@
 /**
  * Fetches collateral from a caching service (PCCS), or from Intel's own (PCS).
  *
- * The library that verifies quotes could do this too. But it fetches only the Processor CA's CRL, whichever CA certified the platform, and it has no timeout.
+ * The library that verifies quotes could do this too. But a node loads it only in the verifier's process, and it cannot
+ * be given a PCCS's own certificate.
  *
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4
  */

@@ -136,10 +136,14 @@ describe.skipIf(folder === "")("a quote from a real machine", () => {
       collateral: readJson("dcap-qvl/tdx_quote_outdated_collateral.json"),
     };
     const check = () => verifySignatures({ ...request, quote: bytes.toString("hex") });
-    expect(await check()).toEqual({ kind: "accepted" });
+    // The library reaches the TCB level of this unpatched machine only if the signatures are valid.
+    expect(await check()).toEqual({ kind: "refused", reason: "No matching TCB level found" });
     const teeTcbSvn2Offset = 638;
     bytes[teeTcbSvn2Offset] = 14;
-    expect(await check()).toMatchObject({ kind: "refused" });
+    expect(await check()).toEqual({
+      kind: "refused",
+      reason: "ISV enclave report signature is invalid",
+    });
   });
 
   test.each(["dstack/tdx-lite-getquote.json", "dstack/quote-report.json"])(
