@@ -55,13 +55,15 @@ export type Certification = {
   /** The latest checkpoint that this member signed. */
   readonly ownSigned: SignedCheckpoint | null;
   readonly lastSentMs: number;
-  /** When the contract's anchor last changed, or when this leader last requested a new anchor. */
+  /** When the contract's anchor last changed. */
   readonly anchoredMs: number;
+  /** When this replica last requested an anchor. */
+  readonly anchorSentMs: number;
 };
 
 export function noCertification(nowMs: number): Certification {
   const none = { open: [], certificate: null, unsigned: null, ownSigned: null };
-  return { ...none, lastSentMs: nowMs, anchoredMs: nowMs };
+  return { ...none, lastSentMs: nowMs, anchoredMs: nowMs, anchorSentMs: Number.NEGATIVE_INFINITY };
 }
 
 export function isSameCheckpoint(a: Checkpoint, b: Checkpoint): boolean {

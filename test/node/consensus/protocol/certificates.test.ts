@@ -164,6 +164,14 @@ test("12.9 the leader anchors its newest certificate on the chain at intervals",
   expect(anchors(cluster, b)).toEqual([]);
 });
 
+test("12.9 an anchor that the contract does not show is sent again after a minute", () => {
+  const cluster = certified(100_000);
+  cluster.pass(159_900);
+  expect(anchors(cluster, a)).toEqual([7]);
+  cluster.pass(100);
+  expect(anchors(cluster, a)).toEqual([7, 7]);
+});
+
 test("12.9 by default nothing is anchored", () => {
   const cluster = certified(null);
   cluster.pass(20_000);
