@@ -19,6 +19,15 @@ abstract contract Checkpoints is Roster, ICheckpoints {
         (bytes32 beginning, uint64 index) = (checkpoint.beginning, checkpoint.index);
         (bytes32 logRoot, bytes32 stateHash) = (checkpoint.logRoot, checkpoint.stateHash);
         require(index > _anchor.index, AnchorNotNewer(index, _anchor.index));
+        // Hosts can run two logs after a cold start: the new one, and that of processes which they
+        // kept. The signers of each have checked only the anchor from before the cold start.
+        bytes32 anchoredLog = _anchor.beginning;
+        if (beginning != anchoredLog) {
+            require(
+                anchoredLog == 0 || _cluster.mayChangeLog, LogOvertaken(beginning, anchoredLog)
+            );
+            _cluster.mayChangeLog = false;
+        }
 
         _anchor = Anchor(beginning, index, uint64(block.number), logRoot, stateHash);
         emit Anchored(beginning, index, logRoot, stateHash);

@@ -111,6 +111,7 @@ abstract contract ColdStarts is Mandates, IColdStarts {
         uint64 coldMandate = _startMandate(leader, MandateReason.ColdStart);
         _cluster.coldMandate = coldMandate;
         _cluster.hasPermit = false;
+        _cluster.mayChangeLog = true;
         _begin(former, coldMandate, bootKeys);
         emit ColdStarted(coldMandate, bootKeys, former);
     }

@@ -12,8 +12,8 @@ import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 abstract contract MembershipStorage {
     using SlotBitmap for uint256;
 
-    /// @dev One storage slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 + 5 + 1 + 1 bytes. Counts reach 256, so
-    /// they need two bytes.
+    /// @dev One storage slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 + 5 + 1 + 1 + 1 bytes. Counts reach 256,
+    /// so they need two bytes.
     struct Cluster {
         uint64 mandate;
         uint64 coldMandate;
@@ -27,6 +27,8 @@ abstract contract MembershipStorage {
         /// False if `_permit.absentSlots` is used up or empty. It saves a cold start two slots.
         bool hasPermit;
         uint8 recoveryCount;
+        /// A cold start sets this, and the next anchor clears it.
+        bool mayChangeLog;
     }
 
     /// @dev A registered node. The first slot: 20 + 8 + 1 bytes.

@@ -55,6 +55,32 @@ contract AnchorTest is ClusterTest {
         nft.anchor(checkpoint, 3, proof);
     }
 
+    function testFuzz_refusesASecondLogUntilTheNextColdStart(bool keptIsFirst, bool hadAnchor)
+        public
+    {
+        if (hadAnchor) anchorAt(5);
+        bytes32 genesis = newestBeginning();
+        coldStart("cold boots");
+        Checkpoint memory first = checkpointAt(7);
+        Checkpoint memory second = checkpointAt(20);
+        (keptIsFirst ? first : second).beginning = sha256(abi.encode(newestBeginning(), genesis));
+        nft.anchor(first, 3, certificate(first));
+
+        bytes memory proof = certificate(second);
+        vm.expectRevert(
+            abi.encodeWithSelector(
+                ICheckpoints.LogOvertaken.selector, second.beginning, first.beginning
+            )
+        );
+        nft.anchor(second, 3, proof);
+
+        first.index = 8;
+        nft.anchor(first, 3, certificate(first));
+        coldStart("colder boots");
+        anchorAt(9);
+        assertEq(nft.latestAnchor().beginning, newestBeginning());
+    }
+
     /// @notice Endpoints may have shown a quorum a cluster that never was.
     function testFuzz_refusesALogWhoseBeginningItDoesNotKeep(bytes32 madeUp) public {
         vm.assume(madeUp != newestBeginning());

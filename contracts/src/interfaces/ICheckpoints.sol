@@ -19,6 +19,8 @@ interface ICheckpoints {
     error StaleBeginning(bytes32 beginning, bytes32 newestBeginning);
     /// @notice An anchor needs a higher index than the last one.
     error AnchorNotNewer(uint64 index, uint64 anchoredIndex);
+    /// @notice Another log has anchored since the last cold start.
+    error LogOvertaken(bytes32 beginning, bytes32 anchoredBeginning);
     /// @notice Fewer members than a quorum signed.
     error QuorumNotReached(uint256 signers, uint256 quorum);
     /// @notice Each signature has 65 bytes, and there is one for each signer.
@@ -36,7 +38,8 @@ interface ICheckpoints {
     error TokenPassedOn(uint256 tokenId);
 
     /// @notice Stores a checkpoint that a quorum signed (EIP-712 `Checkpoint`), if it is newer than
-    /// the stored one. Anyone may submit it.
+    /// the stored one. Anyone may submit it. Between two cold starts, only the log that anchors
+    /// first may anchor again.
     /// @param signerBitmap bit i is set if the member in slot i signed
     /// @param signatures 65 bytes (r, s, v with v 27 or 28) for each signer, ascending by slot
     function anchor(

@@ -190,6 +190,7 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
 
     function anchorsGrow() private view {
         assertFalse(handler.anchorFell());
+        assertFalse(handler.twoLogsAnchored());
     }
 
     function tokenInUseStaysWithItsHolder() private view {

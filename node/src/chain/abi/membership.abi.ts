@@ -141,6 +141,7 @@ export const membershipAbi = [
   { type: "error", name: "LastOsImage", inputs: [{ name: "osImageHash", type: "bytes32" }] },
   { type: "error", name: "LeaderBootKeyMissing", inputs: [{ name: "slot", type: "uint8" }] },
   { type: "error", name: "LeaderNotRemovable", inputs: [{ name: "slot", type: "uint8" }] },
+  { type: "error", name: "LogOvertaken", inputs: [{ name: "beginning", type: "bytes32" }, { name: "anchoredBeginning", type: "bytes32" }] },
   { type: "error", name: "MaxMembersReached", inputs: [{ name: "maxMembers", type: "uint256" }] },
   { type: "error", name: "MemberRevoked", inputs: [{ name: "slot", type: "uint8" }] },
   { type: "error", name: "NoFreeSlot", inputs: [] },

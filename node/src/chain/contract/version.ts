@@ -21,6 +21,8 @@ export const newestContractVersion = 2;
 export const listsRevision = 3;
 /** From this revision on, the owner can declare a recovery. */
 export const recoveryRevision = 3;
+/** From this revision on, only one log can anchor between two cold starts (protocol.md, 17.1). */
+export const oneLogRevision = 4;
 
 export type ContractIdentity =
   | { readonly version: number }
