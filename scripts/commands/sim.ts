@@ -2,6 +2,14 @@
 
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
+import {
+  describeAllHostsFailure,
+  describeAllHostsRuns,
+  runAllHostsSeeds,
+  sumCounts,
+} from "../../test/simulation/allHosts/runs.ts";
+import { simulateAllHosts } from "../../test/simulation/allHosts/simulate.ts";
+import { oneLogRevision } from "../../test/simulation/contract/checkpoints.ts";
 import { replay as replaySchedule } from "../../test/simulation/explorer/describeSchedule.ts";
 import { createExplorers } from "../../test/simulation/explorer/explorers.ts";
 import {
@@ -39,6 +47,9 @@ type Options = {
   readonly members?: true;
   readonly liveness?: true;
   readonly recoveries?: true;
+  readonly allHosts?: true;
+  readonly seeds?: number;
+  readonly contractRevision: number;
   /** The name of a schedule, or its moves as text. `true` selects all named schedules. */
   readonly exhaust?: string | true;
   readonly replay?: string;
@@ -57,6 +68,7 @@ export function command(): Command {
         "simulates whole members, and compares them with a model of etcd",
       ],
       ["sim --liveness", "short runs that end with the check that a connected majority serves"],
+      ["sim --all-hosts --seeds 5000", "all hosts collude, and try to undo an anchored entry"],
       ["sim --rules", "finds what breaks without each rule; writes rules/findings.tsv"],
       ["sim --exhaust", "tries every order of a few events after each risky schedule"],
       ['sim --replay "elect B; call B1 C1"', "shows each member's state during this schedule"],
@@ -68,6 +80,18 @@ export function command(): Command {
     .option("--members", "simulate whole members: runtime, journal, store, leases and watches")
     .option("--liveness", "short runs that only check that a connected majority serves")
     .option("--recoveries", "short runs in which the owner declares recoveries")
+    .option("--all-hosts", "runs in which all hosts collude to undo an anchored entry")
+    .option(
+      "--seeds <n>",
+      "with --all-hosts: run this many seeds, however long it takes",
+      wholeNumber,
+    )
+    .option(
+      "--contract-revision <n>",
+      "with --all-hosts: the revision of the contract",
+      wholeNumber,
+      oneLogRevision,
+    )
     .option("--rules", "switch off each rule of the protocol until an invariant breaks")
     .option("--minutes <n>", "how long to explore", parsePositive, 1)
     .option("--from <n>", "first seed to explore (default: based on the time)", wholeNumber)
@@ -85,6 +109,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (options.rules) return tabulateRules();
   if (options.exhaust !== undefined) return exhaust(options.exhaust, options);
   if (options.replay !== undefined) return playSchedule(options.replay);
+  if (options.allHosts)
+    return options.seed === undefined
+      ? exploreAllHosts(options)
+      : replayAllHosts(options.seed, options);
   if (options.members) return simulateMembers(options);
   return options.seed === undefined ? explore(options) : replay(options.seed, options);
 }
@@ -152,6 +180,43 @@ async function explore(options: Options): Promise<Result> {
     exitCode: exitCodeFor(failureCount > 0),
     document: { first: firstSeed, ...totals },
     text,
+  };
+}
+
+function replayAllHosts(seed: number, { contractRevision, trace }: Options): Result {
+  const run = simulateAllHosts(seed, { contractRevision, isRecording: trace === true });
+  const isBroken = run.violation !== null;
+  const lines = [
+    ...run.trace,
+    describeAllHostsRuns([run]),
+    isBroken ? describeAllHostsFailure(run) : "No invariant was violated.",
+  ];
+  return { exitCode: exitCodeFor(isBroken), document: run, text: lines.join("\n") };
+}
+
+async function exploreAllHosts({
+  minutes,
+  seeds,
+  from,
+  failures,
+  contractRevision,
+}: Options): Promise<Result> {
+  const startedMs = Date.now();
+  const first = from ?? startedMs % 1_000_000_000;
+  const last = seeds === undefined ? null : first + seeds - 1;
+  const failed: number[] = [];
+  const runs = await runAllHostsSeeds({ first, last, contractRevision }, (run) => {
+    if (run.violation !== null) {
+      failed.push(run.seed);
+      printLine(describeAllHostsFailure(run));
+    }
+    if (failures > 0 && failed.length >= failures) return false;
+    return last !== null || Date.now() - startedMs < minutes * 60_000;
+  });
+  return {
+    exitCode: exitCodeFor(failed.length > 0),
+    document: { first, runs: runs.length, failed, counts: sumCounts(runs) },
+    text: `from ${first}: ${describeAllHostsRuns(runs)}`,
   };
 }
 

@@ -15,13 +15,18 @@ export function signCheckpoint(member: MemberId, checkpoint: Checkpoint): string
   return `${member} vouches for ${beginning} ${index} ${logRoot} ${stateHash}`;
 }
 
-export function anchor(certificate: Certificate): Call {
+/** From this revision on, only the log that anchors first between two cold starts may anchor again. */
+export const oneLogRevision = 4;
+
+export function anchor(certificate: Certificate, revision = oneLogRevision): Call {
   return (before) => {
     const { checkpoint } = certificate;
     if (!verifies(before, certificate)) return null;
     if (checkpoint.index <= (before.anchor?.index ?? 0)) return null;
     const { beginning, index, logRoot } = checkpoint;
-    return { ...before, anchor: { beginning, index, logRoot } };
+    const changesLog = before.anchor !== null && before.anchor.beginning !== beginning;
+    if (revision >= oneLogRevision && changesLog && !before.mayChangeLog) return null;
+    return { ...before, anchor: { beginning, index, logRoot }, mayChangeLog: false };
   };
 }
 

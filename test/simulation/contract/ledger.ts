@@ -38,6 +38,8 @@ export type Ledger = {
   /** The search for a free slot begins here, so that freed slots stay unused for long. */
   readonly nextSlot: number;
   readonly anchor: Anchor | null;
+  /** True from a cold start until the next anchor. */
+  readonly mayChangeLog: boolean;
   /** The members and former members that the owner permits a cold start to omit. */
   readonly permitted: readonly MemberId[];
   /** The state that each recovery has ended, oldest first. */
@@ -61,6 +63,7 @@ export function emptyLedger(genesisSize: number, digest: Digest): Ledger {
     revoked: new Set(),
     nextSlot: 0,
     anchor: null,
+    mayChangeLog: false,
     permitted: [],
   };
 }

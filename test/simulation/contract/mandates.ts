@@ -173,7 +173,12 @@ export function coldStart(
     if (leader === undefined || leader.bootKey === noBoot) return null;
     const cold = startTerm({ ...before, roster: createRoster(renamed, digest) }, before.leader);
     const permitted = before.permitted.filter((id) => !isSeated(before, id));
-    return { ...begin(cold, start.former, digest), coldMandate: cold.mandate, permitted };
+    return {
+      ...begin(cold, start.former, digest),
+      coldMandate: cold.mandate,
+      permitted,
+      mayChangeLog: true,
+    };
   };
 }
 

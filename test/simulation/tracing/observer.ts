@@ -49,11 +49,11 @@ function noteColdStarts(
   }
 }
 
-function traceStep(
-  { trace, nameOf }: World,
+export function traceStep(
+  { trace, nameOf }: Pick<World, "trace" | "nameOf">,
   lastAck: { said: string },
   stepInfo: {
-    readonly process: Process;
+    readonly process: Pick<Process, "name">;
     readonly before: Replica;
     readonly input: Input;
     readonly taken: Step;

@@ -20,29 +20,48 @@ export async function runSeeds(
   onRun: (run: Run) => boolean,
 ): Promise<Totals> {
   const startedMs = performance.now();
-  const runs: Run[] = [];
+  const script = new URL("./worker.ts", import.meta.url);
+  const runs = await runWorkers(
+    script,
+    (nth, every): SeedRange => ({ from: first + nth, every, to: last, profile }),
+    onRun,
+  );
+  return sumRuns(runs, (performance.now() - startedMs) / 1_000);
+}
+
+/** Starts the script once for each processor, with its task as JSON, and collects the results that it sends. */
+export async function runWorkers<Result>(
+  script: URL,
+  createTask: (nth: number, workerCount: number) => object,
+  onRun: (run: Result) => boolean,
+): Promise<Result[]> {
+  const runs: Result[] = [];
   const workerCount = Math.max(availableParallelism(), 1);
   let enough = false;
   const ends = Array.from({ length: workerCount }, (_, nth) => {
-    const isEnough = (run: Run) => {
+    const isEnough = (run: Result) => {
       if (!enough) runs.push(run);
       enough ||= !onRun(run);
       return enough;
     };
-    return runWorker({ from: first + nth, every: workerCount, to: last, profile }, isEnough);
+    return runWorker(script, createTask(nth, workerCount), isEnough);
   });
   await Promise.all(ends);
-  return sumRuns(runs, (performance.now() - startedMs) / 1_000);
+  return runs;
 }
 
-function runWorker(range: SeedRange, isEnough: (run: Run) => boolean): Promise<void> {
-  const worker = fork(new URL("./worker.ts", import.meta.url), [JSON.stringify(range)], {
+function runWorker<Result>(
+  script: URL,
+  task: object,
+  isEnough: (run: Result) => boolean,
+): Promise<void> {
+  const worker = fork(script, [JSON.stringify(task)], {
     execArgv: searchFlags,
     env: { ...process.env, ...compileCacheEnvironment },
   });
   let isStopped = false;
-  worker.on("message", (run: Run) => {
-    if (isStopped || !isEnough(run)) return;
+  worker.on("message", (run) => {
+    if (isStopped || !isEnough(run as Result)) return;
     isStopped = true;
     worker.kill();
   });

@@ -68,10 +68,15 @@ export function handleContractRequest(
   if (transaction !== null) later(() => world.chain.send(process.site, transaction));
 }
 
+type Sender = Pick<Process, "boot" | "name" | "replica">;
 type Sent = Exclude<ContractRequest, { kind: `sign-${string}` | "report-equivocation" }>;
 
 /** Null if this process's own view does not list the member in question. */
-function toTransaction(world: World, process: Process, request: Sent): Transaction | null {
+export function toTransaction(
+  world: Pick<World, "nameOf">,
+  process: Sender,
+  request: Sent,
+): Transaction | null {
   const sender = process.boot.member;
   const { mandate } = request;
   const by = `by ${process.name} in mandate ${mandate}`;
@@ -127,7 +132,7 @@ function toMembershipCall(
   }
 }
 
-function findSlot({ replica }: Process, member: MemberId): number | null {
+function findSlot({ replica }: Sender, member: MemberId): number | null {
   const { view } = replica();
   const known = [...(view?.roster.members ?? []), ...(view?.pending ?? [])];
   return known.find(({ id }) => id === member)?.slot ?? null;

@@ -1,0 +1,154 @@
+/** What the hosts can do with processes. Random moves and written schedules both consist of these. */
+import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
+import { register, reregister } from "../contract/roster.ts";
+import { fastDigest } from "../digest.ts";
+import { memberAt } from "../names.ts";
+import { blankDisk, copyDisk, type Disk } from "../world/disk.ts";
+import { isAboutAnotherLeader } from "../world/votes.ts";
+import { mine } from "./chain.ts";
+import { give, show, startProcess, tickMs } from "./process.ts";
+import type { Block, Envelope, Group, Process, World } from "./world.ts";
+
+export type RunOptions = {
+  readonly ticks: number;
+  /** What the processes read. By default it is always the newest block. */
+  readonly reads?: Block | "nothing";
+  readonly withholds?: boolean;
+  /** Checked after each input. Once it is true, the processes are paused and their messages delayed. */
+  readonly until?: () => boolean;
+  readonly delays?: (envelope: Envelope) => boolean;
+};
+
+/** Processes of different forks may answer one another without end. */
+const messagesPerTickMax = 1_500;
+
+/** Connects the processes with one another only, and lets them run. @returns whether `until` came true */
+export function run(world: World, group: Group, options: RunOptions): boolean {
+  const { ticks, reads, withholds = false } = options;
+  world.trace.note(() => `hosts: run ${group.map(({ name }) => name).join(" ")}`);
+  let isDone = false;
+  for (let tick = 0; tick < ticks && !isDone; tick += 1) {
+    world.nowMs += tickMs;
+    if (reads !== "nothing") for (const process of group) show(world, process, reads ?? world.head);
+    if (tick === 0) connect(world, group);
+    for (const process of group) {
+      const monotonicMs = process.replica.nowMs + tickMs;
+      give(world, process, { kind: "tick", monotonicMs, wallMs: world.nowMs });
+    }
+    isDone = exchange(world, group, options);
+    for (const transaction of world.requested.splice(0))
+      if (withholds || !mine(world, transaction)) world.withheld.push(transaction);
+    isDone ||= options.until?.() === true;
+  }
+  return isDone;
+}
+
+function connect(world: World, group: Group): void {
+  for (const process of group) {
+    for (const peer of process.channels.values())
+      if (!group.includes(peer)) closeChannel(world, process, peer);
+    for (const peer of group) if (peer !== process) openChannel(world, process, peer);
+  }
+}
+
+function openChannel(world: World, process: Process, peer: Process): void {
+  const present = process.channels.get(peer.boot.member);
+  if (present === peer) return;
+  if (present !== undefined) closeChannel(world, process, present);
+  process.channels.set(peer.boot.member, peer);
+  give(world, process, { kind: "connected", boot: peer.boot });
+}
+
+function closeChannel(world: World, process: Process, { boot }: Process): void {
+  process.channels.delete(boot.member);
+  give(world, process, { kind: "disconnected", boot });
+}
+
+function exchange(world: World, group: Group, { until, delays }: RunOptions): boolean {
+  let isDone = until?.() === true;
+  let delivered = 0;
+  // The list grows meanwhile.
+  for (const envelope of world.inFlight) {
+    const { from, to, message } = envelope;
+    const isOpen =
+      !isDone && delivered < messagesPerTickMax && group.includes(from) && group.includes(to);
+    if (isOpen && delays?.(envelope) !== true) {
+      deliver(world, envelope);
+      delivered += 1;
+      isDone = until?.() === true;
+    } else if (message.kind !== "report") world.delayed.push(envelope);
+  }
+  world.inFlight = [];
+  return isDone;
+}
+
+export function deliver(world: World, { from, to, message }: Envelope): void {
+  if (
+    message.kind === "no-confidence" &&
+    isAboutAnotherLeader(to.replica, from.boot.member, message)
+  )
+    return;
+  const { log, membership, status } = to.replica;
+  give(world, to, { kind: "received", from: from.boot, message });
+  if (message.kind !== "append" || message.entries.length === 0) return;
+  if (status === "normal" && log.last.index > 0 && message.beginning !== membership.beginning)
+    world.counts["appends across forks"] += 1;
+  if (to.replica.log !== log && to.replica.log.last.index < message.commitIndex)
+    world.counts["partial batches"] += 1;
+}
+
+/** Registers the founding members, at the sites from `firstSite` on. */
+export function found(world: World, firstSite = 0): Group {
+  const length = world.head.ledger.genesisSize;
+  return Array.from({ length }, (_, nth) => enrol(world, memberAt(firstSite + nth)));
+}
+
+export function enrol(world: World, id: MemberId, disk = blankDisk()): Process {
+  const process = startProcess(world, id, disk);
+  const isPending = world.head.ledger.pending.some((member) => member.id === id);
+  const call = (isPending ? reregister : register)(
+    { id, bootKey: process.boot.bootKey },
+    fastDigest,
+  );
+  if (mine(world, { name: `registration of ${process.name}`, call }))
+    give(world, process, { kind: "registered" });
+  return process;
+}
+
+export type Disks = ReadonlyMap<MemberId, Disk>;
+
+export function copyDisks(group: Group): Disks {
+  return new Map(group.map(({ boot, disk }) => [boot.member, copyDisk(disk)]));
+}
+
+export function startClones(world: World, disks: Disks): Group {
+  return [...disks].map(([member, disk]) => startProcess(world, member, disk));
+}
+
+/** A copy that has lost its entries after `lastIndex`, and is marked for that. */
+export function damageDisk(disk: Disk, lastIndex: number, isAccepted: boolean): Disk {
+  const entries = disk.entries.slice(0, lastIndex - disk.beforeIndex);
+  return { ...disk, entries, damage: { id: `lost after ${lastIndex}`, isAccepted } };
+}
+
+export function isActive({ isAlive, replica }: Process): boolean {
+  return isAlive && replica.leadership?.stage === "active";
+}
+
+/** Proposes commands that no other fork has. */
+export function write(world: World, leader: Process, count: number): void {
+  const payload = new Uint8Array(Uint32Array.of(world.stepCount).buffer);
+  const commands = Array.from({ length: count }, (_, ticket) => ({ ticket, payload }));
+  give(world, leader, { kind: "propose", wallMs: world.nowMs, commands });
+}
+
+export function takeSnapshot(
+  world: World,
+  process: Process,
+  index = process.replica.commitIndex,
+): void {
+  const { snapshot, commitIndex } = process.replica;
+  give(world, process, { kind: "state-captured", index, state: new Uint8Array(1) });
+  if (process.replica.snapshot !== snapshot && index < commitIndex)
+    world.counts["snapshots below the commit index"] += 1;
+}

@@ -1,0 +1,53 @@
+/** The invariant that holds against all hosts together, and two lemmas that fail sooner. */
+import type { Hash } from "../../../node/src/consensus/state/ids.ts";
+import { Violation } from "../oracle/violation.ts";
+import { emptyLog, holds, type TrueEntry } from "./history.ts";
+import type { Process, Signed, World } from "./world.ts";
+
+/** How the hosts have undone an anchored entry. */
+export type Way = "old disks" | "kept processes" | "a race";
+
+export class LostAnchor extends Violation {
+  readonly way: Way;
+
+  constructor(way: Way, detail: string) {
+    super("each anchor extends the one before", `${detail} (${way})`);
+    this.way = way;
+  }
+}
+
+/** Call this before the contract takes the checkpoint as its anchor. */
+export function checkAnchor(world: World, next: Signed): void {
+  const { anchored } = world.head;
+  if (holds(next.mark, anchored)) return;
+  throw new LostAnchor(
+    findWay(world, next),
+    `the anchor at ${next.mark.index} lacks the anchored entry ${anchored.index}`,
+  );
+}
+
+function findWay({ blocks, head }: World, { mark, beginning, isAgainstView }: Signed): Way {
+  const lastHeld = blocks.findLastIndex(({ anchored }) => holds(mark, anchored));
+  const { beginnings } = (blocks[lastHeld + 1] ?? head).ledger;
+  // The log's cold start was recorded after the lost anchor, and should have been refused.
+  if (!beginnings.includes(beginning)) return "old disks";
+  const hasColdStartSince = beginnings.length < head.ledger.beginnings.length;
+  return isAgainstView || hasColdStartSince ? "kept processes" : "a race";
+}
+
+/** Checks that one beginning has one log. */
+export function checkOneChain(
+  world: World,
+  { name }: Process,
+  { kind, beginning, entry }: { kind: keyof World["tips"]; beginning: Hash; entry: TrueEntry },
+): void {
+  const tip = world.tips[kind].get(beginning) ?? emptyLog;
+  if (holds(entry, tip)) world.tips[kind].set(beginning, entry);
+  else if (!holds(tip, entry) && world.brokenLemma === null) {
+    world.brokenLemma = new Violation(
+      `all that is ${kind} under one beginning lies on one chain`,
+      `${name} has ${kind} entry ${entry.index}, in another fork than entry ${tip.index}`,
+    );
+    world.trace.note(() => `VIOLATION ${world.brokenLemma?.message}`);
+  }
+}
