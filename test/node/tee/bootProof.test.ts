@@ -7,6 +7,7 @@ import type {
   ProveBoot,
   VerifyBoot,
 } from "../../../node/src/runtime/attestation.ts";
+import { createLogProver } from "../../../node/src/startup/logAccess.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { createBootProver } from "../../../node/src/tee/own/proveBoot.ts";
 import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
@@ -105,6 +106,17 @@ test("a genuine quote is not accepted for another key, wallet, cluster or block"
     const fault = await catchFault(verifier()(foreign));
     expect(fault).toMatchObject({ code: "quote.reportDataMismatch" });
   }
+});
+
+test("the public quote that `logs` checks is not accepted as the proof of a boot", async () => {
+  const proof = await createLogProver({
+    environment: {},
+    dstackEndpoint: simulator.sockets[0],
+    files: { walletSecret: null, savedKeys: null },
+    tlsKey,
+  })();
+  expect(proof.wallet).toBe(enclave.wallet.address);
+  expect(await catchFault(verifier()(proof))).toMatchObject({ code: "quote.reportDataMismatch" });
 });
 
 test("a proof with another boot's quote is refused before its signer is recovered", async () => {

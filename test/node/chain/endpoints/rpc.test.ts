@@ -1,4 +1,5 @@
 import { setGlobalProxyFromEnv } from "node:http";
+import { createServer as createHttpsServer } from "node:https";
 import { createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import {
@@ -6,6 +7,7 @@ import {
   type Endpoint,
   RpcRefusal,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
@@ -61,6 +63,21 @@ test("RPC endpoints are called through the HTTP proxy that is set in the environ
   const endpoint = createRpcEndpoint("http://chain.invalid/v3", 0, patienceMs);
   expect(await endpoint.call("eth_chainId", [])).toBe("0x1");
   expect(requestLines).toEqual(["POST http://chain.invalid/v3 HTTP/1.1"]);
+});
+
+test("a host that responds in an endpoint's place, with its own certificate, gets no request", async () => {
+  const { certificate: cert, privateKey } = await createTlsIdentity("127.0.0.1");
+  const key = privateKey.export({ type: "pkcs8", format: "pem" });
+  const paths: unknown[] = [];
+  const server = createHttpsServer({ cert, key }, ({ url }, response) => {
+    paths.push(url);
+    response.end(JSON.stringify({ jsonrpc: "2.0", id: 1, result: "0x1" }));
+  });
+  const url = `https://127.0.0.1:${await listenLocally(server)}`;
+  await expect(createRpcEndpoint(url, 0, patienceMs).call("eth_chainId", [])).rejects.toThrow(
+    /self.signed/i,
+  );
+  expect(paths).toEqual([]);
 });
 
 test("a truncated response makes the endpoint unreachable", async () => {
