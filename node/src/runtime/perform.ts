@@ -3,6 +3,7 @@ import type { Checkpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { FetchFiles, Halt, Note } from "../consensus/effect.ts";
 import type { Input } from "../consensus/input.ts";
 import type { Hash } from "../consensus/state/ids.ts";
+import { maySnapshotAt } from "../consensus/state/forks.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import { maySignCheckpoint } from "../stateMachine/backup/recovery.ts";
 import type { Calls } from "./calls/calls.ts";
@@ -58,6 +59,7 @@ export function createPerformer(
     onApplied,
   };
   let appliedTerm = replicated.appliedTerm();
+  let inherited: Replica["inherited"] = [];
 
   function onApplied(): void {
     if (halter.isHalted()) return;
@@ -67,6 +69,8 @@ export function createPerformer(
       calls.onTermApplied(appliedTerm);
       forwardedWrites.onTermApplied(appliedTerm);
     }
+    // The core would refuse this snapshot, but a capture also settles files and erasures.
+    if (!maySnapshotAt({ inherited }, replicated.appliedIndex())) return;
     replicated.capture(options.snapshotEvery, (captured) => {
       options.beforeSnapshot(() => {
         if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
@@ -78,6 +82,7 @@ export function createPerformer(
     if (halter.isHalted()) return;
     switch (effect.kind) {
       case "commit":
+        inherited = replica.inherited;
         replicated.commit(effect.entries, events);
         break;
       case "restore":

@@ -51,7 +51,8 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     onInternalError: () => expect.fail(),
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),
   });
-  const perform = (effect: ExternalEffect): void => performer(effect, replica);
+  const perform = (effect: ExternalEffect, inherited = replica.inherited): void =>
+    performer(effect, { ...replica, inherited });
   const initialEntries = makeEntries([
     [1, versionRaised],
     [1, { kind: "mark" }],
@@ -70,6 +71,16 @@ const checkpointAt = (index: number, stateHash: Hash): Checkpoint => ({
   stateHash,
 });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
+
+test("no capture begins between the entries that a cold start has committed and its term-start", async () => {
+  const { perform, following, inputs } = setUp();
+  const inherited = [{ after: 2, before: 4 }];
+  const third = following({ kind: "mark" });
+  perform({ kind: "commit", entries: third }, inherited);
+  perform({ kind: "commit", entries: makeEntries([[1, { kind: "mark" }]], third[0]) }, inherited);
+  const listCaptured = () => inputs.filter(({ kind }) => kind === "state-captured");
+  await expect.poll(listCaptured).toMatchObject([{ index: 4 }]);
+});
 
 test("applying a mark entry produces the hash of the state at its index", () => {
   const { hashed } = setUp();

@@ -28,6 +28,7 @@ import {
   stay,
 } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
+import { isColdStartVoid } from "./voidColdStarts.ts";
 
 /**
  * The reason to refuse `claim`, if any. `behind`: the view must be refreshed first. `unconfirmed`: the chain must
@@ -41,7 +42,9 @@ export function refuseClaim(
   return (
     refuseTerm(replica, from, claim) ??
     (claim.kind === "prepare"
-      ? (refuseUnconfirmed(replica, claim.mandate) ?? refuseWhileRecovering(replica, claim.mandate))
+      ? (refuseUnconfirmed(replica, claim.mandate) ??
+        refuseWhileRecovering(replica, claim.mandate) ??
+        refuseVoidColdStart(replica, from, claim.mandate))
       : refuseLog(replica, claim.mandate, claimedBeginning(claim)))
   );
 }
@@ -109,6 +112,19 @@ function refuseWhileRecovering(
   const listed = findMember(view.roster, setup.self.member);
   const isNamed = listed === undefined || listed.bootKey === setup.self.bootKey;
   return isNamed ? null : "recovering";
+}
+
+/** A promise to the boot that a cold start names, in its mandate, would count for that cold start. */
+function refuseVoidColdStart(
+  replica: Replica,
+  from: Boot,
+  claimedMandate: Mandate,
+): RefusalReason | null {
+  const { view } = replica;
+  if (view?.coldMandate !== claimedMandate || !isColdStartVoid(replica, view)) return null;
+  return findMember(view.roster, from.member)?.bootKey === from.bootKey
+    ? "unknown-beginning"
+    : null;
 }
 
 /** From now on every lower term, and every other boot in this term, is refused. */

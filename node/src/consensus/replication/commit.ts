@@ -5,6 +5,7 @@
 
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
 import type { WriteCommitted } from "../input.ts";
+import { isBehindLogLeft, recordInherited } from "../state/forks.ts";
 import { positionAt, sliceEntries } from "../state/log.ts";
 import { dropReplacedRosters, mayRejoin } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
@@ -15,7 +16,11 @@ export function commitTo(replica: Replica, index: number): Step {
   if (target <= replica.commitIndex) return stay(replica);
   const entries = sliceEntries(replica.log, replica.commitIndex, target);
   const membership = dropReplacedRosters(replica.membership, target);
-  const committed = updateStatus({ ...replica, commitIndex: target, membership });
+  const committed = updateStatus({
+    ...recordInherited(replica, entries),
+    commitIndex: target,
+    membership,
+  });
   const applied = emit(committed, { kind: "commit", entries });
   return isReplaced(committed)
     ? andThen(applied, haltIfReplaced)
@@ -24,11 +29,11 @@ export function commitTo(replica: Replica, index: number): Step {
 
 /**
  * A term has one leader, so an entry with the same index and term is the same entry, and has the same log before it. That holds
- * only for a normal boot: the disk of any other may have a log with another beginning.
+ * only for a normal boot that is still in that term: any other may have a log with another beginning.
  */
 export function onWriteCommitted(replica: Replica, { index, term }: WriteCommitted): Step {
   const isFollower = replica.status === "normal" && replica.leadership === null;
-  const isHeld = positionAt(replica.log, index)?.term === term;
+  const isHeld = positionAt(replica.log, index)?.term === term && replica.promised?.term === term;
   return isFollower && isHeld ? commitTo(replica, index) : stay(replica);
 }
 
@@ -55,14 +60,16 @@ export function updateStatus(replica: Replica): Replica {
   const namedAt = replica.membership.namedAt.get(member);
   const isValidBoot = replica.membership.valid.get(member) === bootKey;
   const isValid = isValidBoot && namedAt !== undefined && namedAt <= replica.commitIndex;
-  return isValid ? { ...replica, status: "normal" } : replica;
+  return isValid && !isBehindLogLeft(replica) ? { ...replica, status: "normal" } : replica;
 }
 
 /**
  * True if, according to the log, no other boot has counted for the member since the member was last admitted. Also true
  * if a committed entry makes this boot count again. False while the member is suspended.
  */
-export function mayBeAdmitted({ membership, setup, commitIndex }: Replica): boolean {
+export function mayBeAdmitted(replica: Replica): boolean {
+  if (isBehindLogLeft(replica)) return false;
+  const { membership, setup, commitIndex } = replica;
   const { member, bootKey } = setup.self;
   const valid = membership.valid.get(member);
   if (valid === bootKey) return (membership.succeededAt.get(member) ?? 0) <= commitIndex;

@@ -2,7 +2,9 @@
 
 import { refuseColdStart } from "../checkpoints/anchors.ts";
 import type { Effect } from "../effect.ts";
+import { voidIfPassedOver } from "../leadership/voidColdStarts.ts";
 import type { Append } from "../message.ts";
+import { hasReachedBeginning, recordLogLeft } from "../state/forks.ts";
 import type { Boot } from "../state/ids.ts";
 import { positionAt } from "../state/log.ts";
 import { mayRejoin } from "../state/membership.ts";
@@ -13,7 +15,7 @@ import { haltOnConflict, mergeEntries } from "./mergeEntries.ts";
 
 export function onAppend(replica: Replica, from: Boot, message: Append): Step {
   return andThen(recordLeaderContact(replica, from, message), (next) =>
-    handleAppend(next, from, message),
+    handleAppend(voidIfPassedOver(next, message), from, message),
   );
 }
 
@@ -65,13 +67,20 @@ function handleAppend(replica: Replica, from: Boot, message: Append): Step {
   if (local === null && previous.index + entries.length <= replica.log.before.index) {
     return reject(replica, from, message, replica.commitIndex);
   }
+  const { before } = replica.log;
+  if (local === null && entries[before.index - previous.index - 1]?.hash !== before.hash)
+    return haltOnConflict(replica, before.index);
   const refused = refuseColdStart(replica, message);
   if (refused !== null) return refused;
   const matchIndex = previous.index + entries.length;
-  const merged = mergeEntries(replica, entries);
+  const merged = mergeEntries(recordLogLeft(replica, message.beginning), entries);
   if (merged.effects.some(({ kind }) => kind === "halt")) return merged;
   return andThen(
-    andThen(merged, (withEntries) => commitTo(withEntries, Math.min(commitIndex, matchIndex))),
+    andThen(merged, (withEntries) =>
+      hasReachedBeginning(withEntries, message.beginning, matchIndex)
+        ? commitTo(withEntries, Math.min(commitIndex, matchIndex))
+        : stay(withEntries),
+    ),
     (committed) => acknowledge(committed, from, message, matchIndex),
   );
 }

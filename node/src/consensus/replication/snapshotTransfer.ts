@@ -5,6 +5,7 @@ import type { Write } from "../effect.ts";
 import type { StateCaptured } from "../input.ts";
 import type { SnapshotAck, SnapshotChunk } from "../message.ts";
 import { allocate } from "../state/allocate.ts";
+import { maySnapshotAt, recordLogLeft } from "../state/forks.ts";
 import type { Boot, BootKey } from "../state/ids.ts";
 import {
   append,
@@ -51,6 +52,7 @@ export function onStateCaptured(replica: Replica, input: StateCaptured): Step {
   const { log, snapshot, commitIndex } = replica;
   const at = positionAt(log, index);
   if (at === null || index > commitIndex || index < (snapshot?.at.index ?? 1)) return stay(replica);
+  if (!maySnapshotAt(replica, index)) return stay(replica);
   const membership = closedMembership(dropReplacedRosters(membershipAt(replica, index), index));
   const wantedAfter = Math.min(retainedAfter(replica, input), oldestNeededIndex(replica, index));
   const compacted = compact(log, Math.max(wantedAfter, findLastCommand(log, erasedIndex)));
@@ -258,7 +260,7 @@ function installSnapshot(
       : { kind: "install", snapshot },
   ];
   const installed = updateStatus({
-    ...replica,
+    ...recordLogLeft(replica, membership.beginning),
     log,
     snapshot,
     frontiers: [tree],

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { emptyFrontier, extend } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import type { Refusal } from "../../../../node/src/consensus/message.ts";
+import { newestBeginning } from "../../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
@@ -222,11 +223,16 @@ test("3.8 a boot does not finish recovering just because the entry that listed i
   const membership = closedMembership(membershipAfter(noMembership, [first]));
   const tree = extend(emptyFrontier, [first.hash], sha256Tree);
   const snapshot = { at: lastPosition([first]), membership, tree, state: new Uint8Array() };
-  const start = makeEntries([[5, termStart(named, { cold: true })]], lastPosition([first]));
+  const beginning = newestBeginning(cold);
+  const start = makeEntries(
+    [[5, termStart(named, { cold: true, beginning })]],
+    lastPosition([first]),
+  );
   const createAppend = (commitIndex: number) =>
     makeAppend(cold, {
       previous: lastPosition([first]),
       entries: start,
+      beginning,
       commitIndex,
       active: false,
     });

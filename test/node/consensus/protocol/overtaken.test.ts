@@ -1,0 +1,201 @@
+/** protocol.md, 17.2 to 17.4: overtaken logs and void cold starts. */
+import { expect, test } from "vitest";
+import { isOvertaken } from "../../../../node/src/consensus/checkpoints/anchoredLog.ts";
+import type { Append } from "../../../../node/src/consensus/message.ts";
+import { hashBeginning, nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
+import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
+import { type Digest, hash, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import type { PersistedState } from "../../../../node/src/consensus/state/replica.ts";
+import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, a3, b, b3, c, c2, c3 } from "../boots.ts";
+import {
+  command,
+  emptyDisk,
+  findEffects,
+  findMessages,
+  lastPosition,
+  makeAppend,
+  makePrepare,
+  makeRoster,
+  observeView,
+  receive,
+  restarted,
+  sha256,
+  stepAll,
+  termStart,
+  tick,
+} from "../support.ts";
+import { createCluster, createServingCluster } from "./cluster.ts";
+import {
+  addCheckpoint,
+  cold,
+  coldBeginning,
+  coldTermStart,
+  createFollower,
+  extendLog,
+  genesis,
+  log,
+  makeAnchor,
+  makeSnapshot,
+  ordinaryTermStart,
+} from "./forkedLogs.ts";
+
+/** A second cold start, which like the first follows the genesis. */
+const secondFields = { former: genesis, mandate: mandate(3), roster: makeRoster([a3, b3, c3]) };
+const secondBeginning = hashBeginning(secondFields, sha256);
+const second: ContractView = {
+  ...cold,
+  mandate: secondFields.mandate,
+  coldMandate: secondFields.mandate,
+  roster: secondFields.roster,
+  beginnings: [...cold.beginnings, secondBeginning],
+};
+const pairedName = nameOfLog(coldBeginning, genesis, sha256);
+
+function startNamedBoots(shown: ContractView, disk: Partial<PersistedState>) {
+  const cluster = createCluster([]);
+  for (const { id, bootKey } of shown.roster.members)
+    cluster.start({ member: id, bootKey }, { ...emptyDisk, ...disk });
+  cluster.show(shown);
+  cluster.pass(500);
+  return cluster;
+}
+
+test.each([
+  { by: "the first log, before any cold start", name: genesis, expected: [false, false, false] },
+  { by: "the first cold start's log", name: coldBeginning, expected: [true, false, false] },
+  { by: "the first log, after one cold start", name: pairedName, expected: [false, true, false] },
+  { by: "the second cold start's log", name: secondBeginning, expected: [true, true, false] },
+])("17.2 an anchor of $by overtakes the other logs that had begun", ({ name, expected }) => {
+  const replica = restarted(b3, {}, { ...second, anchor: makeAnchor(name) });
+  expect(second.beginnings.map((one) => isOvertaken(replica, one))).toEqual(expected);
+});
+
+test("17.2 under a contract of version 1, a log that anchors under a later beginning does not overtake itself", () => {
+  const shown = { ...cold, anchor: makeAnchor(coldBeginning) };
+  expect(isOvertaken(restarted(b3, {}, shown, [], { contractVersion: 1 }), genesis)).toBe(false);
+});
+
+test("17.2 an anchor's name is looked up only once", () => {
+  let lookups = 0;
+  const digest: Digest = (previous, bytes) => {
+    const result = sha256(previous, bytes);
+    if (result === pairedName) lookups += 1;
+    return result;
+  };
+  const shown = { ...second, anchor: makeAnchor(pairedName) };
+  stepAll(restarted(b3, {}, shown, [], { digest }), [observeView(shown), tick(100)]);
+  expect(lookups).toBe(1);
+});
+
+test.each([
+  { name: genesis, expected: { stage: "active" } },
+  { name: coldBeginning, expected: { stage: "gathering", rollback: { anchorIndex: 2 } } },
+])(
+  "17.2 a cold start judges a snapshot past the anchor by its name: $expected.stage",
+  ({ name, expected }) => {
+    const cluster = startNamedBoots(
+      { ...second, anchor: makeAnchor(name) },
+      { snapshot: makeSnapshot(log) },
+    );
+    expect(cluster.replica(a3).leadership).toMatchObject(expected);
+  },
+);
+
+test("17.2 a member refuses a cold start behind an overtaken log, although the leader has accepted it", () => {
+  const start = termStart(second.roster, { cold: true, beginning: secondBeginning });
+  const entries = extendLog(log, [3, start]).slice(-1);
+  const append = makeAppend(second, {
+    beginning: secondBeginning,
+    previous: lastPosition(log),
+    entries,
+    active: false,
+  });
+  const ackCounts = [genesis, coldBeginning].map((name) => {
+    const member = restarted(
+      b3,
+      { snapshot: makeSnapshot(log) },
+      { ...second, anchor: makeAnchor(name) },
+    );
+    return findMessages(step(member, receive(a3, append)).effects, "ack").length;
+  });
+  expect(ackCounts).toEqual([1, 0]);
+});
+
+test("17.2 a leader stops when its log is overtaken, and takes no further term", () => {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.show(cold);
+  cluster.pass(500);
+  expect(cluster.replica(a).leadership).toMatchObject({ stage: "active", mandate: 2 });
+  cluster.show({ ...cold, anchor: makeAnchor(coldBeginning) });
+  cluster.pass(500);
+  expect(cluster.replica(a).leadership).toMatchObject({
+    stage: "gathering",
+    rollback: { anchorIndex: 2 },
+  });
+});
+
+/** A continues the first log with B, and commits a checkpoint. */
+function continueFirstLog(shown: ContractView, changes: Partial<Append> = {}) {
+  const entries = addCheckpoint(extendLog(log, [2, ordinaryTermStart]), coldBeginning);
+  const append = makeAppend(cold, { entries, commitIndex: entries.length, ...changes });
+  return stepAll(createFollower(), [observeView(shown), receive(a, append)]);
+}
+
+test("17.2 a member signs no checkpoint of an overtaken log", () => {
+  const listSigned = (shown: ContractView) =>
+    findEffects(continueFirstLog(shown).effects, "sign-checkpoint");
+  expect(listSigned(cold)).toMatchObject([{ checkpoint: { beginning: pairedName } }]);
+  expect(listSigned({ ...cold, anchor: makeAnchor(coldBeginning) })).toEqual([]);
+});
+
+test("17.3 a boot that has followed the former log refuses the cold start, whatever the term-start named", () => {
+  const lying = { ...ordinaryTermStart, beginning: hash("ba".repeat(32)) };
+  const { replica } = continueFirstLog(cold, { entries: extendLog(log, [2, lying]) });
+  const prepare = makePrepare(cold, { term: term(3) });
+  expect(findMessages(step(replica, receive(a2, prepare)).effects, "promise")).toEqual([]);
+  expect(findMessages(step(replica, receive(a, prepare)).effects, "promise")).toHaveLength(1);
+});
+
+test("17.3 a term from before a cold start neither makes it void, nor gets a signature under it", () => {
+  const entries = addCheckpoint(log, coldBeginning);
+  const { replica, effects } = continueFirstLog(cold, {
+    term: term(1),
+    mandate: mandate(1),
+    entries,
+  });
+  expect(replica.commitIndex).toBe(entries.length);
+  expect(findEffects(effects, "sign-checkpoint")).toEqual([]);
+  expect(
+    findMessages(step(replica, receive(a2, makePrepare(cold))).effects, "promise"),
+  ).toHaveLength(1);
+});
+
+test("17.3 the former log is not signed before a quorum follows it", () => {
+  expect(findEffects(continueFirstLog(cold, { active: false }).effects, "sign-checkpoint")).toEqual(
+    [],
+  );
+});
+
+test.each([
+  { which: "the former log", entries: extendLog(log, [2, ordinaryTermStart]), former: genesis },
+  {
+    which: "its own log",
+    entries: extendLog(log, [2, coldTermStart], [2, command(3)]),
+    former: coldBeginning,
+  },
+])(
+  "17.4 a cold start after which $which has gone on is replaced by another",
+  ({ entries, former }) => {
+    const cluster = startNamedBoots(cold, { entries });
+    cluster.pass(2_000);
+    expect(cluster.replica(a2).log.last).toEqual(lastPosition(entries));
+    const bootKeys = [a2, b, c2].map(({ bootKey }) => bootKey);
+    expect(findEffects(cluster.effects(a2), "cold-start")[0]).toMatchObject({ bootKeys, former });
+  },
+);
+
+test("17.4 a cold start that has only appended its term-start is repeated", () => {
+  const cluster = startNamedBoots(cold, { entries: extendLog(log, [2, coldTermStart]) });
+  expect(cluster.replica(a2).leadership).toMatchObject({ stage: "active", cold: true });
+});
