@@ -61,6 +61,27 @@ export class UnansweredError extends CallError {
 }
 
 /**
+ * The response to a call with `anchored` lacks the confirmation. Hosts may still undo what it wrote or read, so its
+ * result is withheld.
+ */
+export class UnconfirmedError extends CallError {
+  override readonly name = "UnconfirmedError";
+  readonly status: number;
+  /** "anchored.ignored" if the call has succeeded at an older member, and otherwise the error's, such as "grpc.8". */
+  readonly code: string;
+
+  constructor(
+    message: string,
+    { status, code }: Pick<Problem, "status" | "code">,
+    call: Pick<CallError, "outcome" | "idempotencyKey">,
+  ) {
+    super(message, call);
+    this.status = status;
+    this.code = code;
+  }
+}
+
+/**
  * Nothing was sent, and retrying this member would fail too. The call fails once every member has failed in this way.
  */
 export class DoNotRetryError extends Error {}

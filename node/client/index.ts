@@ -5,6 +5,7 @@
  */
 
 import type { Domain } from "../src/services/typedCall.ts";
+import { callAnchored, type KeyRoute } from "./anchored.ts";
 import type {
   CallArguments,
   CallsOf,
@@ -67,7 +68,7 @@ export type Cluster = {
 export type ServiceClient<Of extends Declared> = {
   /**
    * @returns the service's result
-   * @throws RefusedError, UnansweredError; or the reason of `signal`
+   * @throws RefusedError, UnansweredError, UnconfirmedError; or the reason of `signal`
    */
   call<Route extends RoutesOf<Of>>(
     route: Route,
@@ -93,6 +94,15 @@ type OptionalIfEmpty<Options> =
   Partial<Options> extends Options ? [given?: Options] : [given: Options];
 
 type RouteOptions<Route extends string> = CallOptions &
+  (Route extends KeyRoute
+    ? {
+        /**
+         * Returns only once no host can undo the call, and never repeats it. The value is the number of recoveries by
+         * the cluster's owner that you accept, normally 0.
+         */
+        readonly anchored?: number;
+      }
+    : unknown) &
   (Route extends `GET ${string}`
     ? { readonly consistency?: "linearizable" | "local" | "uncommitted" }
     : {
@@ -122,8 +132,12 @@ export function createClient(options: ClientOptions): Cluster {
     : (member: string, path: string, init: RequestInit) => fetch(`${member}${path}`, init);
   const connection: Connection = { members, discover, send, token: getToken, timeoutMs };
   const service = {
-    call: async (route: string, args: CallInput = {}) =>
-      callWithRetries(connection, buildRequest(route, args), args, parseResult),
+    async call(route: string, args: CallInput = {}) {
+      if (args.anchored === undefined)
+        return await callWithRetries(connection, buildRequest(route, args), args, parseResult);
+      if (oblivious) throw new TypeError("anchored: expected a client that is not oblivious");
+      return await callAnchored(connection, route, args);
+    },
     watch(route: string, args: CallInput = {}) {
       if (oblivious) throw new TypeError("watch: expected a client that is not oblivious");
       return watch(connection, buildRequest(route, args), args);
@@ -149,5 +163,11 @@ async function parseResult(response: Response): Promise<unknown> {
 
 // biome-ignore lint/performance/noBarrelFile: the one entry of a package
 export { type Domain, type TypedCall, typedCall } from "../src/services/typedCall.ts";
-export { CallError, type Problem, RefusedError, UnansweredError } from "./errors.ts";
+export {
+  CallError,
+  type Problem,
+  RefusedError,
+  UnansweredError,
+  UnconfirmedError,
+} from "./errors.ts";
 export type { Account, Change, KeyCheck };

@@ -14,6 +14,7 @@ export type CallInput = CallOptions & {
   readonly body?: unknown;
   readonly idempotencyKey?: string;
   readonly consistency?: string;
+  readonly anchored?: number;
 };
 
 export type Request = {
@@ -28,6 +29,8 @@ export type Request = {
 
 /** @throws TypeError for a parameter that is missing, or cannot be part of a path */
 export function buildRequest(route: string, input: CallInput): Request {
+  // Ignoring the option would let the caller believe in a guarantee that it does not have.
+  if (input.anchored !== undefined) throw new TypeError("anchored: expected a key call");
   const [method = "", path = ""] = route.split(" ", 2);
   const filledPath = path.replace(/:(\w+)/g, (_, name: string) =>
     encodeSegment(name, input.params?.[name]),
