@@ -52,9 +52,10 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   await symlink(dir, join(workspace, "deployment"));
   for (const name of ["releases.json", "releases"])
     await symlink(join(dir, name), join(workspace, "compose", name));
-  const monitoring = join(projectRoot, "compose/monitoring");
-  if (existsSync(monitoring))
-    await cp(monitoring, join(workspace, "compose/monitoring"), { recursive: true });
+  for (const folder of ["compose/monitoring", "scripts/examples/sqlite"]) {
+    const source = join(projectRoot, folder);
+    if (existsSync(source)) await cp(source, join(workspace, folder), { recursive: true });
+  }
 
   const { rpc, kms, operator, root, vmmUrls, values, environment } = options.providers;
   const { basePort, accounts, machinesUrl } = options.providers;
@@ -108,7 +109,7 @@ export async function closeWorkspace(dir: string): Promise<void> {
 async function writePrograms(workspace: string, marker: Variables): Promise<void> {
   const folder = join(workspace, "node_modules/.bin");
   await makeFolder(folder);
-  await writeFile(join(workspace, "package.json"), '{ "private": true }\n');
+  await writeFile(join(workspace, "package.json"), '{ "private": true, "type": "module" }\n');
   function write(name: string, variables: Variables, words: readonly string[]): Promise<void> {
     const lines = [...formatExports(variables), `exec ${words.map(shellWord).join(" ")} "$@"`];
     return writeFile(join(folder, name), `#!/bin/sh\n${lines.join("\n")}\n`, { mode: 0o755 });

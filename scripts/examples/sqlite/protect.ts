@@ -1,0 +1,127 @@
+/**
+ * Protects a SQLite file from rollbacks and clones.
+ *
+ * Each commit also stores a new random token, and the previous one. The app then swaps a key of the cluster from the
+ * previous token to the new one, and only then releases the results. So the file is at most one swap ahead of the key,
+ * and a start repeats that swap. Any other token in the key means that another copy of the file has gone further.
+ * A counter would not do, because two copies can reach the same number with different contents.
+ *
+ * Safety assumes: the host can replace the file with an earlier one, but can neither edit it nor mix pages of two versions.
+ */
+import { randomUUID } from "node:crypto";
+import type { DatabaseSync } from "node:sqlite";
+import type { Swap } from "./register.ts";
+
+/**
+ * Runs `work` in a transaction, and holds its result or error until no host can undo it. Use it for reads too.
+ * `work` must be synchronous, and have no effect outside the database.
+ */
+export type Transact = <Result>(work: () => Result) => Promise<Result>;
+
+export type ProtectOptions = {
+  /** Each of an app's databases needs its own name, in ASCII. */
+  readonly name: string;
+  readonly swap: Swap;
+  /** Begins a new history at the file that has this token, instead of at an empty one. It must be measured. */
+  readonly adopt?: string | undefined;
+};
+
+/** The app must exit. Its transactions that were waiting may or may not have taken effect. */
+export class StaleFileError extends Error {
+  override readonly name = "StaleFileError";
+
+  constructor(token: string) {
+    super(
+      `this is not the newest file (its token is ${token}): it is old or empty, or a clone has taken over. Start the app with the newest file.`,
+    );
+  }
+}
+
+type Tokens = { readonly previous: string; readonly current: string };
+type Job = {
+  /** @returns a function that releases the result */
+  run(): () => void;
+  reject(error: unknown): void;
+};
+
+const noToken = "none";
+
+/** Resolves once the file is known to be the newest, and all other copies are fenced. @throws StaleFileError */
+export async function protect(database: DatabaseSync, options: ProtectOptions): Promise<Transact> {
+  const { name, swap, adopt: firstToken = noToken } = options;
+  const key = `sqlite/${name}/${firstToken}`;
+  const waiting: Job[] = [];
+  let lastBatch = Promise.resolve();
+  let tokens = prepareFile(database);
+
+  async function confirm({ previous, current }: Tokens): Promise<void> {
+    const found = await swap(key, previous === key ? null : previous, current);
+    if (found !== current) throw new StaleFileError(current);
+  }
+
+  async function runBatch(): Promise<void> {
+    const jobs = [...waiting];
+    if (jobs.length === 0) return;
+    // The first commit names the key as its predecessor, so no file of another history can create that key.
+    const previous = tokens.current === firstToken ? key : tokens.current;
+    const next = { previous, current: randomUUID() };
+    const releases = commit(database, tokens.current, next, jobs);
+    tokens = next;
+    await confirm(next);
+    waiting.splice(0, jobs.length);
+    for (const release of releases) release();
+  }
+
+  function transact<Result>(work: () => Result): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      waiting.push({ run: () => resolve.bind(null, work()), reject });
+      // One batch is in flight at a time, and none runs after one has failed.
+      lastBatch = lastBatch.then(runBatch);
+      lastBatch.catch(reject);
+    });
+  }
+
+  // The last run may have ended between its commit and its swap.
+  if (tokens.current !== firstToken) await confirm(tokens);
+  // A clone has the same token, until this replaces it.
+  await transact(() => undefined);
+  return transact;
+}
+
+function prepareFile(database: DatabaseSync): Tokens {
+  // If a power cut lost a commit after its swap, the app would refuse its own file.
+  database.exec(`
+    PRAGMA synchronous = EXTRA;
+    CREATE TABLE IF NOT EXISTS tokens AS SELECT '${noToken}' AS previous, '${noToken}' AS current;
+  `);
+  return database.prepare("SELECT previous, current FROM tokens").get() as Tokens;
+}
+
+function commit(database: DatabaseSync, expected: string, next: Tokens, jobs: readonly Job[]) {
+  database.exec("BEGIN IMMEDIATE");
+  try {
+    const { changes } = database
+      .prepare("UPDATE tokens SET previous = ?, current = ? WHERE current = ?")
+      .run(next.previous, next.current, expected);
+    // The file was replaced, or another process uses it.
+    if (changes !== 1) throw new StaleFileError(expected);
+    const releases = jobs.map((job) => runJob(database, job));
+    database.exec("COMMIT");
+    return releases;
+  } finally {
+    if (database.isTransaction) database.exec("ROLLBACK");
+  }
+}
+
+/** An error is held like a result, because it also reveals what the file contains. */
+function runJob(database: DatabaseSync, job: Job): () => void {
+  database.exec("SAVEPOINT job");
+  try {
+    return job.run();
+  } catch (error) {
+    // On a full disk, SQLite may have ended the whole transaction.
+    if (!database.isTransaction) throw error;
+    database.exec("ROLLBACK TO job");
+    return () => job.reject(error);
+  }
+}
