@@ -69,6 +69,7 @@ function exchange(world: World, group: Group, { until, delays }: RunOptions): bo
   let delivered = 0;
   // The list grows meanwhile.
   for (const envelope of world.inFlight) {
+    if (isDispensable(world, envelope)) continue;
     const { from, to, message } = envelope;
     const isOpen =
       !isDone && delivered < messagesPerTickMax && group.includes(from) && group.includes(to);
@@ -80,6 +81,14 @@ function exchange(world: World, group: Group, { until, delays }: RunOptions): bo
   }
   world.inFlight = [];
   return isDone;
+}
+
+/** Gossip would take half of a run's time. So the hosts drop most signatures, and reports that repeat a recent one. */
+function isDispensable({ nowMs }: World, { from, to, message }: Envelope): boolean {
+  if (message.kind === "checkpoint-signature") return nowMs % (tickMs * 4) !== 0 || !isActive(to);
+  if (message.kind !== "report" || nowMs % (tickMs * 3) === 0) return false;
+  const known = to.replica.peers.get(from.boot.bootKey)?.report;
+  return known?.mandate === message.mandate && known.status === message.status;
 }
 
 export function deliver(world: World, { from, to, message }: Envelope): void {

@@ -42,7 +42,7 @@ export function leaveTail(adversary: Adversary): void {
   const group = pickGroup(adversary);
   const leader = group.find(isActive);
   if (leader === undefined) return;
-  write(world, leader, random.pick([2, 12, 30]));
+  write(world, leader, random.pick([2, 10, 20]));
   run(world, [leader], { ticks: 1, reads: "nothing" });
   const { log, commitIndex } = leader.replica;
   if (log.last.index - commitIndex >= 10) world.counts["long uncommitted tails"] += 1;

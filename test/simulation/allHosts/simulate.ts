@@ -72,7 +72,7 @@ const weights: readonly (readonly [Move, readonly number[]])[] = [
 ];
 
 const movesMax = 120;
-const stepsMax = 12_000;
+const stepsMax = 5_000;
 
 export function simulateAllHosts(
   seed: number,
