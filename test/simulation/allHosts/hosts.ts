@@ -21,6 +21,8 @@ export type RunOptions = {
 
 /** Processes of different forks may answer one another without end. */
 const messagesPerTickMax = 1_500;
+/** The terms after a recovery are out of reach. */
+const termsRaisedMax = 20;
 
 /** Connects the processes with one another only, and lets them run. @returns whether `until` came true */
 export function run(world: World, group: Group, options: RunOptions): boolean {
@@ -104,6 +106,34 @@ export function deliver(world: World, { from, to, message }: Envelope): void {
     world.counts["appends across forks"] += 1;
   if (to.replica.log !== log && to.replica.log.last.index < message.commitIndex)
     world.counts["partial batches"] += 1;
+}
+
+/**
+ * Makes boots of another fork promise a new term to the leader, which its own group then begins. They see the leader's block only
+ * for that promise, because a boot halts if it gets entries while its view lacks its own beginning.
+ */
+export function lure(world: World, leader: Process, group: Group, guests: Group): void {
+  const reads = leader.block ?? world.head;
+  const highestTerm = Math.max(...guests.map(({ replica }) => replica.promised?.term ?? 0));
+  raiseTerm(world, leader, highestTerm);
+  for (const guest of guests) {
+    // A view that names the guest leader would make it take a higher term.
+    const block = world.blocks.findLast(({ ledger }) => ledger.leader !== guest.boot.member);
+    const delays = ({ message }: Envelope) => message.kind !== "prepare";
+    run(world, [leader, guest], { ticks: 1, reads, delays });
+    show(world, guest, block ?? world.head);
+  }
+  run(world, group, { ticks: 2, reads });
+}
+
+/** A leader takes a new term whenever it returns to its mandate from a later one. */
+export function raiseTerm(world: World, leader: Process, above: number): void {
+  const block = leader.block ?? world.head;
+  const count = Math.min(above - (leader.replica.promised?.term ?? 0), termsRaisedMax);
+  for (let left = Math.max(count, 0); left >= 0; left -= 1) {
+    show(world, leader, world.head);
+    show(world, leader, block);
+  }
 }
 
 /** Registers the founding members, at the sites from `firstSite` on. */

@@ -1,16 +1,18 @@
-/** Counts what a step has really done, and reports a leader's commits to the oracle. */
-import type { Effect } from "../../../node/src/consensus/effect.ts";
+/** Counts what a step has really done, and reports writes and a leader's commits to the oracle. */
+import type { Effect, Write } from "../../../node/src/consensus/effect.ts";
 import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import type { Entry, TermStart } from "../../../node/src/consensus/state/entry.ts";
 import {
   excusedBoot,
   isPlaceholder,
   noBoot,
+  noHash,
   suspendedBoot,
 } from "../../../node/src/consensus/state/ids.ts";
 import { asLeader } from "../../../node/src/consensus/state/replica.ts";
-import { areOnOneChain, getEntry } from "./history.ts";
-import { checkOneChain } from "./oracle.ts";
+import { hashAt } from "../world/disk.ts";
+import { areOnOneChain, getEntry, recordEntries } from "./history.ts";
+import { checkContinues, checkOneChain } from "./oracle.ts";
 import type { Process, World } from "./world.ts";
 
 export function observeStep(world: World, process: Process, effects: readonly Effect[]): void {
@@ -24,6 +26,20 @@ export function observeStep(world: World, process: Process, effects: readonly Ef
     for (const entry of effect.entries)
       if (entry.term === ownTerm) observeCommit(world, process, entry);
   }
+}
+
+/** Call this before the disk changes. */
+export function observeWrite(world: World, process: Process, write: Write): void {
+  const { history } = world;
+  if (write.kind === "snapshot") {
+    // A later cold start believes that a snapshot's entries were committed under its beginning.
+    const entry = getEntry(history, write.snapshot.at.hash);
+    checkOneChain(world, process, { kind: "committed", beginning: entry.beginning, entry });
+  }
+  if (write.kind !== "entries" || write.entries[0] === undefined) return;
+  const previous = hashAt(process.disk, write.after) ?? noHash;
+  recordEntries(history, previous, write.entries);
+  checkContinues(world, process, previous, getEntry(history, write.entries[0].hash));
 }
 
 function observeCommit(world: World, process: Process, { hash, body }: Entry): void {

@@ -1,4 +1,4 @@
-/** The invariant that holds against all hosts together, and two lemmas that fail sooner. */
+/** The invariant that holds against all hosts together, and the lemmas that fail sooner. */
 import type { Hash } from "../../../node/src/consensus/state/ids.ts";
 import { Violation } from "../oracle/violation.ts";
 import { emptyLog, holds, type TrueEntry } from "./history.ts";
@@ -43,11 +43,32 @@ export function checkOneChain(
 ): void {
   const tip = world.tips[kind].get(beginning) ?? emptyLog;
   if (holds(entry, tip)) world.tips[kind].set(beginning, entry);
-  else if (!holds(tip, entry) && world.brokenLemma === null) {
-    world.brokenLemma = new Violation(
+  else if (!holds(tip, entry)) {
+    reportLemma(
+      world,
       `all that is ${kind} under one beginning lies on one chain`,
       `${name} has ${kind} entry ${entry.index}, in another fork than entry ${tip.index}`,
     );
-    world.trace.note(() => `VIOLATION ${world.brokenLemma?.message}`);
   }
+}
+
+/** Checks that a boot does not join the entries of one fork to those of another. */
+export function checkContinues(
+  world: World,
+  { name }: Process,
+  previous: Hash,
+  entry: TrueEntry,
+): void {
+  if (entry.parent?.hash !== previous)
+    reportLemma(
+      world,
+      "a log is one hash chain",
+      `${name} puts entry ${entry.index} behind another fork`,
+    );
+}
+
+function reportLemma(world: World, lemma: string, detail: string): void {
+  if (world.brokenLemma !== null) return;
+  world.brokenLemma = new Violation(lemma, detail);
+  world.trace.note(() => `VIOLATION ${lemma}: ${detail}`);
 }

@@ -3,13 +3,7 @@ import { BrokenInvariant } from "../../../node/src/consensus/assertions/brokenIn
 import type { Effect, Write } from "../../../node/src/consensus/effect.ts";
 import type { Input } from "../../../node/src/consensus/input.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
-import {
-  type Boot,
-  bootKey,
-  type MemberId,
-  noHash,
-  term,
-} from "../../../node/src/consensus/state/ids.ts";
+import { type Boot, bootKey, type MemberId, term } from "../../../node/src/consensus/state/ids.ts";
 import {
   boot as bootReplica,
   type Setup,
@@ -22,10 +16,10 @@ import { fastDigest, fastTree } from "../digest.ts";
 import { letterOf } from "../names.ts";
 import { describeDisk, traceStep } from "../tracing/observer.ts";
 import { toTransaction } from "../world/contractRequests.ts";
-import { applyWrite, copyDisk, type Disk, hashAt } from "../world/disk.ts";
+import { applyWrite, copyDisk, type Disk } from "../world/disk.ts";
 import { recordSignature, toKey } from "./chain.ts";
-import { getEntry, recordEntries } from "./history.ts";
-import { observeStep } from "./observer.ts";
+import { getEntry } from "./history.ts";
+import { observeStep, observeWrite } from "./observer.ts";
 import type { Block, Process, Settings, World } from "./world.ts";
 
 export const tickMs = 100;
@@ -182,10 +176,10 @@ function perform(world: World, process: Process, effect: Effect, inputs: Input[]
   }
 }
 
-function persist({ history }: World, { disk, replica }: Process, writes: readonly Write[]): Input {
+function persist(world: World, process: Process, writes: readonly Write[]): Input {
+  const { disk, replica } = process;
   for (const write of writes) {
-    if (write.kind === "entries")
-      recordEntries(history, hashAt(disk, write.after) ?? noHash, write.entries);
+    observeWrite(world, process, write);
     applyWrite(disk, write);
   }
   const { promised, log } = replica;

@@ -11,7 +11,7 @@ import {
   pickPreferred,
   pickRecent,
 } from "./adversary.ts";
-import { deliver, isActive, run, takeSnapshot, write } from "./hosts.ts";
+import { deliver, isActive, lure, run, takeSnapshot, write } from "./hosts.ts";
 import { give, show } from "./process.ts";
 import type { Group, Process } from "./world.ts";
 
@@ -106,10 +106,44 @@ function meet({ world, random }: Adversary, leader: Process, guest: Process): vo
   if (block !== null && random.chance(0.7)) show(world, guest, block);
 }
 
-/** Shows the boots that a cold start named its mandate once more, whatever has happened since. */
-export function repeatColdStart(adversary: Adversary): void {
+/** Another fork replaces the logs of a group, often by a snapshot. The group then tries to go on in its own. */
+export function overwrite(adversary: Adversary): void {
   const { world, random, groups } = adversary;
-  const blocks = listColdBlocks(world, random.pick(pickRecent(random, groups)));
+  const home = pickGroup(adversary);
+  const other = pickPreferred(random, groups, (group) => group !== home && group.some(isActive));
+  const usesSnapshot = random.chance(0.7);
+  let guests = home.filter((process) => !other.includes(process) && random.chance(0.9));
+  // No member has a channel to itself, so it takes two leaders to reach all.
+  for (let round = 0; round < 2 && guests.length > 0; round += 1) {
+    const known = world.blocks.slice(0, (other[0]?.block?.number ?? 0) + 1);
+    const block = known.findLast(({ ledger }) =>
+      guests.some(({ boot }) => boot.member !== ledger.leader),
+    );
+    const leader = other.find(({ boot }) => boot.member === block?.ledger.leader);
+    if (block === undefined || leader === undefined) break;
+    const reached = guests.filter(({ boot }) => boot.member !== leader.boot.member);
+    guests = guests.filter((guest) => !reached.includes(guest));
+    show(world, leader, block);
+    lure(world, leader, other, reached);
+    if (!isActive(leader)) break;
+    if (usesSnapshot) {
+      write(world, leader, 12);
+      run(world, other, { ticks: 1, reads: "nothing" });
+      takeSnapshot(world, leader);
+    }
+    run(world, [leader, ...reached], { ticks: 1, reads: "nothing" });
+  }
+  keep(adversary, home);
+  random.pick([repeatColdStart, resumeQuorum])(adversary, home);
+}
+
+/** Shows the boots that a cold start named its mandate once more, whatever has happened since. */
+export function repeatColdStart(
+  adversary: Adversary,
+  group = pickRecent(adversary.random, adversary.groups),
+): void {
+  const { world, random } = adversary;
+  const blocks = listColdBlocks(world, random.pick(group));
   if (blocks.length === 0) return;
   const block = random.pick(blocks);
   const named = block.ledger.roster.members.flatMap(

@@ -2,7 +2,7 @@
  * One run in which all hosts collude to undo an anchored entry.
  *
  * - `world.ts`, `process.ts`, `chain.ts`: the real core, and the model of the contract.
- * - `hosts.ts`: what hosts can do. `*Moves.ts` combine that at random.
+ * - `hosts.ts`: what hosts can do. `*Moves.ts` combine that at random, and `schedules/` by hand.
  * - `history.ts`, `oracle.ts`: the true entries, and what must hold for them.
  */
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
@@ -29,6 +29,7 @@ import {
   deliverLate,
   leaveTail,
   mix,
+  overwrite,
   repeatColdStart,
   resume,
   resumeQuorum,
@@ -59,6 +60,7 @@ const weights: readonly (readonly [Move, readonly number[]])[] = [
   [resumeQuorum, [0, 2, 6]],
   [leaveTail, [0, 2, 6]],
   [mix, [0, 1, 4]],
+  [overwrite, [0, 0, 4]],
   [visit, [0, 3, 8]],
   [repeatColdStart, [0, 2, 5]],
   [compact, [0, 1, 5]],
