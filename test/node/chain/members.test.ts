@@ -3,9 +3,10 @@ import type { ClusterChain } from "../../../node/src/chain/chain.ts";
 import { createCheckpointSigner } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import { createVoteSigner } from "../../../node/src/chain/signed/votes.ts";
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
+import { nameOfLog, newestBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import { bootKey, hash, type MemberId, mandate } from "../../../node/src/consensus/state/ids.ts";
 import { catchFault } from "../../support/faults.ts";
-import { hashGenesis, makeBoot, makeRoster } from "../consensus/support.ts";
+import { hashGenesis, makeBoot, makeRoster, sha256 } from "../consensus/support.ts";
 import { createdBy } from "./createdBy.ts";
 import { startWorld, testBootKey, type World } from "./nodes.ts";
 
@@ -230,3 +231,27 @@ test("a member that signed two roots for one index is revoked when anybody repor
     revoked: [walletAddress(3)],
   });
 });
+
+test.runIf(createdBy.contractVersion > 1)(
+  "17.1 from revision 4 on, only the first log to anchor after a cold start anchors again",
+  async () => {
+    const { view } = await nodeChain(0).read();
+    const bootKeys = view.roster.members.map((member) => member.bootKey);
+    await nodeChain(0).coldStart({ mandate: view.mandate, bootKeys, former: checkpoint.beginning });
+    const newest = newestBeginning((await nodeChain(0).read()).view);
+    async function anchor(changes: Partial<Checkpoint>) {
+      const next = { ...checkpoint, ...changes };
+      const signatures = await Promise.all([0, 1].map((node) => signCheckpoint(node, next)));
+      await nodeChain(0).anchor({ checkpoint: next, signatures });
+    }
+    await anchor({ beginning: newest, index: 50 });
+
+    const keptLog = nameOfLog(newest, checkpoint.beginning, sha256);
+    const [outcome] = await Promise.allSettled([anchor({ beginning: keptLog, index: 60 })]);
+    const refusal = { reason: { message: expect.stringContaining("LogOvertaken") } };
+    expect(outcome).toMatchObject(
+      createdBy.release === undefined ? refusal : { status: "fulfilled" },
+    );
+    await anchor({ beginning: newest, index: 70 });
+  },
+);

@@ -105,6 +105,8 @@ export type ContractFacts = {
   readonly pendingOwner: Controller | null;
   /** Set if the owner can declare a recovery, as it can from revision 3 of the contract on. */
   readonly canRecover?: true;
+  /** How the hosts of all members can replace an anchor. It is absent from revision 4 of the contract on. */
+  readonly anchorGap?: "race" | "any-fork";
   readonly guardian: Address | null;
   readonly allowsAnyDevice: boolean;
   /** The length of the contract's list of OS images. With 0, any image is allowed. */

@@ -7,7 +7,12 @@
 import * as Abi from "ox/Abi";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { readKmsRoots } from "../../../../node/src/chain/contract/kmsRoots.ts";
-import { contractRevision, listsRevision } from "../../../../node/src/chain/contract/version.ts";
+import {
+  contractRevision,
+  contractVersion,
+  listsRevision,
+  oneLogRevision,
+} from "../../../../node/src/chain/contract/version.ts";
 import { createViewCalls } from "../../../../node/src/chain/contract/viewCalls.ts";
 import { readWithQuorum } from "../../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
@@ -44,9 +49,9 @@ export async function readContractFacts(
   query: ContractQuery,
   quorum = endpoints.length,
 ): Promise<ContractFacts> {
-  const hasLists = await readWithQuorum(endpoints, quorum, {
-    query: async (rpc) => (await contractRevision(rpc, query.contract)) >= listsRevision,
-    toKey: String,
+  const { hasLists, anchorGap } = await readWithQuorum(endpoints, quorum, {
+    query: (rpc) => readAbilities(rpc, query),
+    toKey: (result) => JSON.stringify(result),
   });
   const searches = hasLists ? [] : await searchEvents(endpoints, query, quorum);
   const added = searches.flatMap(({ hashes }) => hashes);
@@ -59,9 +64,21 @@ export async function readContractFacts(
   return {
     ...facts,
     ...(hasLists && { canRecover: true }),
+    ...(anchorGap && { anchorGap }),
     hasAllComposeHashes: hasLists || eventSources.length > 0,
     ...(eventSources.length > 0 && eventSources.length < quorum && { eventSources }),
   };
+}
+
+async function readAbilities(
+  rpc: Endpoint,
+  { contract }: ContractQuery,
+): Promise<Pick<ContractFacts, "anchorGap"> & { readonly hasLists: boolean }> {
+  const revision = await contractRevision(rpc, contract);
+  const hasLists = revision >= listsRevision;
+  if (revision >= oneLogRevision) return { hasLists };
+  const isVersionOne = revision === 0 && (await contractVersion(rpc, contract)) === 1;
+  return { hasLists, anchorGap: isVersionOne ? "any-fork" : "race" };
 }
 
 /** @returns what the first `quorum` endpoints have found. They need not agree, because each hash is looked up afterwards. */

@@ -27,6 +27,7 @@ export function summarizeFacts(facts: Facts): Rows {
     ["permissions", describePermissions(facts, settings)],
     ["backups", describeEach(describeBackups)],
     ["anchor", describeAnchor(facts.anchor)],
+    ...summarizeAnchorGap(contract),
   ];
 }
 
@@ -153,6 +154,18 @@ function describeAnchor(anchor: Facts["anchor"]): string {
   if (anchor === null) return "none has been written";
   if ("unknown" in anchor) return `unknown: ${anchor.unknown}`;
   return `entry ${anchor.index} of the log, ${formatDuration(anchor.ageMs / 1_000)} ago`;
+}
+
+const anchorGaps = {
+  race: "this contract is older than 0.6.0, so all hosts together can replace an anchor in a race: after a cold start, the clones and the kept processes both sign before either anchors",
+  "any-fork":
+    "this contract is from 0.1.0, so all hosts together can replace an anchor: by kept disks, by kept processes, or in a race after a cold start",
+} as const;
+
+/** This is no warning, because the owner cannot change the contract, and a strict sidecar would stop its app. */
+function summarizeAnchorGap(contract: Facts["contract"]): Rows {
+  if ("unknown" in contract || contract.anchorGap === undefined) return [];
+  return [["anchor", anchorGaps[contract.anchorGap]]];
 }
 
 const units = [

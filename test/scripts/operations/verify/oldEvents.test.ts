@@ -131,3 +131,16 @@ test("a grant is not sent to a contract of 0.4.0, and a receipt alone does not m
   );
   expect(options.send).toHaveBeenCalledOnce();
 });
+
+test.each([
+  [undefined, undefined],
+  ["d88a4d09", "race"],
+  ["4838b3b4", "race"],
+  ["e48c7c7e", "any-fork"],
+] as const)(
+  "the contract of the release %s has this gap in its anchors: %s",
+  async (release, expected) => {
+    const facts = await readFacts(await deploy(release), await openLimited());
+    expect(facts.anchorGap).toBe(expected);
+  },
+);
