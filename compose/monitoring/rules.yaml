@@ -346,14 +346,11 @@ groups:
         annotations:
           summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
           description: Send funds to `node.wallet` in its /status. If all wallets are empty, no new leader is recorded, and a cold start fails.
-      # `ANCHOR_EVERY_MS` is set, but the log has grown by more than 100 entries without a new anchor.
+      # Entries wait for an anchor, which is over five minutes later than `ANCHOR_EVERY_MS`.
       - alert: AnchorOld
-        # An idle log grows by a few entries without a new anchor.
-        expr: >-
-          etcd_server_proposals_committed_total - dstack_cluster_anchored_index > 100
-          and changes(dstack_cluster_anchored_index[1h]) == 0
-        for: 1d
+        expr: dstack_cluster_anchor_overdue_seconds > 300
+        for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} entries have had no anchor on the chain for a day"
-          description: All hosts together could roll back these entries. Check that ANCHOR_EVERY_MS is set and the leader has gas.
+          summary: "{{ $labels.instance }} sees the next anchor overdue by {{ $value | humanizeDuration }}"
+          description: All hosts together could roll back the writes since the last anchor. Check the leader's wallet and RPC endpoints.

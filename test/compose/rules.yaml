@@ -4,6 +4,21 @@ evaluation_interval: 15s
 tests:
   - interval: 1m
     input_series:
+      # The first write after an idle day is anchored at once. Later an anchor fails for a quarter of an hour.
+      - series: 'dstack_cluster_anchor_overdue_seconds{instance="node1"}'
+        values: "0 86400 0+60x15 0x3"
+    alert_rule_test:
+      - { eval_time: 7m, alertname: AnchorOld, exp_alerts: [] }
+      - eval_time: 14m
+        alertname: AnchorOld
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node1 }
+            exp_annotations:
+              summary: node1 sees the next anchor overdue by 12m 0s
+              description: All hosts together could roll back the writes since the last anchor. Check the leader's wallet and RPC endpoints.
+      - { eval_time: 19m, alertname: AnchorOld, exp_alerts: [] }
+  - interval: 1m
+    input_series:
       - series: 'dstack_cluster_certificate_remaining_seconds{instance="node1"}'
         values: "600000-60x9 7776000x5"
       - series: 'dstack_cluster_client_ca_remaining_seconds{instance="node1"}'

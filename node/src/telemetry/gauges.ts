@@ -4,6 +4,7 @@ import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeStatus } from "../runtime/nodeApi.ts";
 import { getClusterTime, type NodeState } from "../runtime/nodeState.ts";
+import { measureAnchorOverdueMs } from "../runtime/report/anchors.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, getHealth, getNodeStatus, hasLeader } from "../runtime/report/report.ts";
 import { readClusterVersion } from "../stateMachine/clusterVersion.ts";
@@ -46,6 +47,12 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
   gauge("refused_members", () => attestedCounts(nodeState, now())?.refused ?? null);
   gauge("last_index", () => status().lastIndex);
   gauge("anchored_index", () => status().anchor?.index ?? null);
+  gauge("anchor_overdue_seconds", () => {
+    const replica = nodeState.member?.runner.replica();
+    if (replica === undefined) return null;
+    const overdueMs = measureAnchorOverdueMs(replica, now() - nodeState.startedMs);
+    return overdueMs === null ? null : overdueMs / 1_000;
+  });
   gauge("chain_age_seconds", () => {
     const { ageMs } = status().chain;
     return ageMs === null ? null : ageMs / 1_000;

@@ -1,0 +1,32 @@
+/** What a member reports about anchors: that the next one is late, or that the members' logs lack the last one. */
+import { lacksAnchor } from "../../consensus/checkpoints/anchors.ts";
+import { listResponding } from "../../consensus/leadership/peers.ts";
+import { quorumSize } from "../../consensus/state/quorum.ts";
+import type { Replica, Rollback } from "../../consensus/state/replica.ts";
+
+/**
+ * By how much the time since the last anchor exceeds the interval, while entries wait for one.
+ *
+ * @returns null if the cluster does not anchor
+ */
+export function measureAnchorOverdueMs(replica: Replica, uptimeMs: number): number | null {
+  const { setup, view, commitIndex, certification, nowMs } = replica;
+  if (setup.anchorEveryMs === null || view === null) return null;
+  // An idle log ends with the anchored mark and its checkpoint.
+  if (commitIndex <= (view.anchor?.index ?? 0) + 1) return 0;
+  const intervalMs = Math.max(setup.anchorEveryMs, setup.checkpointMs);
+  // The first anchor after a recovery is due since the beginning of time.
+  return Math.min(Math.max(0, nowMs - certification.anchoredMs - intervalMs), uptimeMs);
+}
+
+/** For a member without a leader. Only a leader compares the logs in full, so this goes by the members' reports. */
+export function findReportedRollback(replica: Replica): Rollback | null {
+  const { view, following } = replica;
+  if (view === null || view.anchor === null) return null;
+  if (following?.rollback != null) return following.rollback;
+  const responding = listResponding(replica, view.roster);
+  if (responding.length < quorumSize(view.roster.members.length)) return null;
+  if (!responding.every((member) => lacksAnchor(replica, member))) return null;
+  const lastIndex = Math.max(...responding.map(({ last }) => last.index));
+  return { anchorIndex: view.anchor.index, lastIndex };
+}
