@@ -126,6 +126,12 @@ export function lure(world: World, leader: Process, group: Group, guests: Group)
   run(world, group, { ticks: 2, reads });
 }
 
+/** Gives boots of another fork the leader's log. They do not rejoin, which would replace the leader's own followers. */
+export function replaceLogs(world: World, leader: Process, guests: Group): void {
+  const delays = ({ message }: Envelope) => message.kind === "rejoin-request";
+  run(world, [leader, ...guests], { ticks: 1, reads: "nothing", delays });
+}
+
 /** A leader takes a new term whenever it returns to its mandate from a later one. */
 export function raiseTerm(world: World, leader: Process, above: number): void {
   const block = leader.block ?? world.head;

@@ -11,7 +11,7 @@ import {
   pickPreferred,
   pickRecent,
 } from "./adversary.ts";
-import { deliver, isActive, lure, run, takeSnapshot, write } from "./hosts.ts";
+import { deliver, isActive, lure, replaceLogs, run, takeSnapshot, write } from "./hosts.ts";
 import { give, show } from "./process.ts";
 import type { Group, Process } from "./world.ts";
 
@@ -131,7 +131,7 @@ export function overwrite(adversary: Adversary): void {
       run(world, other, { ticks: 1, reads: "nothing" });
       takeSnapshot(world, leader);
     }
-    run(world, [leader, ...reached], { ticks: 1, reads: "nothing" });
+    replaceLogs(world, leader, reached);
   }
   keep(adversary, home);
   random.pick([repeatColdStart, resumeQuorum])(adversary, home);

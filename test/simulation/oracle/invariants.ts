@@ -20,6 +20,7 @@ import { hashAt } from "../world/disk.ts";
 import { type CheckpointChecker, createCheckpointChecker } from "./checkpointChecker.ts";
 import { type Committed, checkCommitted, checkHolds } from "./committed.ts";
 import { createLineage, type Lineage, type RosterAt } from "./lineage.ts";
+import { createOvertakingChecker, type OvertakingChecker } from "./overtakingChecker.ts";
 import { createQuorumChecker, type QuorumChecker } from "./quorumChecker.ts";
 import { Violation } from "./violation.ts";
 
@@ -52,6 +53,7 @@ type Known = {
   readonly active: Map<Process, Term>;
   readonly lineage: Lineage;
   readonly electorate: QuorumChecker;
+  readonly overtaking: OvertakingChecker;
   readonly digest: Digest;
 };
 
@@ -67,10 +69,20 @@ export function createOracle(digest: Digest, treeHash: TreeHash): Oracle {
     active: new Map(),
     lineage,
     electorate: createQuorumChecker(lineage),
+    overtaking: createOvertakingChecker(digest),
     digest,
   };
+  const checkpoints = createCheckpointChecker(committed, treeHash);
   return {
-    ...createCheckpointChecker(committed, treeHash),
+    anchoring: checkpoints.anchoring,
+    signing(member, checkpoint, isMadeUp) {
+      checkpoints.signing(member, checkpoint, isMadeUp);
+      known.overtaking.signing(member, checkpoint);
+    },
+    shows(ledger) {
+      checkpoints.shows(ledger);
+      known.overtaking.shows(ledger);
+    },
     registered: known.electorate.registered,
     permitted: known.electorate.permitted,
     booted: (process) => checkCommitted(known, process.name, process.replica()),
@@ -208,6 +220,7 @@ function noteCommits(
     const inTerm = after.leadership?.term ?? after.following?.term ?? fact.term;
     committed.push({ hash, inTerm, by: process.name });
     electorate.committed(fact.entry);
+    known.overtaking.committed(fact.entry);
   }
   const last = committed.at(-1);
   if (last === undefined) return;

@@ -39,6 +39,7 @@ async function find(
     { explore },
     { begin, schedules: explored },
     { boundsOf },
+    { attacks, playAttack },
   ] = await Promise.all([
     import("../simulate.ts"),
     import("../profiles.ts"),
@@ -47,12 +48,15 @@ async function find(
     import("../explorer/explore.ts"),
     import("../explorer/schedules.ts"),
     import("../explorer/option.ts"),
+    import("../allHosts/schedules/schedules.ts"),
   ]);
   const schedules = { ...common, ...ruleSchedules };
 
   function findBrokenInvariant(by: Run): string | undefined {
     const drawn = findSeed(by);
     if (drawn !== null) return simulate(profiles[drawn.profile](drawn.seed)).violation?.invariant;
+    const attack = attacks[by];
+    if (attack !== undefined) return playAttack(attack).violation?.invariant;
     const [schedule, start] = [schedules[by], explored[by]];
     try {
       if (schedule !== undefined) return play(schedule).violation?.invariant;
@@ -68,8 +72,10 @@ async function find(
   const seeds = Array.from({ length: seedCount }, (_, at) => at + 1);
   const shortSeeds = seeds.flatMap((seed) => [`short seed ${seed}`, `recovery seed ${seed}`]);
   // Schedules come first, because seeds change their meaning with the core.
+  // The other rules must show their worth within the fault model of section 1.
+  const byAllHosts = rule.section.startsWith("17.") ? Object.keys(attacks) : [];
   const others = isSearch
-    ? [...Object.keys(schedules), ...Object.keys(explored), ...shortSeeds, ...seeds]
+    ? [...byAllHosts, ...Object.keys(schedules), ...Object.keys(explored), ...shortSeeds, ...seeds]
     : [];
   for (const by of [...(known === null ? [] : [known]), ...others]) {
     const invariant = findBrokenInvariant(by);

@@ -1,4 +1,5 @@
 /** Every rule that can be switched off. The sections are those of protocol.md. */
+import { anchorRules } from "./anchors.ts";
 import { beginningRules } from "./beginnings.ts";
 import { channelRules } from "./channels.ts";
 import { coldStartRules } from "./coldStarts.ts";
@@ -24,6 +25,7 @@ export const rules: readonly Rule[] = [
   ...channelRules,
   ...standstillRules,
   ...declaredRecoveryRules,
+  ...anchorRules,
 ];
 
 /** @throws Error if there is no rule of that name */

@@ -18,6 +18,7 @@ import { electionSchedules } from "./elections.ts";
 import { leaderCannotPay, nobodyCanPay } from "./emptyWallets.ts";
 import { forgetfulPromise, replacedBootPromises, twoBootsOfOneLeader } from "./forgetful.ts";
 import { formerBootsAware, formerBootsUnaware, removalsTakenBack } from "./formerBoots.ts";
+import { lateColdStartSchedules } from "./lateColdStarts.ts";
 import {
   coldStartBehindAnother,
   commitIndexOfItsOwn,
@@ -83,6 +84,7 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   ...restartSchedules,
   ...standstillSchedules,
   ...suspensionSchedules,
+  ...lateColdStartSchedules,
 };
 
 /**

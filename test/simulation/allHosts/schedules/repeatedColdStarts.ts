@@ -1,5 +1,5 @@
 /** The boots that a cold start names try to begin a second log with it (protocol.md, 17.4). */
-import { copyDisks, lure, run, takeSnapshot } from "../hosts.ts";
+import { copyDisks, lure, replaceLogs, run, takeSnapshot } from "../hosts.ts";
 import { show, startProcess } from "../process.ts";
 import type { Group, World } from "../world.ts";
 import {
@@ -56,7 +56,7 @@ function overwrittenBoots(world: World): void {
     show(world, leader, block);
     lure(world, leader, originals, select(named, guests));
     takeSnapshot(world, leader);
-    run(world, [leader, ...select(named, guests)], { ticks: 1, reads: "nothing" });
+    replaceLogs(world, leader, select(named, guests));
   }
   tryToAnchor(world, named, { reads: coldBlock });
 }

@@ -1,0 +1,177 @@
+/** Rules about anchors when all hosts are bad (protocol.md, section 17). */
+import type { Rule } from "./rule.ts";
+
+export const anchorRules: readonly Rule[] = [
+  {
+    name: "only one log anchors between two cold starts",
+    section: "17.1",
+    edits: [
+      {
+        file: "contract/checkpoints.ts",
+        find: "changesLog && !before.mayChangeLog",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "no leader adopts an overtaken log",
+    section: "17.2",
+    edits: [
+      {
+        file: "leadership/takeover.ts",
+        find: "findOvertaking(replica, membership.beginning, last)",
+        replace: "null",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "no member accepts a cold start behind an overtaken log",
+    section: "17.2",
+    edits: [
+      {
+        file: "checkpoints/anchors.ts",
+        find: "findOvertaking(replica, former, last)",
+        replace: "null",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "no member signs an overtaken log",
+    section: "17.2",
+    edits: [
+      {
+        file: "checkpoints/checkpointSignatures.ts",
+        find: "isOvertaken(replica, logBeginning)",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "the leader of an overtaken log stops",
+    section: "17.2",
+    edits: [{ file: "step.ts", find: "mustStop ?", replace: "false ?" }],
+    threatens: "safety",
+  },
+  {
+    name: "no boot promises for a void cold start",
+    section: "17.3",
+    edits: [
+      {
+        file: "leadership/promises.ts",
+        find: "refuseVoidColdStart(replica, from, claim.mandate)",
+        replace: "null",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a member signs a paired name only once the cold start is void",
+    section: "17.3",
+    edits: [
+      {
+        file: "checkpoints/checkpointSignatures.ts",
+        find: "mayYetColdStart(replica, view))",
+        replace: "false)",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start is void if the log has gone on after it",
+    section: "17.4",
+    edits: [
+      {
+        file: "leadership/takeover.ts",
+        find: "hasGoneOn(view, membership, last)",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a boot does not count while it is behind the log that it left",
+    section: "17.5",
+    edits: [{ file: "state/forks.ts", find: "isGreater(leftAt, log.last)", replace: "false" }],
+    threatens: "safety",
+  },
+  {
+    name: "a promise does not count if its log was passed over",
+    section: "17.5",
+    edits: [
+      { file: "leadership/takeover.ts", find: "!isGreater(candidate.last, last)", replace: "true" },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a follower commits only once it has reached the leader's beginning",
+    section: "17.6",
+    edits: [
+      {
+        file: "replication/follow.ts",
+        find: "hasReachedBeginning(withEntries, message.beginning, matchIndex)",
+        replace: "true",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a promise's commit index counts only within its beginning",
+    section: "17.6",
+    edits: [
+      {
+        file: "leadership/takeover.ts",
+        find: "findProvedCommitIndex(membership, candidate)",
+        replace: "candidate.commitIndex",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a forwarded write's response counts only in its own term",
+    section: "17.6",
+    edits: [
+      { file: "replication/commit.ts", find: "replica.promised?.term === term", replace: "true" },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "no snapshot ends in inherited entries",
+    section: "17.7",
+    edits: [
+      {
+        file: "replication/snapshotTransfer.ts",
+        find: "!maySnapshotAt(replica, index)",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "no checkpoint from before a cold start is signed under its name",
+    section: "17.7",
+    edits: [
+      {
+        file: "checkpoints/checkpointSignatures.ts",
+        find: "checkpoint.index < replica.membership.coldIndex",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "entries lead through the last compacted one",
+    section: "17.8",
+    edits: [
+      {
+        file: "replication/follow.ts",
+        find: "entries[before.index - previous.index - 1]?.hash !== before.hash",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+];

@@ -1,0 +1,101 @@
+/**
+ * Only A's host is bad. One of its processes records a cold start, and the other continues the log and gets a certificate under the
+ * paired name. If the cold start were carried out after that, the certificate would overtake the only log (protocol.md, 17.3).
+ */
+import assert from "node:assert/strict";
+import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
+import { mandate } from "../../../node/src/consensus/state/ids.ts";
+import type { Process } from "../process/process.ts";
+import type { Schedule, SetStage, Stage } from "../stage.ts";
+import { endProcess } from "../world/machines.ts";
+
+const [a, b, c] = [0, 1, 2];
+
+type Attack = {
+  readonly stage: Stage;
+  readonly original: Process;
+  /** The cold start names this one. */
+  readonly clone: Process;
+  /** The contract just before the cold start, and with it. */
+  readonly before: ContractView;
+  readonly after: ContractView;
+};
+
+/** C restarts while only A's clone is heard, so that a cold start is due. Afterwards no endpoint responds. */
+function recordColdStart(set: SetStage): Attack {
+  const stage = set(3, { checkpointMs: 300 });
+  const { chain } = stage.world;
+  assert.equal(stage.increment(a, 1), 1);
+  const original = stage.process(a);
+  const before = chain.newestView();
+  original.pause();
+  const clone = stage.clone(a);
+  stage.start(c, stage.crash(c));
+  stage.until("a cold start", () => chain.head().coldMandate > 0);
+  for (const endpoint of chain.endpoints) endpoint.away = true;
+  const after = chain.newestView();
+  assert.equal(after.roster.members[a]?.bootKey, clone.boot.bootKey);
+  clone.pause();
+  wake(stage, original);
+  return { stage, original, clone, before, after };
+}
+
+function wake({ world }: Stage, process: Process): void {
+  const host = world.hosts[a] ?? assert.fail("there is no such site");
+  host.hearers = { ofCandidates: process, ofOthers: process };
+  process.resume();
+}
+
+/** The original begins a new term with this view. */
+function lead({ stage, original }: Attack, view: ContractView): void {
+  original.input({ kind: "view", view: { ...view, mandate: mandate(view.mandate + 5) } });
+  original.input({ kind: "view", view });
+  stage.untilActive(original);
+}
+
+function informOthers({ stage, after }: Attack): void {
+  for (const site of [b, c]) stage.process(site).input({ kind: "view", view: after });
+}
+
+function resumeColdStart({ stage, original, clone }: Attack): void {
+  endProcess(stage.world, original);
+  stage.world.chain.repair();
+  wake(stage, clone);
+  stage.untilWell();
+  assert.equal(stage.increment(b, 1), 2);
+}
+
+/** @param hides whether a last term-start names the beginning before the cold start as the newest */
+function continueInColdMandate(set: SetStage, hides: boolean): void {
+  const attack = recordColdStart(set);
+  const { stage, original, before, after } = attack;
+  informOthers(attack);
+  lead(attack, after);
+  stage.run(20);
+  const { checkpoint } =
+    original.replica().certification.certificate ?? assert.fail("expected a certificate");
+  assert(!after.beginnings.includes(checkpoint.beginning), "expected a paired name");
+  if (hides) lead(attack, { ...after, beginnings: before.beginnings });
+  resumeColdStart(attack);
+}
+
+/** The others read of the cold start only when they hold a checkpoint that names it. */
+function continueInEarlierMandate(set: SetStage): void {
+  const attack = recordColdStart(set);
+  const { stage, original, before, after } = attack;
+  lead(attack, { ...before, beginnings: after.beginnings });
+  stage.run(20);
+  lead(attack, before);
+  original.pause();
+  informOthers(attack);
+  stage.run(1);
+  resumeColdStart(attack);
+}
+
+export const lateColdStartSchedules: Readonly<Record<string, Schedule>> = {
+  "a cold start resumes after the log has gone on": (set) => continueInColdMandate(set, false),
+  "a cold start resumes after a term-start has hidden that the log went on": (set) =>
+    continueInColdMandate(set, true),
+  "a cold start resumes after a term of the mandate before it has named it":
+    continueInEarlierMandate,
+};
