@@ -107,6 +107,7 @@ services:
       CHECKPOINT_EVERY: "1000"
       CHECKPOINT_MS: "5000"
       ANCHOR_EVERY_MS: ""
+      APP_ANCHORS_PER_DAY: ""
       # Clients speak to the enclave itself: no host in between can read or change anything.
       TLS: "attested"
       # The authority for client certificates, which name users of the store. Give only its certificate's base64.

@@ -8,6 +8,7 @@
 
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
 import type { CallContract } from "../lib/walletSignature.ts";
+import type { AnchoringChain } from "../runtime/anchoring/options.ts";
 import type { KeyProof, ReadAdmission, ReadVersionStatus, Wallet } from "../runtime/attestation.ts";
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
@@ -27,6 +28,7 @@ import {
 import { createGrantPublisher } from "./contract/grantPublisher.ts";
 import { type IdentifyOptions, identifyChain } from "./contract/identify.ts";
 import { createMandateReader } from "./contract/mandates.ts";
+import { createOneLogCheck } from "./contract/oneLogCheck.ts";
 import { createRecentReads, type RecentReads } from "./contract/recentReads.ts";
 import { createTokenNameFinder } from "./contract/tokenNames.ts";
 import { createViews, type Views } from "./contract/views.ts";
@@ -75,6 +77,7 @@ export type ChainOptions = {
 
 export type ClusterChain = Chain &
   RecentReads &
+  AnchoringChain &
   Pick<Views, "progress"> &
   PermitReader & {
     /** The contract's `VERSION` (contract/version.ts). */
@@ -200,6 +203,8 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ...createPermitReader(failover(plainEndpoints), callContract, contract),
     publishGrant: createGrantPublisher({ ...identification, send }),
     canPayForColdStart: funds.canPayForColdStart,
+    canPayForApps: funds.canPayForApps,
+    anchorsOneLog: createOneLogCheck(endpoints, rpcQuorum, contract),
     refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,
     funds,

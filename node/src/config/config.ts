@@ -99,6 +99,7 @@ export type Config = {
   readonly checkpointMs: number;
   /** How often the newest checkpoint certificate is written to the chain; null for never. */
   readonly anchorEveryMs: number | null;
+  readonly appAnchorsPerDay: number;
   /** A member that is silent for this long is removed; null for never. */
   readonly removeAfterMs: number | null;
   readonly snapshotEvery: number;
@@ -293,6 +294,7 @@ function toConfig(variables: Variables): Config {
     checkpointEvery: variables.CHECKPOINT_EVERY,
     checkpointMs: variables.CHECKPOINT_MS,
     anchorEveryMs: variables.ANCHOR_EVERY_MS ?? null,
+    appAnchorsPerDay: variables.APP_ANCHORS_PER_DAY,
     removeAfterMs: variables.REMOVE_AFTER_MS ?? null,
     snapshotEvery: variables.SNAPSHOT_EVERY,
     storeMemoryQuotaBytes: variables.STORE_MEMORY_QUOTA ?? null,

@@ -116,6 +116,8 @@ export type StepDown = { readonly kind: "step-down"; readonly successor: MemberI
 export type ElectionsEnabled = { readonly kind: "elections-enabled" };
 /** The cluster version now shows that every member knows of suspensions. */
 export type SuspensionsEnabled = { readonly kind: "suspensions-enabled"; readonly afterMs: number };
+/** A call waits for a certificate that covers this entry. The runtime repeats this input until there is one. */
+export type CheckpointRequested = { readonly kind: "checkpoint-requested"; readonly index: number };
 
 export type Input =
   | Tick
@@ -137,6 +139,7 @@ export type Input =
   | StateCaptured
   | FilesFetched
   | StateHashed
+  | CheckpointRequested
   | CheckpointSigned
   | VoteSigned
   | RemovalSigned

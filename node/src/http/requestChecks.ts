@@ -36,16 +36,17 @@ export function createRequestChecks({
     assignRequestId(request, response);
     if (applyCors(originPolicy, request, response)) return;
     const decide = (refusal: RequestError | null): void => {
-      if (refusal === null) {
-        next();
-        return;
-      }
-      const refused = problemResponse(refusal);
-      count("http_requests_total", { path: otherPath, status: String(refused.status) });
-      writeResponse(response, refused);
+      if (refusal === null) next();
+      else sendRefusal(response, refusal, count);
     };
     const refusal = rateLimit?.check(request) ?? null;
     if (refusal instanceof Promise) void refusal.then(decide);
     else decide(refusal);
   };
+}
+
+export function sendRefusal(response: ServerResponse, refusal: RequestError, count: Count): void {
+  const refused = problemResponse(refusal);
+  count("http_requests_total", { path: otherPath, status: String(refused.status) });
+  writeResponse(response, refused);
 }

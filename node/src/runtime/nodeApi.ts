@@ -14,6 +14,7 @@ import type { Bytes } from "../store/bytes.ts";
 import type { Listing } from "../store/snapshot.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
+import type { AdmitAnchoredCall } from "./anchoring/types.ts";
 import type { BootProof, GracePeriods, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
@@ -284,10 +285,12 @@ export type StoreAccess = {
    * Sends a request to the leader for execution. The response has one character per byte, like the command.
    *
    * @param signal if it aborts before the request is in the log or on its way to the leader, the request is dropped
+   * @param beforeWrite runs just before the leader is chosen; if it throws, the request is not sent
    */
   executeRequest(
     request: Omit<Request, "idempotencyKey">,
     signal: Pick<AbortSignal, "aborted">,
+    beforeWrite?: () => void,
   ): Promise<CommandResult>;
   /** @param options a linearizable read waits for a leader, unless the caller has a deadline of its own */
   read<Value>(
@@ -348,6 +351,7 @@ export type NodePosition = {
  */
 export type NodeApi = {
   readonly store: StoreAccess;
+  readonly admitAnchoredCall: AdmitAnchoredCall;
   /**
    * Sends a request to the leader.
    *

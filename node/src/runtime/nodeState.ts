@@ -1,6 +1,7 @@
 /** The state of a node: what it knows about itself so far, and what it waits for. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import type { CallContract } from "../lib/walletSignature.ts";
+import type { AdmitAnchoredCall } from "./anchoring/types.ts";
 import type { Verdicts } from "./attestation.ts";
 import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
@@ -112,6 +113,7 @@ export type MemberParts = {
     readonly mandates: Pick<Mandates, "latest">;
     readonly nameLookup: Pick<NameLookup, "isExpected">;
   };
+  readonly admitAnchoredCall: AdmitAnchoredCall;
   /** The latest log lines about elections and members. */
   readonly elections: Pick<ElectionLog, "latest">;
   /** The file system of the data directory; null if it does not report its size. */

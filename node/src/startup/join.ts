@@ -5,6 +5,7 @@
  * result as soon as it exists.
  */
 import { fillPlaceholders } from "../config/placeholders.ts";
+import { anchoringService } from "../runtime/anchoring/leaderRequests.ts";
 import { readsService } from "../runtime/contract/memberReads.ts";
 import { startDaemons } from "../runtime/hosting/daemons.ts";
 import type { MemberServices } from "../runtime/hosting/memberServices.ts";
@@ -13,6 +14,7 @@ import { toReadiness } from "../runtime/report/readiness.ts";
 import { getHealth } from "../runtime/report/report.ts";
 import { secretsService } from "../runtime/secrets/secretExchange.ts";
 import { awaitedRecoveryKey } from "../stateMachine/backup/recovery.ts";
+import { connectAnchoring } from "./anchoring.ts";
 import { startAttestation } from "./attestation.ts";
 import { findContract, register, watchContract } from "./chain.ts";
 import { prepareForChainOutages } from "./chainOutage.ts";
@@ -73,6 +75,7 @@ export async function join(
   // Await nothing before `attach`, because the peers' first events may come in the next turn.
   const services = connectServices(context, enclave, chain, member, secrets, clients, streams);
   const watch = watchContract(context, chain, member, attestation.verdicts, knowledge, reads);
+  const { admitAnchoredCall, ...anchoring } = connectAnchoring(context, chain, member);
   member.attach({
     peers,
     refreshView: watch.refresh,
@@ -80,11 +83,12 @@ export async function join(
     async handleMemberRequest(service, payload, from) {
       if (service === secretsService) return secrets.handleRequest(from, payload);
       if (service === readsService) return reads.encodeOwn();
+      if (service === anchoringService) return await anchoring.handleRequest(payload);
       return await services.handleRequest(service, payload);
     },
   });
   nodeState.member = member;
-  nodeState.parts = { services, attestation, watch, elections, getDiskSpace };
+  nodeState.parts = { services, attestation, watch, elections, getDiskSpace, admitAnchoredCall };
   monitorClock(context, chain, member);
 
   async function registerBoot(): Promise<void> {

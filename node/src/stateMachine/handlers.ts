@@ -1,6 +1,7 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
 
 import type { Steps } from "../store/steps.ts";
+import { chargeAnchor, chargeAnchorService } from "./anchorBudgets.ts";
 import { restoreService } from "./backup/commands.ts";
 import { incompleteBackupService, recordBackup, recordBackupService } from "./backup/lastBackup.ts";
 import { type RestoreOptions, restore } from "./backup/restore.ts";
@@ -35,6 +36,7 @@ const builtInHandlers: Handlers = {
   [recordGrantsService]: recordGrants,
   [setShareService]: setShare,
   [dropService]: drop,
+  [chargeAnchorService]: chargeAnchor,
   ...shareHandlers,
   ...storeHandlers,
   ...authHandlers,

@@ -29,6 +29,7 @@ const ranges = {
   CHECKPOINT_EVERY: ["checkpointEvery", 1, 1_000_000],
   CHECKPOINT_MS: ["checkpointMs", 100, 3_600_000],
   ANCHOR_EVERY_MS: ["anchorEveryMs", 1_000, 2_592_000_000],
+  APP_ANCHORS_PER_DAY: ["appAnchorsPerDay", 0, 1_000_000],
   REMOVE_AFTER_MS: ["removeAfterMs", 10_000, 2_592_000_000],
   SNAPSHOT_EVERY: ["snapshotEvery", 100, 10_000_000],
   CHAIN_GRACE_MS: ["chainGraceMs", 3_600_000, 2_592_000_000],

@@ -62,6 +62,7 @@ test("only the required variables are needed, and the others have defaults", () 
     checkpointEvery: 1_000,
     checkpointMs: 5_000,
     anchorEveryMs: null,
+    appAnchorsPerDay: 1_000,
     removeAfterMs: null,
     snapshotEvery: 20_000,
     storeMemoryQuotaBytes: null,

@@ -214,6 +214,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     channelsHealth: () => null,
     filesHealth: () => null,
     dependencyStatuses: async () => [],
+    admitAnchoredCall: () => Promise.reject(new Error("this fixture has no chain")),
     async handOver(to) {
       asked.push(["handOver", to]);
     },

@@ -21,6 +21,8 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     case "persisted":
     case "state-captured":
     case "state-hashed":
+    case "checkpoint-requested":
+      return () => `a checkpoint is requested for entry ${input.index}`;
     case "checkpoint-signed":
     case "vote-signed":
     case "removal-signed":

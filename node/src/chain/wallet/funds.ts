@@ -23,6 +23,8 @@ export type Funds = {
   affordableLeaderChanges(): number | null;
   /** At current prices; true if they or the balance are not known yet. */
   canPayForColdStart(memberCount: number): boolean;
+  /** Whether anchors for apps' calls may be sent. They stop where the warning of a low balance begins. */
+  canPayForApps(): boolean;
   /** The factor for gas budgets on this chain; 1 until it has been measured. @see StateCosts */
   storageFactor(): bigint;
   /** Why the last transaction failed, or why transactions will soon fail; null if there is no problem. */
@@ -157,6 +159,7 @@ export function watchFunds(options: {
     checkBalance,
     refreshBalance,
     canPayForColdStart,
+    canPayForApps: () => lowBalanceWarning === null,
     storageFactor: prices.storageFactor,
     depositCount: () => depositCount,
     balance: () => inCoins(balance),

@@ -18,8 +18,15 @@ import { rootOf } from "./merkle.ts";
  */
 const spacingMs = 250;
 
-/** The entry that the active leader should append now, if any. The returned replica has cached the Merkle frontier. */
-export function nextMarkOrCheckpoint(replica: Replica): {
+/**
+ * The entry that the active leader should append now, if any. The returned replica has cached the Merkle frontier.
+ *
+ * @param requestedIndex an entry that a checkpoint should cover without delay
+ */
+export function nextMarkOrCheckpoint(
+  replica: Replica,
+  requestedIndex = 0,
+): {
   readonly replica: Replica;
   readonly bodies: readonly Body[];
 } {
@@ -35,7 +42,10 @@ export function nextMarkOrCheckpoint(replica: Replica): {
   // Clients verify a restarted member by a checkpoint, and after a cold start they may have no other member to use.
   const isAwaited = leadership.cold && lastIndex < leadership.startIndex;
   const isUrgent = isAwaited || unmarkedCount >= setup.checkpointEvery;
-  const isDue = (isUrgent && ageMs >= spacingMs) || ageMs >= setup.checkpointMs;
+  const isDue =
+    requestedIndex > coveredIndex ||
+    (isUrgent && ageMs >= spacingMs) ||
+    ageMs >= setup.checkpointMs;
   return isDue && (unmarkedCount > 0 || awaitsCheckpoint)
     ? { replica, bodies: [{ kind: "mark" }] }
     : noEntry;

@@ -48,7 +48,10 @@ export function replyOnce(
   { hasBudget }: { readonly hasBudget: boolean },
 ): void {
   const { stream } = channel;
-  if (replyWhole(stream, { head: responseHeaders, message, trailers: successTrailers })) {
+  if (
+    !stream.hasHead &&
+    replyWhole(stream, { head: responseHeaders, message, trailers: successTrailers })
+  ) {
     countSent(channel, message);
     return;
   }
@@ -148,7 +151,13 @@ export function sendLong(
 
 /** Sent before the first message of a call with several responses. */
 export function replyHead(stream: Stream): void {
-  reply(stream, responseHeaders, { isLast: false });
+  if (!stream.hasHead) reply(stream, responseHeaders, { isLast: false });
+}
+
+/** Sends the response's head early, with one entry of metadata. */
+export function replyMetadata(stream: Stream, name: string, value: string): void {
+  if (stream.hasHead) return;
+  reply(stream, Buffer.concat([responseHeaders, literal(name, value)]), { isLast: false });
 }
 
 /** @returns false if the client lags; `drain` is called once it has caught up */

@@ -27,7 +27,9 @@ export function relayTransaction(
 export function sendTransaction(call: Call, command: Bytes): Promise<CommandResult> {
   if (command.length > commandBytesMax) return Promise.reject(new EtcdError("requestTooLarge"));
   const forwarded = { caller: call.caller, service: "etcd/txn", command };
-  return retryWithoutLeader(call, () => call.service.store.executeRequest(forwarded, call.signal));
+  return retryWithoutLeader(call, () =>
+    call.service.store.executeRequest(forwarded, call.signal, call.beforeWrite),
+  );
 }
 
 /** The leader's header has only the revision. This member's own fields are appended to it. */

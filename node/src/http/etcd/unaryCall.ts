@@ -14,6 +14,8 @@ import {
   type Stream,
 } from "../http2/stream.ts";
 import { findTunnel } from "../tunnelProtocol.ts";
+import { anchoredHeader } from "./anchored/header.ts";
+import { withAnchor } from "./anchored/withAnchor.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import type { ResponseConsumer } from "./context.ts";
@@ -24,6 +26,7 @@ import {
   type ReplyChannel,
   replyEnd,
   replyHead,
+  replyMetadata,
   replyOnce,
   sendLong,
 } from "./grpcReply.ts";
@@ -45,6 +48,8 @@ export type UnaryOptions = {
   /** Timeout for the response; null for no limit. */
   readonly timeoutMs: number | null;
   readonly host?: string | undefined;
+  /** The value of the header `Anchored`; null without it. */
+  readonly recoveriesMax: number | null;
 };
 
 export class UnaryCall implements Listener, Reader, ResponseConsumer {
@@ -68,11 +73,11 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   constructor(
     options: GrpcOptions,
     stream: Stream,
-    { path, method, timeoutMs, host }: UnaryOptions,
+    { path, method, timeoutMs, host, recoveriesMax }: UnaryOptions,
   ) {
     this.options = options;
     this.channel = { stream, count: options.count };
-    this.method = method;
+    this.method = recoveriesMax === null ? method : this.toAnchored(method, recoveriesMax);
     this.host = host;
     this.countEnd = countCall(options, path);
     // Node.js reuses its internal list for timers of this duration only if they are unreferenced.
@@ -157,6 +162,15 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   onFinished(release: () => void): void {
     if (this.channel.stream.isClosed) release();
     else this.releaseBudget = release;
+  }
+
+  private toAnchored(method: Method, recoveriesMax: number): Method {
+    return withAnchor(method, {
+      recoveriesMax,
+      count: this.options.count,
+      onReserved: () => openRequests.release(this),
+      onConfirmed: () => replyMetadata(this.channel.stream, anchoredHeader, `${recoveriesMax}`),
+    });
   }
 
   private respond(message: Uint8Array | LongResponse): void {

@@ -56,7 +56,7 @@ export function describeApi(routes: readonly RouteDescription[], version: string
 
 const description = `Any member accepts every call; a follower forwards commands to the leader.
 
-\`POST /v3/…\` and gRPC on this port are etcd's API, which [etcd describes](https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/), as is \`GET /version\`.`;
+\`POST /v3/…\` and gRPC on this port are etcd's API, which [etcd describes](https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/), as is \`GET /version\`. An app may send the header \`Anchored: 0\` with \`/v3/kv/range\`, \`put\`, \`deleterange\` and \`txn\`. The response then waits for an anchor, and repeats the header. All other routes refuse that header with 400.`;
 
 const securitySchemes = {
   token: {

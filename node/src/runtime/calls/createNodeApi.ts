@@ -14,6 +14,7 @@ import {
 import { findClosedReason } from "../../stateMachine/backup/restore.ts";
 import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { encodeRequest, type Request } from "../../stateMachine/request.ts";
+import type { AnchoredCall, AnchoredRequest } from "../anchoring/types.ts";
 import { type EffectsReport, effectsService } from "../hosting/effectsReport.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import { coalesce } from "../lib/coalesce.ts";
@@ -80,8 +81,8 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     throttle(() => queryUncommitted(options, query));
   return {
     store: {
-      executeRequest: (request, signal) =>
-        writer.executeRequest(request, signal).catch(countFailure),
+      executeRequest: (request, signal, beforeWrite) =>
+        writer.executeRequest(request, signal, beforeWrite).catch(countFailure),
       async read(consistency, read, { waitsForLeader } = { waitsForLeader: true }) {
         if (consistency === "uncommitted") {
           return readUncommitted((store, moment, lookup) => read(store, moment, lookup));
@@ -150,12 +151,22 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     health: () => getHealth(nodeState, nowMs()),
     dependencyStatuses: nodeState.dependencies.all,
     handOver: createHandOver(options),
+    admitAnchoredCall: (request) => admitAnchoredCall(nodeState, request),
     attestation: options.attest,
     appCompose: () => getAppCompose(nodeState),
     admit: options.admit,
     appSecret: options.appSecret,
     metrics: options.metrics,
   };
+}
+
+async function admitAnchoredCall(
+  nodeState: NodeState,
+  request: AnchoredRequest,
+): Promise<AnchoredCall> {
+  refuseDuringRestore(requireMember(nodeState));
+  if (nodeState.parts === null) throw unavailableError("the node is starting");
+  return await nodeState.parts.admitAnchoredCall(request);
 }
 
 function createWriter(options: NodeApiOptions) {
@@ -170,15 +181,15 @@ function createWriter(options: NodeApiOptions) {
     });
   }
 
-  const executeRequest: NodeApi["store"]["executeRequest"] = (request, signal) => {
+  const executeRequest: NodeApi["store"]["executeRequest"] = (request, signal, beforeWrite) => {
     if (signal.aborted) return Promise.reject(overloaded("the request expired in the queue"));
     const { member } = options.nodeState;
     const delay = member && getWakeUpDelay(member.runner.replica());
-    if (delay !== null) return delay.then(() => executeRequest(request, signal));
+    if (delay !== null) return delay.then(() => executeRequest(request, signal, beforeWrite));
     const { caller, service, command } = request;
     const fullRequest = { caller, service, command, idempotencyKey: null };
     const forwardAs = service === keepAliveCommand ? forwardKeepAlive : undefined;
-    return execute(fullRequest, { forward: true, signal, forwardAs });
+    return execute(fullRequest, { forward: true, signal, forwardAs, beforeWrite });
   };
 
   return { ownWrites, execute, executeRequest };
@@ -236,6 +247,7 @@ function createHandOver({ nodeState, nowMs }: NodeApiOptions): NodeApi["handOver
 type ForwardOptions = {
   readonly forward: boolean;
   readonly signal?: CallSignal | undefined;
+  readonly beforeWrite?: (() => void) | undefined;
   /** A custom way to forward the request, instead of sending it as a single command. */
   readonly forwardAs?: ((request: Request) => Promise<CommandResult>) | undefined;
 };
@@ -244,11 +256,12 @@ type ForwardOptions = {
 async function executeOrForward(
   options: NodeApiOptions,
   request: Request,
-  { forward, signal, forwardAs }: ForwardOptions,
+  { forward, signal, forwardAs, beforeWrite }: ForwardOptions,
 ): Promise<CommandResult> {
   const member = requireMember(options.nodeState);
   refuseOnChainLag(options, member);
   refuseDuringRestore(member, request.service);
+  beforeWrite?.();
   if (leads(member.runner.replica())) return await member.execute(request, signal);
   if (forwardAs !== undefined) return await forwardAs(request);
   const replica = member.runner.replica();

@@ -148,7 +148,7 @@ const obsoleteRequestErrors: ReadonlySet<string> = new Set([
   "NotVoted",
 ]);
 
-function isRequestObsolete(fault: object): boolean {
+export function isRequestObsolete(fault: object): boolean {
   if (!("error" in fault) || typeof fault.error !== "string") return false;
   return obsoleteRequestErrors.has(fault.error.split("(", 1)[0] ?? "");
 }

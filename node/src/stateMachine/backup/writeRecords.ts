@@ -14,6 +14,7 @@ import type { RestoreProgress } from "./progress.ts";
 /** Internal keys that describe the old members, their log or their backups, and not the data. */
 const skippedPrefixes = [
   ...["clusterVersion", "memberFormats", "compaction", "alarm/", "backup/", "restore/"],
+  "anchorBudgets",
   privateStateKey,
   grantsStartKey,
   // The holder of a backup must not be able to make tokens.

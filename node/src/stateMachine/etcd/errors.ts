@@ -186,6 +186,19 @@ export const errors = {
     "etcdserver: too many requests: this member has no memory left for watches and other streams; close some, or use another member",
     codes.resourceExhausted,
   ],
+  /** Not in etcd, like the next five. Only after `anchorUnconfirmed` may the call have run. */
+  anchorInvalid: ["etcdserver: invalid header Anchored", codes.invalidArgument],
+  anchorDenied: [
+    "etcdserver: permission denied: only an app may send the header Anchored; call through its sidecar",
+    codes.permissionDenied,
+  ],
+  anchorUnsupported: ["etcdserver: this cluster cannot anchor the call", codes.failedPrecondition],
+  anchorExhausted: ["etcdserver: too many anchored calls", codes.resourceExhausted],
+  anchorUnavailable: ["etcdserver: this member cannot anchor the call now", codes.unavailable],
+  anchorUnconfirmed: [
+    "etcdserver: no anchor has confirmed the call, so its outcome is unknown",
+    codes.deadlineExceeded,
+  ],
   noLeader: ["etcdserver: no leader", codes.unavailable],
   timeout: ["etcdserver: request timed out", codes.unavailable],
   /** Not in etcd. */

@@ -97,6 +97,7 @@ export const rowKinds: Readonly<Record<SpaceName, readonly RowKind[]>> = {
     { prefix: "auth/role/", group: "other", owner: "clients" },
     ...[
       "alarm/noSpace",
+      "anchorBudgets",
       "auth/enabled",
       "auth/secret",
       "backup/",

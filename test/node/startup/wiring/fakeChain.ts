@@ -47,6 +47,8 @@ const unusedParts = {
   hasPermits: () => false,
   canExcuseFormerMembers: () => false,
   canPayForColdStart: () => true,
+  canPayForApps: () => true,
+  anchorsOneLog: async () => true,
   refreshBalance: () => undefined,
   disagreeingEndpoints: () => [],
   funds: {

@@ -4,7 +4,13 @@ import { type IncomingMessage, request as requestHttp } from "node:http";
 import { type RequestOptions, request as requestHttps } from "node:https";
 import { text as readText } from "node:stream/consumers";
 
-export type Response = { readonly status: number; readonly text: string; readonly body: unknown };
+export type Response = {
+  readonly status: number;
+  readonly text: string;
+  readonly body: unknown;
+  /** The header of that name, if the response has it. */
+  readonly anchored?: unknown;
+};
 
 export function createRequester(origin: string) {
   /** @param route such as `GET /status` */
@@ -21,7 +27,13 @@ export function createRequester(origin: string) {
     const [response] = (await once(request, "response")) as [IncomingMessage];
     const text = await readText(response);
     const isJson = response.headers["content-type"]?.includes("json") === true;
-    return { status: response.statusCode ?? 0, text, body: isJson ? JSON.parse(text) : null };
+    const { anchored } = response.headers;
+    return {
+      status: response.statusCode ?? 0,
+      text,
+      body: isJson ? JSON.parse(text) : null,
+      ...(anchored && { anchored }),
+    };
   };
 }
 

@@ -56,6 +56,7 @@ const rows: (readonly [space: SpaceName, key: string, owner: string, value?: str
   ["system", "drop/services/shop", "cluster"],
   ["system", "lease/checkpoint", "cluster"],
   ["system", "memberFormats", "cluster"],
+  ["system", "anchorBudgets", "cluster"],
   ["system", "privateGrants/start", "cluster"],
   ["system", "privateLimit/tables/shop", "cluster"],
   ["system", "privateState", "cluster"],

@@ -1,0 +1,152 @@
+/**
+ * Decides when a call with the header `Anchored` may be answered (protocol.md, 12.12).
+ *
+ * Hosts may move this member to another fork at any time. So a call is bound to this member's log. Each request goes to a leader
+ * of that log, and is valid only in that leader's term. The call fails if the log gets another beginning, or if a snapshot replaces
+ * it. Otherwise the committed log has only grown, so an anchor with its root covers all that the call has read or written.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import type { ContractView } from "../../consensus/state/contractView.ts";
+import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { CallError, type CallSignal } from "../calls/calls.ts";
+import type { ServingLeader } from "../calls/currentLeader.ts";
+import { createAnchorReader } from "./anchorReads.ts";
+import type { SendToLeader } from "./leaderRequests.ts";
+import type { AnchoringOptions } from "./options.ts";
+import { findLeaderOfOwnLog, judgeCoverage } from "./ownLog.ts";
+import type { AdmitAnchoredCall, AnchoredRequest } from "./types.ts";
+
+type Context = AnchoringOptions & {
+  readonly send: SendToLeader;
+  readonly readView: () => Promise<ContractView | null>;
+};
+type WaitingCall = AnchoredRequest & {
+  readonly isSameLog: () => boolean;
+  readonly signal: CallSignal;
+};
+
+const retryMs = 100;
+const commitPollMs = 20;
+/** If the contract lacks a mined anchor for this long, the chain has taken it back. */
+const missingMsMax = 10_000;
+
+export function createAnchoredCalls(
+  options: AnchoringOptions,
+  send: SendToLeader,
+): AdmitAnchoredCall {
+  const context = { ...options, send, readView: createAnchorReader(options.chain) };
+  const { runner, calls, replicated } = options.member;
+
+  return async (request) => {
+    await requireContract(options, request);
+    const { beginning } = runner.replica().membership;
+    const snapshotCount = calls.snapshotCount();
+    const isSameLog = () =>
+      runner.replica().membership.beginning === beginning &&
+      calls.snapshotCount() === snapshotCount;
+
+    function requireLeader(): ServingLeader {
+      if (!isSameLog()) throw new EtcdError("anchorUnavailable", "its log was replaced: try again");
+      const leader = findLeaderOfOwnLog(runner.replica());
+      if (leader === null) throw noLeaderError();
+      return leader;
+    }
+
+    const response = await send(requireLeader(), { kind: "admit", app: request.app });
+    if (response.kind === "refused") throw new EtcdError(response.error, response.detail);
+    if (response.kind === "retry") throw noLeaderError();
+    await calls.waitUntilApplied(response.index);
+    // Before that version, a forwarded write does not name its term.
+    if (replicated.read(readClusterVersion) < forwardedWritesVersion)
+      throw new EtcdError(
+        "anchorUnavailable",
+        "the cluster's version is too old: start or upgrade all members",
+      );
+    return {
+      beforeWrite: requireLeader,
+      confirm: (signal) => confirm(context, { ...request, isSameLog, signal }),
+    };
+  };
+}
+
+async function requireContract(
+  { chain, member }: AnchoringOptions,
+  request: AnchoredRequest,
+): Promise<void> {
+  const anchorsOneLog = await chain.anchorsOneLog();
+  if (anchorsOneLog === null)
+    throw new EtcdError(
+      "anchorUnavailable",
+      "it cannot read the contract: try again, or use another member",
+    );
+  const refusal = anchorsOneLog
+    ? refuseRecoveries(member.chainView()?.view.view ?? null, request)
+    : "its contract lets hosts replace an anchor: expected revision 4 or later; move to a new cluster";
+  if (refusal !== null) throw new EtcdError("anchorUnsupported", refusal);
+}
+
+function refuseRecoveries(
+  view: ContractView | null,
+  { recoveriesMax }: AnchoredRequest,
+): string | null {
+  const recoveries = view?.recoveries ?? 0;
+  if (recoveries <= recoveriesMax) return null;
+  return `its owner has declared recovery ${recoveries}, and the header accepts at most ${recoveriesMax}: raise that only if the app can accept lost writes`;
+}
+
+async function confirm(context: Context, call: WaitingCall): Promise<void> {
+  for (;;) {
+    requireWaiting(context, call);
+    const replica = context.member.runner.replica();
+    const leader = findLeaderOfOwnLog(replica);
+    const response = leader && (await context.send(leader, { kind: "anchor", app: call.app }));
+    if (response?.kind === "refused") throw new EtcdError("anchorUnconfirmed", response.detail);
+    const isNewEntry = response?.kind === "done" && response.index > replica.commitIndex;
+    if (isNewEntry && (await waitUntilCovered(context, call, response.index))) return;
+    await pause(retryMs);
+  }
+}
+
+/** @returns false if the call needs another anchor */
+async function waitUntilCovered(
+  context: Context,
+  call: WaitingCall,
+  index: number,
+): Promise<boolean> {
+  const minedMs = performance.now();
+  let view: ContractView | null = null;
+  for (;;) {
+    requireWaiting(context, call);
+    const refusal = refuseRecoveries(view, call);
+    if (refusal !== null) throw new EtcdError("anchorUnconfirmed", refusal);
+    const coverage = judgeCoverage(context.member.runner.replica(), view?.anchor ?? null, index);
+    switch (coverage) {
+      case "covered":
+        return true;
+      case "compacted":
+        return false;
+      case "otherLog":
+        throw new EtcdError("anchorUnconfirmed", "the contract has the anchor of another log");
+      case "uncommitted":
+        await pause(commitPollMs);
+        break;
+      case "tooOld":
+        if (view !== null && performance.now() - minedMs > missingMsMax) return false;
+        view = await context.readView();
+        break;
+      default:
+        return coverage satisfies never;
+    }
+  }
+}
+
+function requireWaiting({ signal }: Context, call: WaitingCall): void {
+  if (call.signal.aborted || signal.aborted) throw new EtcdError("anchorUnconfirmed");
+  if (!call.isSameLog())
+    throw new EtcdError("anchorUnconfirmed", "this member's log was replaced meanwhile");
+}
+
+function noLeaderError(): CallError {
+  return new CallError({ code: "leader.unknown" }, "no leader of this member's log has responded");
+}

@@ -1,0 +1,20 @@
+export type AnchoredRequest = {
+  /** The app whose budget pays. */
+  readonly app: string;
+  /** The greatest number of the owner's recoveries that the caller accepts. */
+  readonly recoveriesMax: number;
+};
+
+export type AnchoredCall = {
+  /** Call this in the same turn in which a write is sent. @throws CallError leader.unknown, EtcdError anchorUnavailable */
+  readonly beforeWrite: () => void;
+  /** Call this once the outcome is definite. Resolves when it may be revealed. @throws EtcdError anchorUnconfirmed */
+  confirm(signal: Pick<AbortSignal, "aborted">): Promise<void>;
+};
+
+/**
+ * Call this before an anchored call runs. Once it resolves, even a local read is linearizable.
+ *
+ * @throws EtcdError anchorUnsupported, anchorExhausted, anchorUnavailable; CallError
+ */
+export type AdmitAnchoredCall = (request: AnchoredRequest) => Promise<AnchoredCall>;

@@ -1,0 +1,206 @@
+/** The header `Anchored` at whole nodes. Each test decides when the chain mines an anchor, and what it shows. */
+import { expect, test } from "vitest";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
+import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
+import { hash } from "../../../../node/src/consensus/state/ids.ts";
+import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
+import type { Adapters } from "../../../../node/src/startup/adapters.ts";
+import { toAnyVersionUser } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
+import { findAppPrefix } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { admit } from "../../../../scripts/clusterAccess/admit.ts";
+import { type Response, toPut } from "./request.ts";
+import {
+  createTestBed,
+  startOwnSimulator,
+  type TestNode,
+  until,
+  useSimulator,
+  type Variables,
+} from "./testBed.ts";
+
+const simulator = await useSimulator();
+const defaults = {
+  TLS: "attested",
+  ROOT_PASSWORD: await hashPassword("secret"),
+  ANCHOR_EVERY_MS: "2592000000",
+  CHECKPOINT_MS: "3600000",
+};
+const confirmed = { status: 200, anchored: "0" };
+
+async function startCluster(size: number, given: Variables = {}) {
+  const bed = createTestBed(simulator, size);
+  const contract = {
+    shown: {} as Partial<ContractView>,
+    anchorsOneLog: true as boolean | null,
+    canPay: true,
+    sentCount: 0,
+    beforeMining: async (): Promise<unknown> => null,
+    logRoot: null as string | null,
+  };
+  const openChain: Adapters["openChain"] = async (options) => {
+    const chain = await bed.chain.open(options);
+    return {
+      ...chain,
+      anchorsOneLog: async () => contract.anchorsOneLog,
+      canPayForApps: () => contract.canPay,
+      async read() {
+        const read = await chain.read();
+        return { ...read, view: { ...read.view, ...contract.shown } };
+      },
+      async anchor({ checkpoint: { beginning, index, logRoot } }) {
+        contract.sentCount += 1;
+        await contract.beforeMining();
+        contract.shown = {
+          anchor: { beginning, index, logRoot: hash(contract.logRoot ?? logRoot) },
+        };
+      },
+    };
+  };
+  const variables = { ...defaults, ...given };
+  const nodes = await bed.serveAll(variables, () => ({ openChain }));
+  const [leader = expect.unreachable(), follower = leader] = nodes;
+
+  async function startApp(appId = "a1".repeat(20)) {
+    const user = toAnyVersionUser(appId);
+    bed.chain.workloads = [...bed.chain.workloads, { user, role: "private" }];
+    bed.chain.mine();
+    const { sockets } = await startOwnSimulator({ args: ["--app-id", appId, "--device", "other"] });
+    const { endpoint, contractAddress } = leader.config;
+    const { certificate: cert, key } = await until(
+      () => admit(new URL(endpoint), { agent: sockets[0], contract: contractAddress }),
+      250,
+    );
+    const post = (node: TestNode, path: string, body: object, anchored: string | null = "0") =>
+      node.request(`POST ${path}`, body, {
+        cert,
+        key,
+        headers: anchored === null ? {} : { anchored },
+      });
+    const entry = (value = "", name = "key") => toPut(`${findAppPrefix(user)}${name}`, value);
+    const put = (node: TestNode, value: string, anchored?: string | null) =>
+      post(node, "/v3/kv/put", entry(value), anchored);
+    for (const node of nodes)
+      await until(async () => expect((await put(node, "first", null)).status).toBe(200));
+    const readPlain = async () =>
+      (await post(follower, "/v3/kv/range", { key: entry().key }, null)).text;
+    return { post, entry, put, readPlain };
+  }
+
+  return {
+    bed,
+    contract,
+    leader,
+    follower,
+    startApp,
+    app: await startApp(),
+    restart: () => leader.stop().then(() => bed.serve(variables, { adapters: { openChain } })),
+  };
+}
+
+function expectError(response: Response, status: number, text: string): void {
+  expect(response).toMatchObject({ status, text: expect.stringContaining(text) });
+  expect(response.anchored).toBeUndefined();
+}
+
+test("every outcome waits for an anchor, which calls share, while other calls go on", async () => {
+  const { contract, leader, follower, app } = await startCluster(3);
+  const block = Promise.withResolvers<void>();
+  contract.beforeMining = () => block.promise;
+  const { key } = app.entry();
+  const others = [
+    app.post(follower, "/v3/kv/range", { key, serializable: true }),
+    app.post(follower, "/v3/kv/txn", {
+      compare: [{ key, target: "VERSION", version: 999 }],
+      success: [{ request_put: { key } }],
+    }),
+    app.post(leader, "/v3/kv/deleterange", { key: app.entry("", "absent").key }, "7"),
+    app.post(follower, "/v3/kv/put", { key, lease: 5 }),
+  ];
+  const puts = Array.from({ length: 30 }, (_, n) => app.put(n % 2 ? leader : follower, "new"));
+  await until(async () => expect(await app.readPlain()).toContain('"version":"33"'));
+  await until(() => expect(contract.sentCount).toBe(1));
+  expect((await app.put(follower, "plain", null)).status).toBe(200);
+  expect(await Promise.race([...others, ...puts, "waiting"])).toBe("waiting");
+
+  block.resolve();
+  for (const put of puts) expect(await put).toMatchObject(confirmed);
+  expect(await Promise.all(others)).toMatchObject([
+    { ...confirmed, body: { count: "1" } },
+    { ...confirmed, text: expect.not.stringContaining("succeeded") },
+    { status: 200, anchored: "7" },
+    { status: 404, anchored: "0" },
+  ]);
+  expect(contract.sentCount).toBeLessThanOrEqual(3);
+});
+
+test("a call outlasts a failed transaction, and a leader that stops with its anchor unmined", async () => {
+  const { contract, leader, follower, app } = await startCluster(3);
+  contract.beforeMining = async () => {
+    if (contract.sentCount === 1) throw unreachable("it is down");
+    if (contract.sentCount === 2) await new Promise(() => undefined);
+  };
+  const put = app.put(follower, "new");
+  await until(() => expect(contract.sentCount).toBe(2));
+  await leader.stop();
+  expect(await put).toMatchObject(confirmed);
+  expect(await app.readPlain()).toContain('"version":"4"');
+});
+
+test("a call that cannot be anchored is refused before it runs", async () => {
+  const { contract, leader, app } = await startCluster(1);
+  for (const value of ["", "true", "-1", "00", "1.0", "256", "0, 0"])
+    expectError(await app.put(leader, "new", value), 400, "from 0 to 255");
+  for (const path of ["/v3/lease/grant", "/v3/watch", "/v3/kv/compaction", "/increment"])
+    expectError(await app.post(leader, path, {}), 400, "only on a range");
+  const headers = { "grpc-metadata-anchored": "0" };
+  for (const path of ["/status", "/version", "/livez"])
+    expectError(
+      await leader.request(`GET ${path}`, undefined, { headers }),
+      400,
+      "only on a range",
+    );
+  expectError(
+    await leader.request("POST /v3/kv/put", app.entry(), { headers }),
+    403,
+    "only an app",
+  );
+  contract.canPay = false;
+  expectError(await app.put(leader, "new"), 429, "reserve for elections");
+  contract.anchorsOneLog = null;
+  expectError(await app.put(leader, "new"), 503, "cannot read the contract");
+  contract.anchorsOneLog = false;
+  expectError(await app.put(leader, "new"), 400, "revision 4");
+  expect(await app.readPlain()).toContain('"version":"1"');
+  expect(contract.sentCount).toBe(0);
+});
+
+test.for([
+  ["ANCHOR_EVERY_MS", ""],
+  ["APP_ANCHORS_PER_DAY", "0"],
+] as const)("a cluster with %s=%s refuses the header", async ([name, value]) => {
+  const { leader, app } = await startCluster(1, { [name]: value });
+  expectError(await app.put(leader, "new"), 400, name);
+});
+
+test("neither a response that is too large nor an anchor with another root reveals anything", async () => {
+  const { contract, leader, app } = await startCluster(1);
+  const large = "x".repeat(1_000_000);
+  for (const name of "12345") await app.post(leader, "/v3/kv/put", app.entry(large, name), null);
+  const range = { key: app.entry("", "1").key, range_end: app.entry("", "6").key };
+  expectError(await app.post(leader, "/v3/kv/range", range), 504, "too large");
+  const smaller = await app.post(leader, "/v3/kv/range", { ...range, limit: 3 });
+  expect([smaller.anchored, smaller.text.split(btoa(large)).length - 1]).toEqual(["0", 3]);
+  contract.logRoot = "ab".repeat(32);
+  expectError(await app.post(leader, "/v3/kv/range", { key: range.key }), 504, "another log");
+});
+
+test("APP_ANCHORS_PER_DAY: each app has its own budget, which a restart does not reset", async () => {
+  const { leader, app, startApp, restart } = await startCluster(1, { APP_ANCHORS_PER_DAY: "2" });
+  const other = await startApp("b2".repeat(20));
+  for (const value of ["a", "b"]) expect(await app.put(leader, value)).toMatchObject(confirmed);
+  expectError(await app.put(leader, "c"), 429, "its 2 anchors a day");
+  const restarted = await restart();
+  await until(async () => expect(await app.readPlain()).toContain('"version":"3"'));
+  expectError(await app.put(restarted, "c"), 429, "its 2 anchors a day");
+  expect(await other.put(restarted, "a")).toMatchObject(confirmed);
+});
