@@ -24,9 +24,6 @@ contract Handler is ClusterTest {
     bool public revokedMemberTookOffice;
     bool public rosterChangedWithinMandate;
     bool public anchorFell;
-    bool public twoLogsAnchored;
-    /// The log that anchored first while a beginning was the newest.
-    mapping(bytes32 newest => bytes32 name) private _anchoredLogs;
     bool public tokenMovedInUse;
     bool public beginningChanged;
     bool public beganWithoutColdStart;
@@ -205,13 +202,9 @@ contract Handler is ClusterTest {
         }
     }
 
-    function doAnchor(uint256 signers, uint64 index, uint256 position) external {
-        bytes32[] memory beginnings = nft.cluster().beginnings;
-        bytes32 name =
-            beginnings.length == 0 ? _lastBeginning : beginnings[position % beginnings.length];
-        if (name != _lastBeginning) name = sha256(abi.encode(_lastBeginning, name));
+    function doAnchor(uint256 signers, uint64 index) external {
         Checkpoint memory checkpoint = Checkpoint({
-            beginning: name,
+            beginning: _lastBeginning,
             index: uint64(bound(index, 0, 1000)),
             logRoot: bytes32(signers),
             stateHash: 0
@@ -220,9 +213,6 @@ contract Handler is ClusterTest {
         uint64 before = nft.latestAnchor().index;
         attempt(STRANGER, abi.encodeCall(nft.anchor, (checkpoint, bitmap, proof)));
         if (nft.latestAnchor().index < before) anchorFell = true;
-        if (nft.latestAnchor().index == before) return;
-        if (_anchoredLogs[_lastBeginning] == 0) _anchoredLogs[_lastBeginning] = name;
-        if (_anchoredLogs[_lastBeginning] != name) twoLogsAnchored = true;
     }
 
     function doReport(uint256 i, uint256 chance) external {

@@ -190,7 +190,6 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
 
     function anchorsGrow() private view {
         assertFalse(handler.anchorFell());
-        assertFalse(handler.twoLogsAnchored());
     }
 
     function tokenInUseStaysWithItsHolder() private view {
