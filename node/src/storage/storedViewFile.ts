@@ -79,6 +79,7 @@ const viewSchema = z.object({
     pending: z.array(memberSchema),
     confirmed: z.boolean(),
     anchor: z.object({ beginning: hashSchema, index: z.number(), logRoot: hashSchema }).nullable(),
+    acceptsTwoLogs: z.literal(true).exactOptional(),
     recoveries: z.number().exactOptional(),
   }),
   recovery: recoverySchema.optional(),

@@ -252,6 +252,8 @@ test.runIf(createdBy.contractVersion > 1)(
     expect(outcome).toMatchObject(
       createdBy.release === undefined ? refusal : { status: "fulfilled" },
     );
+    const { acceptsTwoLogs = false } = (await nodeChain(0).read()).view;
+    expect(acceptsTwoLogs).toBe(createdBy.release !== undefined);
     await anchor({ beginning: newest, index: 70 });
   },
 );

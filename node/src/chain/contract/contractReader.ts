@@ -22,6 +22,7 @@ import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import { createBlockCache } from "./blockCache.ts";
 import { createRecoveryReader } from "./recoveries.ts";
+import { contractRevision, oneLogRevision } from "./version.ts";
 import { createViewCalls, hexSchema } from "./viewCalls.ts";
 import { readWorkloads, workloadsContract } from "./workloads.ts";
 
@@ -92,12 +93,20 @@ export function createContractReader(
   const snapshots = createBlockCache<Snapshot>();
   const beginRecoveryRead = createRecoveryReader(endpoint, contract);
   let lastSnapshot: Snapshot | null = null;
+  let revision = 0;
 
   async function snapshot(): Promise<Snapshot> {
     const header = await readNewestHeader(endpoint, lastSnapshot?.state.block.number ?? 0n);
     if (lastSnapshot?.state.block.hash === header.hash) return lastSnapshot;
     lastSnapshot = await snapshots(header.hash, "snapshot", () => readSnapshot(header));
     return lastSnapshot;
+  }
+
+  async function addAnchorRule(view: UnconfirmedView): Promise<UnconfirmedView> {
+    if (view.anchor === null || view.beginnings.includes(view.anchor.beginning)) return view;
+    // An endpoint's failure can look like revision 0, so that result is not kept.
+    revision ||= await contractRevision(endpoint, contract);
+    return revision < oneLogRevision ? { ...view, acceptsTwoLogs: true } : view;
   }
 
   async function readSnapshot(header: Header): Promise<Snapshot> {
@@ -120,17 +129,18 @@ export function createContractReader(
       readWorkloads(createViewCalls(endpoint, workloadsContract), contract, blockSelector),
     ]);
     const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
-    const recovery = await readRecovery(state.view);
-    const results = [cluster, pending, anchor, owner, workloads, recovery];
+    const view = await addAnchorRule(state.view);
+    const recovery = await readRecovery(view);
+    const results = [cluster, pending, anchor, owner, workloads, recovery, view.acceptsTwoLogs];
     const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
     const recovered = recovery && {
       recovery,
-      view: { ...state.view, recoveries: recovery.number },
+      view: { ...view, recoveries: recovery.number },
     };
     return {
-      state: { ...state, ...recovered, owner, workloads, block },
+      state: { ...state, view, ...recovered, owner, workloads, block },
       parentHash: header.parentHash,
       text,
     };

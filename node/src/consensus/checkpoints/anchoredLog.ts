@@ -11,7 +11,9 @@ import type { AnchoredLog, Replica } from "../state/replica.ts";
 export function isOvertaken({ view, anchoredLog }: Replica, beginning: Hash): boolean {
   if (view === null || anchoredLog === null || anchoredLog.beginning === beginning) return false;
   const position = view.beginnings.indexOf(beginning);
-  return position >= 0 && position <= view.beginnings.indexOf(anchoredLog.newestBeginning);
+  // On an earlier contract, members without rule 17.3 may have signed the former log of a cold start that they then carried out.
+  const newestOvertaken = view.acceptsTwoLogs ? anchoredLog.beginning : anchoredLog.newestBeginning;
+  return position >= 0 && position <= view.beginnings.indexOf(newestOvertaken);
 }
 
 /** Call this with each new view. It searches only when the anchor's name has changed. */

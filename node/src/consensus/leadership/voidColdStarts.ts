@@ -7,9 +7,10 @@
 import type { Append } from "../message.ts";
 import { newestBeginning } from "../state/beginning.ts";
 import type { ContractView } from "../state/contractView.ts";
+import { noHash } from "../state/ids.ts";
 import type { Position } from "../state/log.ts";
 import type { OpenMembership } from "../state/membership.ts";
-import type { Replica } from "../state/replica.ts";
+import type { Replica, Step } from "../state/replica.ts";
 
 /** True if this boot takes no further part in the newest cold start of `view`. */
 export function isColdStartVoid({ voidBeginnings }: Replica, view: ContractView): boolean {
@@ -36,9 +37,26 @@ export function voidIfPassedOver(
   return isAfterColdStart ? voidColdStart(replica, view) : replica;
 }
 
-/** True if this log has entries from after the view's cold start, other than its cold `term-start`s. */
-export function hasGoneOn(view: ContractView, membership: OpenMembership, last: Position): boolean {
+/** Call this after each step. A log that has left a beginning no longer shows how far it had gone on there. */
+export function voidIfLeft({ membership: { beginning } }: Replica, taken: Step): Step {
+  const { replica, effects } = taken;
+  if (beginning === replica.membership.beginning || beginning === noHash) return taken;
+  const voidBeginnings = new Set([...replica.voidBeginnings, beginning]);
+  return { replica: { ...replica, voidBeginnings }, effects };
+}
+
+/**
+ * A leader may repeat its cold `term-start` in a later term, but only right behind the last one.
+ *
+ * @param adopted the membership of the log to adopt, which ends at `last`
+ */
+export function wouldBeginSecondLog(
+  { membership }: Replica,
+  view: ContractView,
+  adopted: OpenMembership,
+  last: Position,
+): boolean {
   const newest = newestBeginning(view);
-  const namesColdStart = membership.beginning === newest || membership.newestBeginning === newest;
-  return namesColdStart && membership.coldIndex !== last.index;
+  if (adopted.beginning === newest) return adopted.coldIndex !== last.index;
+  return membership.beginning === newest || adopted.newestBeginning === newest;
 }

@@ -26,6 +26,8 @@ export type ContractView = {
   readonly confirmed: boolean;
   /** The newest checkpoint on the chain; null if there is none. */
   readonly anchor: Anchor | null;
+  /** Set if the contract is older than revision 4. It is read only while the anchor has the name of two beginnings. */
+  readonly acceptsTwoLogs?: true;
   /** The number of recoveries that the owner has declared; absent if there was none. */
   readonly recoveries?: number;
 };

@@ -148,7 +148,7 @@ function countHolders(witnesses: readonly ViewStatement[], entry: MachineAdmissi
 
 /**
  * Covers whom a node trusts, and which logs count. It leaves out what members read at different times, and safety does
- * not depend on: the mandate, the leader, the addresses and the anchor, which only a cold start uses.
+ * not depend on: the mandate, the leader, the addresses and the anchor, which may be of any age (protocol.md, section 17).
  */
 function hashView({ view, members, pending, owner, workloads, recovery }: ChainView): string {
   const describe = ({ slot, id, instanceId, bootKey, revoked }: MemberRecord) => [

@@ -157,7 +157,7 @@ function describeAnchor(anchor: Facts["anchor"]): string {
 }
 
 const anchorGaps = {
-  race: "this contract is older than 0.6.0, so all hosts together can replace an anchor in a race: after a cold start, the clones and the kept processes both sign before either anchors",
+  race: "this contract is older than 0.6.0, so all hosts together can replace an anchor in a race: after a cold start, both the clones and the kept processes can anchor",
   "any-fork":
     "this contract is from 0.1.0, so all hosts together can replace an anchor: by kept disks, by kept processes, or in a race after a cold start",
 } as const;

@@ -38,6 +38,7 @@ import {
   makeAnchor,
   makeSnapshot,
   ordinaryTermStart,
+  view,
 } from "./forkedLogs.ts";
 
 /** A second cold start, which like the first follows the genesis. */
@@ -69,6 +70,12 @@ test.each([
 ])("17.2 an anchor of $by overtakes the other logs that had begun", ({ name, expected }) => {
   const replica = restarted(b3, {}, { ...second, anchor: makeAnchor(name) });
   expect(second.beginnings.map((one) => isOvertaken(replica, one))).toEqual(expected);
+});
+
+test("17.2 on a contract before revision 4, an anchor overtakes only logs that began before its own", () => {
+  const anchor = makeAnchor(nameOfLog(secondBeginning, coldBeginning, sha256));
+  const replica = restarted(b3, {}, { ...second, anchor, acceptsTwoLogs: true });
+  expect(second.beginnings.map((one) => isOvertaken(replica, one))).toEqual([true, false, false]);
 });
 
 test("17.2 under a contract of version 1, a log that anchors under a later beginning does not overtake itself", () => {
@@ -171,10 +178,56 @@ test("17.3 a term from before a cold start neither makes it void, nor gets a sig
   ).toHaveLength(1);
 });
 
-test("17.3 the former log is not signed before a quorum follows it", () => {
-  expect(findEffects(continueFirstLog(cold, { active: false }).effects, "sign-checkpoint")).toEqual(
+/** B holds a checkpoint that foresaw the cold start, and hears a term of the first log that commits nothing. */
+function hearIdleTerm() {
+  const entries = addCheckpoint(log, coldBeginning);
+  const early = { term: term(1), mandate: mandate(1), entries };
+  const heartbeat = makeAppend(cold, { term: term(3), previous: lastPosition(entries) });
+  const { replica } = step(continueFirstLog(cold, early).replica, receive(a, heartbeat));
+  return { replica, entries };
+}
+
+test("17.3 the former log is not signed before it has committed after the cold start", () => {
+  expect(findEffects(step(hearIdleTerm().replica, tick(100)).effects, "sign-checkpoint")).toEqual(
     [],
   );
+});
+
+test("17.3 the former log is not signed once the cold start's log has won", () => {
+  const { replica, entries: former } = hearIdleTerm();
+  const entries = extendLog(former, [2, coldTermStart], [4, ordinaryTermStart]);
+  const later = { ...cold, mandate: mandate(4), leader: c.member };
+  const append = makeAppend(later, {
+    beginning: coldBeginning,
+    entries,
+    commitIndex: entries.length,
+  });
+  const taken = stepAll(replica, [observeView(later), receive(c2, append), tick(100)]);
+  expect(taken.replica.commitIndex).toBe(entries.length);
+  expect(findEffects(taken.effects, "sign-checkpoint")).toEqual([]);
+});
+
+test("17.4 a boot that a leader of the past has led out of a cold start's log refuses that cold start", () => {
+  const holder = restarted(b, { entries: extendLog(log, [2, coldTermStart]) }, view);
+  const entries = extendLog(log, [3, termStart(view.roster)]);
+  const { effects } = stepAll(holder, [
+    receive(a, makeAppend(view, { term: term(3), entries })),
+    observeView(cold),
+    receive(a2, makePrepare(cold, { term: term(4) })),
+  ]);
+  expect(findMessages(effects, "refusal")).toMatchObject([{ reason: "unknown-beginning" }]);
+});
+
+test("17.4 a leader does not repeat its cold term-start behind another log", () => {
+  const cluster = createCluster([]);
+  const own = extendLog(log, [2, coldTermStart]);
+  const greater = extendLog(log, [3, termStart(view.roster)]);
+  for (const one of [a2, b, c2])
+    cluster.start(one, { ...emptyDisk, entries: one === a2 ? own : greater });
+  cluster.show(cold);
+  cluster.pass(2_500);
+  expect(cluster.replica(a2).log.last).toEqual(lastPosition(own));
+  expect(findEffects(cluster.effects(a2), "cold-start").at(-1)).toMatchObject({ former: genesis });
 });
 
 test.each([
