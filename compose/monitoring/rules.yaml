@@ -281,6 +281,15 @@ groups:
         annotations:
           summary: "Time left at {{ $labels.instance }} ({{ $labels.cause }}, {{ $labels.subject }}): {{ $value | humanizeDuration }}"
           description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
+      # In the last hour, an app's [measured OS](docs/security/attestation.md#an-apps-os) matched no member's.
+      - alert: AppOsMismatch
+        # An app renews its certificate at any member.
+        expr: max by (job, result) (dstack_cluster_os_mismatched_apps) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "An app's measured OS is {{ $labels.result }}"
+          description: Its host may have forged the OS. `dstack-cluster doctor` names the app and the remedy.
       # A node rejects another node's attestation.
       - alert: AttestationRefused
         expr: dstack_cluster_refused_members > 0

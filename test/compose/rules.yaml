@@ -339,6 +339,22 @@ tests:
               description: Start `dstack-cluster connect --metrics`, or read its log.
   - interval: 1m
     input_series:
+      - series: 'dstack_cluster_os_mismatched_apps{instance="node1",result="unknown"}'
+        values: "0 0 1 0 0"
+      - series: 'dstack_cluster_os_mismatched_apps{instance="node2",result="unknown"}'
+        values: "0 0 0 1 0"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: AppOsMismatch, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: AppOsMismatch
+        exp_alerts:
+          - exp_labels: { severity: warning, result: unknown }
+            exp_annotations:
+              summary: "An app's measured OS is unknown"
+              description: Its host may have forged the OS. `dstack-cluster doctor` names the app and the remedy.
+      - { eval_time: 4m, alertname: AppOsMismatch, exp_alerts: [] }
+  - interval: 1m
+    input_series:
       # Grace periods of an hour, three days and 15 days begin after two healthy minutes.
       - series: 'dstack_cluster_service_remaining_seconds{instance="node1",cause="chain",subject="member"}'
         values: "_x2 3540-60x7 stale"

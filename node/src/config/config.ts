@@ -74,6 +74,7 @@ export type Config = {
   readonly tcbStatusesAllowed: readonly TcbStatus[];
   /** How long a platform is still accepted after Intel has raised the TCB level. */
   readonly tcbGraceMs: number;
+  readonly refusesAppOsMismatch: boolean;
   /**
    * Path of a file with the measurements of accepted OS images; undefined to accept any image for which dstack's KMS
    * has released keys.
@@ -265,6 +266,7 @@ function toConfig(variables: Variables): Config {
     pccsCertificate: variables.PCCS_CERTIFICATE ?? null,
     tcbStatusesAllowed: variables.TCB_POLICY,
     tcbGraceMs: variables.TCB_GRACE_MS,
+    refusesAppOsMismatch: variables.APP_OS_MISMATCH === "refuse",
     osMeasurements: variables.OS_MEASUREMENTS,
     reattestEveryMs: variables.REATTEST_EVERY_MS,
     collateralGraceMs: variables.COLLATERAL_GRACE_MS,

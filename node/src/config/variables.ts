@@ -313,6 +313,14 @@ export const variables = {
     setBy: "container",
     threat: threats.weakAttestation,
   },
+  APP_OS_MISMATCH: {
+    schema: oneOf(["report", "refuse"]).default("report"),
+    group: "attestation",
+    description:
+      "What happens to an app whose [measured OS](docs/security/attestation.md#an-apps-os) matches no member's. Set `refuse` only once `doctor` reports no such app.",
+    setBy: "operator",
+    threat: threats.weakAttestation,
+  },
   REATTEST_EVERY_MS: {
     schema: wholeNumber(1_000, 86_400_000).default(300_000),
     group: "attestation",

@@ -29,6 +29,7 @@ import type { Deadline } from "./report/deadlines.ts";
 import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
 import type { FilesHealth } from "./report/filesHealth.ts";
+import type { OsMismatch } from "./report/osMismatch.ts";
 import type { Timings } from "./report/timings.ts";
 
 /**
@@ -137,6 +138,8 @@ export type NodeStatus = {
   readonly away?: readonly Outage[];
   /** The grace periods that are running out, if there are any. */
   readonly deadlines?: readonly Deadline[];
+  /** The apps whose measured OS matched no member's at a sign-in here in the last hour, if there are any. */
+  readonly osMismatches?: readonly OsMismatch[];
   /** The variables for which the store has a value of its own; absent until the node has rejoined. */
   readonly overridden?: readonly string[];
   /** The number of values that this disk lacks and that no member has supplied, if there are any. */

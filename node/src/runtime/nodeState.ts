@@ -15,6 +15,7 @@ import type { Count, Transaction } from "./ports.ts";
 import type { Deadline } from "./report/deadlines.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
+import type { OsMismatch } from "./report/osMismatch.ts";
 import { createTimingTracker, type TimingTracker } from "./report/timings.ts";
 import type { ReadAppSecret } from "./secrets/appSecrets.ts";
 import type { SharedSecrets } from "./secrets/sharedSecrets.ts";
@@ -105,6 +106,7 @@ export type MemberParts = {
     readonly findOwnProblem: () => string | null;
     readonly chainGraceMs: number;
     readonly listDeadlines: () => readonly Deadline[];
+    readonly listOsMismatches: () => readonly OsMismatch[];
   };
   readonly watch: {
     /** Why the last read of the contract failed; null if it succeeded. */

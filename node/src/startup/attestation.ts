@@ -4,7 +4,7 @@ import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts
 import { CallError } from "../runtime/calls/calls.ts";
 import type { WorkloadReads } from "../runtime/contract/workloadReads.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import type { Attestation } from "../runtime/nodeApi.ts";
+import type { Attestation, NodeApi } from "../runtime/nodeApi.ts";
 import {
   canReadChain,
   findChainProblem,
@@ -13,6 +13,8 @@ import {
 } from "../runtime/nodeState.ts";
 import { ownCheckpoints } from "../runtime/proofs/receipts.ts";
 import { listChainDeadlines } from "../runtime/report/deadlines.ts";
+import { readOsRegisters, recordOsRegistersService } from "../stateMachine/osRegisters.ts";
+import type { OsRecord } from "../tee/appOs.ts";
 import { type AttestationServices, openAttestation } from "../tee/attestation.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
@@ -33,6 +35,7 @@ export function startAttestation(
   member: Member,
   { timeMsMin, viewLagMs, admissions, fetchStatements }: Knowledge,
   workloadReads: WorkloadReads,
+  service: Pick<NodeApi, "command">,
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
   let ownProblem: string | null = null;
@@ -53,6 +56,8 @@ export function startAttestation(
     latestView: member.chainView,
     grants: member.grants,
     workloadReads,
+    osRecord: openOsRecord(member, service),
+    bootsInUse: member.bootsInUse,
     viewLagMs,
     admissions,
     fetchStatements,
@@ -84,6 +89,21 @@ export function startAttestation(
         ...listChainDeadlines(member.chainView(), hasReadFailed, config, performance.now()),
         ...attestation.listDeadlines(),
       ].map((deadline) => ({ ...deadline, remainingMs: Math.floor(deadline.remainingMs) }));
+    },
+  };
+}
+
+function openOsRecord({ replicated }: Member, service: Pick<NodeApi, "command">): OsRecord {
+  return {
+    read: (image) => replicated.read((_store, _moment, lookup) => readOsRegisters(lookup, image)),
+    async add(command) {
+      const request = {
+        service: recordOsRegistersService,
+        command: JSON.stringify(command),
+        caller: null,
+        idempotencyKey: null,
+      };
+      await service.command(request, true);
     },
   };
 }

@@ -62,7 +62,15 @@ export async function join(
   const knowledge = trackKnowledge(context, enclave, chain, member, { stored, confirmed });
   const chainWithRoots = { ...chain, readAdmission: secrets.readAdmission };
   const reads = prepareForChainOutages(context, chainWithRoots, member, knowledge);
-  const attestation = startAttestation(context, enclave, chainWithRoots, member, knowledge, reads);
+  const attestation = startAttestation(
+    context,
+    enclave,
+    chainWithRoots,
+    member,
+    knowledge,
+    reads,
+    clients.service,
+  );
   const { peers, streams } = await connectToPeers(
     context,
     enclave,

@@ -16,6 +16,7 @@ import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome, Stage } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
+import { recordOsRegisters, recordOsRegistersService } from "./osRegisters.ts";
 import { drop, dropService } from "./owners/drop.ts";
 import { setShare, setShareService } from "./owners/setShare.ts";
 import { eraseResponses, eraseResponsesService } from "./private/eraseHistory.ts";
@@ -34,6 +35,7 @@ const builtInHandlers: Handlers = {
   [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
   [recordGrantsService]: recordGrants,
+  [recordOsRegistersService]: recordOsRegisters,
   [setShareService]: setShare,
   [dropService]: drop,
   [chargeAnchorService]: chargeAnchor,

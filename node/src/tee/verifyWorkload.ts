@@ -21,6 +21,7 @@ import {
   chooseWorkloadUser,
   isAnyVersionUser,
 } from "../stateMachine/etcd/anyVersion.ts";
+import type { CheckAppOs } from "./appOs.ts";
 import { tcbCheck } from "./appraise.ts";
 import { check, requireAllPassed } from "./check.ts";
 import { readEventLog } from "./eventLog.ts";
@@ -46,6 +47,7 @@ export function createWorkloadVerification(
   verifier: EvidenceVerifier & { readonly cluster: Cluster },
   ownIdentity: Pick<Enclave, "appId" | "kmsRoot" | "agentKmsRoot">,
   { listGrants, readVersionStatus }: GrantReader,
+  checkAppOs: CheckAppOs,
   outdatedApps?: OutdatedApps,
 ): VerifyWorkload {
   return async (received, isUser) => {
@@ -79,19 +81,24 @@ export function createWorkloadVerification(
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };
     const isGrantedById = isAnyVersionUser(user);
     const freshness = isGrantedById ? ignoreComposeHash(verifier.freshness) : verifier.freshness;
-    const appraisal = await verifyEvidence({ ...verifier, freshness }, evidence, (admission) => ({
-      admission: isOwnApp
-        ? { ...admission, laterKmsRoots: [...admission.laterKmsRoots, ...laterKmsRoots] }
-        : { ...admission, appId: appId ?? "", appEpochs: undefined, composeHashAllowed: true },
-      record: { instanceId: instanceId ?? "" },
-      kind: "workload",
-    })).catch((error: unknown) => {
+    let areImagesPinned = true;
+    const appraisal = await verifyEvidence({ ...verifier, freshness }, evidence, (admission) => {
+      areImagesPinned = admission.osImagesRestricted;
+      return {
+        admission: isOwnApp
+          ? { ...admission, laterKmsRoots: [...admission.laterKmsRoots, ...laterKmsRoots] }
+          : { ...admission, appId: appId ?? "", appEpochs: undefined, composeHashAllowed: true },
+        record: { instanceId: instanceId ?? "" },
+        kind: "workload",
+      };
+    }).catch((error: unknown) => {
       const { deviceId } = evidence.pck;
       if (toCheckLabel(error) === tcbCheck)
         outdatedApps?.noteRefused({ appId: version.appId, instanceId: instanceId ?? "", deviceId });
       throw error;
     });
     if (isGrantedById) requireAllowed(version, await readVersionStatus(version));
+    checkAppOs(quote, appraisal, areImagesPinned);
     // The members report their own machines.
     if (!isOwnApp) outdatedApps?.noteAccepted(appraisal);
     const { tcbGraceEndsMs } = appraisal;

@@ -3,7 +3,8 @@
  * and dstack's signatures that show that the machine is genuine.
  *
  * A quote alone would not be enough. The guest OS writes the events that name an app, and an OS forged by the host can
- * write anything. But dstack's KMS gives no such machine a key of that app.
+ * write anything. dstack's KMS gives no such machine a key of that app, but the host may have got one through a weak image.
+ * So `appOs.ts` also compares what the hardware has measured.
  */
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils";

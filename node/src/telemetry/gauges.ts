@@ -63,6 +63,13 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
       value: remainingMs / 1_000,
     })),
   );
+  gauge("os_mismatched_apps", () => {
+    const { osMismatches = [] } = status();
+    return ["different", "unknown"].map((result) => {
+      const appIds = osMismatches.flatMap((each) => (each.result === result ? each.appId : []));
+      return { labels: { result }, value: new Set(appIds).size };
+    });
+  });
   gauge("clock_offset_seconds", () => {
     const clock = nodeState.member?.clock.status();
     return clock === undefined ? null : largestOffsetMs(clock) / 1_000;

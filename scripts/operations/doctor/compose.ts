@@ -7,6 +7,7 @@ import {
   findContainers,
   labels,
 } from "../../clusterAccess/docker/clusterContainers.ts";
+import { checkAppOs } from "./appOs.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { checkDeadlines } from "./deadlines.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
@@ -37,6 +38,7 @@ export async function checkCompose(
     checkSuspensions(members, timeoutMs),
     checkChainAccess(rpc, members, timeoutMs),
     checkDeadlines(members, timeoutMs),
+    checkAppOs(members, timeoutMs),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),
     checkShares(members, timeoutMs),

@@ -15,6 +15,7 @@ import type { Address } from "../deploy/deployment.ts";
 import { estimateDailyCost, readPrices } from "../deploy/gas.ts";
 import { readMembership } from "../deploy/membership.ts";
 import { openContract } from "../verify/contract.ts";
+import { checkAppOs } from "./appOs.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { checkChainGrace } from "./chainGrace.ts";
 import { describeAccounts } from "./contract.ts";
@@ -70,6 +71,7 @@ export async function checkLocalCluster(
     checkSuspensions(members, timeoutMs),
     checkChainAccess(rpc, members, timeoutMs),
     checkDeadlines(members, timeoutMs),
+    checkAppOs(members, timeoutMs),
     checkChainGrace(members, { delayMs: 0, formatCommand, timeoutMs }),
     checkSpeed(members, timeoutMs),
     checkFiles(members, timeoutMs),

@@ -28,6 +28,7 @@ import type { MemberAddress } from "../provision/memberAddresses.ts";
 import type { AuditSources } from "../verify/audit/audit.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
+import { checkAppOs } from "./appOs.ts";
 import { checkWeaknesses } from "./audit.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { checkChainGrace, readOwnerDelayMs } from "./chainGrace.ts";
@@ -116,6 +117,7 @@ export async function checkMembers(
     checkSuspensions(namedMembers, timeoutMs),
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkDeadlines(namedMembers, timeoutMs),
+    checkAppOs(namedMembers, timeoutMs),
     checkChainGrace(namedMembers, { delayMs, formatCommand, timeoutMs }),
     checkSpeed(namedMembers, timeoutMs),
     checkFiles(namedMembers, timeoutMs),
@@ -154,6 +156,7 @@ export async function checkMembersWithoutChain(
   const checks = [
     ...members.map((member) => checkClientEndpoint(member, timeoutMs)),
     checkDeadlines(members, timeoutMs),
+    checkAppOs(members, timeoutMs),
   ];
   return (await Promise.all(checks)).flat();
 }

@@ -26,6 +26,7 @@ test("only the required variables are needed, and the others have defaults", () 
     pccsUrl: "https://pccs.phala.network",
     pccsCertificate: null,
     osMeasurements: undefined,
+    refusesAppOsMismatch: false,
     reattestEveryMs: 300_000,
     collateralGraceMs: 259_200_000,
     tcbGraceMs: 1_296_000_000,

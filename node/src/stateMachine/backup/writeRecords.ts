@@ -7,6 +7,7 @@ import type { Steps } from "../../store/steps.ts";
 import { spaces } from "../../store/writes.ts";
 import { authRecordKey, userPrefix } from "../etcd/rights.ts";
 import { internalPrefix } from "../etcd/visibleKeys.ts";
+import { osRegistersPrefix } from "../osRegisters.ts";
 import { grantPrefix, grantsStartKey } from "../private/grants.ts";
 import type { Transaction } from "../transaction.ts";
 import type { RestoreProgress } from "./progress.ts";
@@ -60,6 +61,8 @@ export function isRestored(
   key: Bytes,
   { origin, keptUsers, hasPrivateState }: RestoreProgress,
 ): boolean {
+  // Root could write the registers of a forged OS into a backup that no members have signed.
+  if (key.startsWith(osRegistersPrefix)) return hasPrivateState === true;
   if (skippedPrefixes.some((prefix) => key.startsWith(prefix))) return false;
   // Only a backup with private state is signed by its members, and only then do its grants matter.
   if (key.startsWith(grantPrefix)) return hasPrivateState === true;

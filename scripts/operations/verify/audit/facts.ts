@@ -27,6 +27,7 @@ export type Topic =
   | "guardian"
   | "RPC"
   | "chain grace"
+  | "apps' OS"
   | "permissions"
   | "private grants"
   | "values"
@@ -96,6 +97,8 @@ export type Settings = {
   readonly rpcQuorum: number;
   /** How long a member serves apps without the chain, and so how long its host can hide a revocation from it. */
   readonly chainGraceMs: number;
+  /** Whether an app is refused unless the hardware has measured the same OS as for a member. */
+  readonly refusesAppOsMismatch: boolean;
   /** The variables whose values weaken the cluster's guarantees. */
   readonly weakValues: Readonly<Record<string, string>>;
 };

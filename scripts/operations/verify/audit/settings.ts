@@ -72,7 +72,7 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
 };
 
 export function readSettings(fields: AppComposeFields, values: ClusterValues): Settings {
-  const { ROOT_PASSWORD = "", CLIENT_CA = "", BACKUP_RECIPIENTS = "" } = values;
+  const { ROOT_PASSWORD = "", CLIENT_CA = "", BACKUP_RECIPIENTS = "", APP_OS_MISMATCH } = values;
   const { ANCHOR_EVERY_MS = "", RPC_URLS = "", RPC_QUORUM = "", CHAIN_GRACE_MS = "" } = values;
   const { public_logs: publicLogs } = fields;
   // The rest of a URL may contain an API key.
@@ -90,6 +90,7 @@ export function readSettings(fields: AppComposeFields, values: ClusterValues): S
     rpcHosts,
     rpcQuorum: Number(RPC_QUORUM) || Math.floor(rpcHosts.length / 2) + 1,
     chainGraceMs: Number(CHAIN_GRACE_MS) || chainGraceMsDefault,
+    refusesAppOsMismatch: APP_OS_MISMATCH === "refuse",
     weakValues: Object.fromEntries(weakValues),
   };
 }

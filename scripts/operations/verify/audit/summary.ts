@@ -24,6 +24,7 @@ export function summarizeFacts(facts: Facts): Rows {
     ...("unknown" in contract ? [] : summarizeContract(contract, members)),
     ["RPC", describeEach(({ rpcQuorum, rpcHosts }) => `${rpcQuorum} of ${rpcHosts.join(", ")}`)],
     ["chain grace", describeEach(describeChainGrace)],
+    ["apps' OS", describeEach(describeAppOs)],
     ["permissions", describePermissions(facts, settings)],
     ["backups", describeEach(describeBackups)],
     ["anchor", describeAnchor(facts.anchor)],
@@ -143,6 +144,12 @@ function describePermissions(
 
 function describeChainGrace({ chainGraceMs }: Settings): string {
   return `apps are served for ${formatDuration(chainGraceMs / 1_000)} without the chain, and one host can hide a revocation at its member for that long`;
+}
+
+function describeAppOs({ refusesAppOsMismatch }: Settings): string {
+  return refusesAppOsMismatch
+    ? "must be measured like a member's (APP_OS_MISMATCH=refuse)"
+    : "not enforced, so an app can sign in from an OS that no member has run";
 }
 
 function describeBackups({ backupRecipients }: Settings): string {

@@ -119,7 +119,11 @@ function createNodeState(
 function withChainProblem(nodeState: NodeState, problem: string): NodeState {
   const parts = {
     watch: { findProblem: () => problem },
-    attestation: { findOwnProblem: () => null, listDeadlines: () => [] },
+    attestation: {
+      findOwnProblem: () => null,
+      listDeadlines: () => [],
+      listOsMismatches: () => [],
+    },
   };
   return { ...nodeState, parts: parts as unknown as MemberParts };
 }

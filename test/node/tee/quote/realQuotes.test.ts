@@ -7,10 +7,12 @@
  * - `dstack/`: from `dstack/verifier/fixtures/` of Dstack-TEE/dstack
  * - `go-tdx-guest/`: from `testing/testdata/` of google/go-tdx-guest
  */
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Quote as LibraryQuote } from "@phala/dcap-qvl";
 import { describe, expect, test } from "vitest";
+import { compareOs, toOsRegisters } from "../../../../node/src/tee/appOs.ts";
 import { machineChecks, platformChecks } from "../../../../node/src/tee/appraise.ts";
 import {
   type Collateral,
@@ -173,5 +175,48 @@ describe.skipIf(folder === "")("a quote from a real machine", () => {
       actual: "OutOfDate (the grace period ends at 2026-08-28T00:00:00.000Z)",
     });
     expect(checkAt("2026-08-28")).toMatchObject({ name: "TCB status", ok: false });
+  });
+});
+
+describe.skipIf(folder === "")("the OS of a real machine", () => {
+  const lite = "dstack/tdx-lite-getquote.json";
+
+  test("three different images differ in every register that is compared", () => {
+    const files = [lite, "dstack/quote-report.json", "near-mpc/quote.json"];
+    const quotes = files.map((file) => parseQuote(readQuote(file)));
+    for (const app of quotes) {
+      for (const member of quotes) {
+        const { registers } = compareOs(app, toOsRegisters(member));
+        expect(registers).toEqual(app === member ? [] : ["MRTD", "RTMR1", "RTMR2"]);
+      }
+    }
+  });
+
+  test("the registers follow from the image's published digests and QEMU's order of pages alone", () => {
+    const { tdx_measurement: published } = JSON.parse(readJson(lite).vm_config);
+    const cbor = Buffer.from(published.measurement, "base64");
+    /** In this CBOR map, two bytes of type and length stand between a name and its digest. */
+    const find = (name: string) =>
+      cbor.subarray(cbor.indexOf(name) + name.length + 2).subarray(0, 48);
+    const sha384 = (data: string | Buffer): Buffer => hash("sha384", data, "buffer");
+    const extend = (...digests: readonly Buffer[]) =>
+      digests
+        .reduce((sum, next) => sha384(Buffer.concat([sum, next])), Buffer.alloc(48))
+        .toString("hex");
+    const firmwareEvents = [
+      "Calling EFI Application from Boot Option",
+      Buffer.alloc(4),
+      "Exit Boot Services Invocation",
+      "Exit Boot Services Returned with Success",
+    ];
+    const compareWith = (pageOrder: string) =>
+      compareOs(parseQuote(readQuote(lite)), {
+        MRTD: [find(pageOrder).toString("hex")],
+        RTMR1: [extend(find("kernel_authenticode"), ...firmwareEvents.map(sha384))],
+        RTMR2: [extend(find("cmdline_sha384"), find("initrd_sha384"))],
+      });
+
+    expect(compareWith("two_pass").result).toBe("equal");
+    expect(compareWith("single_pass")).toEqual({ result: "different", registers: ["MRTD"] });
   });
 });

@@ -145,3 +145,10 @@ test.for([
     expect(readGrace(found)).toBe(graceMs);
   },
 );
+
+test("APP_OS_MISMATCH goes into the measured file, where no host can change it", async () => {
+  const [dir] = await createInterruptedDeployment("APP_OS_MISMATCH=refuse");
+  const { text } = (await resolveDeployment(dir, payer)).appCompose;
+  expect(text).toMatch(/APP_OS_MISMATCH\W+refuse/);
+  expect(JSON.parse(text).allowed_envs).not.toContain("APP_OS_MISMATCH");
+});

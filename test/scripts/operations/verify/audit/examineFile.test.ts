@@ -225,3 +225,10 @@ test("the grace period for the chain is a fact of the file, and three days are n
   expect(facts).toHaveProperty("settings.weakValues", {});
   expect(facts).toHaveProperty("release.changedFields", []);
 });
+
+test("the settings say whether the measured file refuses an app on another OS", async () => {
+  const examine = async (values: ClusterValues) => examineFile(await render(values), record);
+  expect(await examine({})).toHaveProperty("settings.refusesAppOsMismatch", false);
+  const facts = await examine({ APP_OS_MISMATCH: "refuse" });
+  expect(facts).toHaveProperty("settings.refusesAppOsMismatch", true);
+});

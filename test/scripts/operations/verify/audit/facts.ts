@@ -42,6 +42,7 @@ export function createFacts({ contract, file, settings, lastMember, ...rest }: C
       backupRecipients: ["age1a", "age1b"],
       hasAnchors: true,
       chainGraceMs: 259_200_000,
+      refusesAppOsMismatch: false,
       rpcHosts: ["a.example", "b.example", "c.example"],
       rpcQuorum: 2,
       weakValues: {},

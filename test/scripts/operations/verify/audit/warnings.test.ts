@@ -14,6 +14,7 @@ test("a cluster without a weakness has its facts listed, and no warning", () => 
     owner: "0x71, a timelock that reports a delay of 2 days; its code is not checked",
     guardian: "0x6a",
     RPC: "2 of a.example, b.example, c.example",
+    "apps' OS": "not enforced, so an app can sign in from an OS that no member has run",
     "chain grace":
       "apps are served for 3 days without the chain, and one host can hide a revocation at its member for that long",
     permissions: "always on",
