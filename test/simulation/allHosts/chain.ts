@@ -10,7 +10,7 @@ import {
 } from "../contract/ledger.ts";
 import type { Transaction } from "../world/chain.ts";
 import { areOnOneChain, emptyLog, getEntry, holds, type TrueEntry } from "./history.ts";
-import { checkAnchor, checkOneChain } from "./oracle.ts";
+import { checkAnchor, checkName, checkOneChain } from "./oracle.ts";
 import type { Process, Signed, World } from "./world.ts";
 
 /** @returns false if the transaction reverts */
@@ -63,6 +63,7 @@ export function recordSignature(world: World, process: Process, checkpoint: Chec
   const tips = world.tips.signed;
   if (!tips.has(beginning) && tips.values().some((tip) => !areOnOneChain(tip, mark)))
     world.counts["forks signed"] += 1;
+  checkName(world, process, signed);
   checkOneChain(world, process, { kind: "signed", beginning, entry: mark });
 }
 

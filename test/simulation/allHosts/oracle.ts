@@ -1,11 +1,12 @@
 /** The invariant that holds against all hosts together, and the lemmas that fail sooner. */
 import type { Hash } from "../../../node/src/consensus/state/ids.ts";
+import { fastDigest } from "../digest.ts";
 import { Violation } from "../oracle/violation.ts";
 import { emptyLog, holds, type TrueEntry } from "./history.ts";
 import type { Process, Signed, World } from "./world.ts";
 
 /** How the hosts have undone an anchored entry. */
-export type Way = "old disks" | "kept processes" | "a race";
+export type Way = "old disks" | "kept processes" | "a race" | "a second log with one name";
 
 export class LostAnchor extends Violation {
   readonly way: Way;
@@ -26,7 +27,11 @@ export function checkAnchor(world: World, next: Signed): void {
   );
 }
 
-function findWay({ blocks, head }: World, { mark, beginning, isAgainstView }: Signed): Way {
+function findWay(
+  { blocks, head }: World,
+  { checkpoint, mark, beginning, isAgainstView }: Signed,
+): Way {
+  if (checkpoint.beginning === head.ledger.anchor?.beginning) return "a second log with one name";
   const lastHeld = blocks.findLastIndex(({ anchored }) => holds(mark, anchored));
   const { beginnings } = (blocks[lastHeld + 1] ?? head).ledger;
   // The log's cold start was recorded after the lost anchor, and should have been refused.
@@ -64,6 +69,23 @@ export function checkContinues(
       world,
       "a log is one hash chain",
       `${name} puts entry ${entry.index} behind another fork`,
+    );
+}
+
+/** Checks that a signed name has the beginning under which the checkpoint was appended. */
+export function checkName(
+  world: World,
+  { name, block }: Process,
+  { checkpoint, beginning }: Signed,
+): void {
+  const newest = block?.ledger.beginnings.at(-1) ?? beginning;
+  const expected =
+    newest === beginning ? newest : fastDigest(newest, Buffer.from(beginning, "hex"));
+  if (checkpoint.beginning !== expected)
+    reportLemma(
+      world,
+      "a checkpoint is signed in the name of its own log",
+      `${name} signs entry ${checkpoint.index} for another`,
     );
 }
 

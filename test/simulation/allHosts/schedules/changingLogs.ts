@@ -144,6 +144,22 @@ function foreignCommitIndex(world: World): void {
   tryToAnchor(world, [leader, get(longer, "C")], { delays });
 }
 
+/** The originals append a checkpoint that names a cold start, which then inherits it. An older view hides that they went on. */
+function inheritedCheckpoint(world: World): void {
+  const originals = begin(world);
+  const before = world.head;
+  const clones = startClones(world, copyDisks(originals));
+  runUntil(world, clones, () => world.head.ledger.coldMandate > 0);
+  const leader = get(settle(world, originals), "A");
+  const lastKind = () => entryAt(leader.replica.log, leader.replica.log.last.index)?.body.kind;
+  write(world, leader, 1);
+  runUntil(world, originals, () => lastKind() === "checkpoint");
+  run(world, [leader], { ticks: 10, reads: before });
+  runUntil(world, originals, () => lastKind() === "term-start", { reads: before });
+  run(world, [leader, get(clones, "B")], { ticks: 1, reads: before });
+  tryToAnchor(world, clones);
+}
+
 /** A batch begins before a follower's snapshot of another fork, and ends after it. */
 function batchAcrossSnapshot(world: World): void {
   const originals = begin(world);
@@ -178,5 +194,6 @@ export const changingLogSchedules = {
     batchBytesMax: 1,
   },
   "a promise brings the commit index of another fork": { play: foreignCommitIndex, chainWaitMs: 0 },
+  "a cold start inherits a checkpoint that names it": { play: inheritedCheckpoint },
   "a batch spans a snapshot of another fork": { play: batchAcrossSnapshot },
 } satisfies Record<string, Schedule>;
