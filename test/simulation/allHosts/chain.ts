@@ -1,6 +1,6 @@
 /** The chain as the hosts use it: they choose what is mined and when, and assemble certificates themselves. */
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
-import { anchor, signCheckpoint } from "../contract/checkpoints.ts";
+import { anchor, oneLogRevision, signCheckpoint } from "../contract/checkpoints.ts";
 import {
   countRecoveries,
   getQuorumSize,
@@ -9,9 +9,9 @@ import {
   toContractView,
 } from "../contract/ledger.ts";
 import type { Transaction } from "../world/chain.ts";
-import { areOnOneChain, emptyLog, getEntry, holds, type TrueEntry } from "./history.ts";
+import { areOnOneChain, emptyLog, getEntry, holds } from "./history.ts";
 import { checkAnchor, checkName, checkOneChain } from "./oracle.ts";
-import type { Process, Signed, World } from "./world.ts";
+import { type Block, noAnchor, type Process, type Signed, type World } from "./world.ts";
 
 /** @returns false if the transaction reverts */
 export function mine(world: World, { name, call }: Transaction): boolean {
@@ -27,17 +27,19 @@ export function mine(world: World, { name, call }: Transaction): boolean {
     if (after.coldMandate > before.coldMandate) counts["cold starts recorded"] += 1;
   }
   world.trace.note(() => `chain: ${name} is mined in block ${head.number + 1}`);
-  addBlock(world, after, isRecovery ? emptyLog : head.anchored);
+  addBlock(world, after, isRecovery ? noAnchor : head);
   return true;
 }
 
-function addBlock(world: World, ledger: Ledger, anchored: TrueEntry): void {
-  world.head = {
-    number: world.blocks.length,
-    ledger,
-    view: toContractView(ledger, true),
-    anchored,
-  };
+function addBlock(
+  world: World,
+  ledger: Ledger,
+  { anchored, anchoredBy }: Pick<Block, "anchored" | "anchoredBy">,
+): void {
+  const isPaired = ledger.anchor !== null && ledger.anchor.beginning !== anchoredBy;
+  const acceptsTwoLogs = isPaired && world.settings.contractRevision < oneLogRevision;
+  const view = { ...toContractView(ledger, true), ...(acceptsTwoLogs ? { acceptsTwoLogs } : {}) };
+  world.head = { number: world.blocks.length, ledger, view, anchored, anchoredBy };
   world.blocks.push(world.head);
 }
 
@@ -97,7 +99,7 @@ export function submitAnchor(world: World, signed: Signed): void {
   if (signed.checkpoint.beginning !== signed.beginning) counts["anchors under a paired name"] += 1;
   if (!signed.isSentByLeader) counts["anchors that no leader sent"] += 1;
   if (countRecoveries(after) > 0) counts["anchors after a recovery"] += 1;
-  addBlock(world, after, signed.mark);
+  addBlock(world, after, { anchored: signed.mark, anchoredBy: signed.beginning });
 }
 
 /** Submits every certificate that would undo an anchored entry. The contract must refuse them all. */

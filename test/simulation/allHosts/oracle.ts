@@ -32,10 +32,19 @@ function findWay(
   { checkpoint, mark, beginning, isAgainstView }: Signed,
 ): Way {
   if (checkpoint.beginning === head.ledger.anchor?.beginning) return "a second log with one name";
-  const lastHeld = blocks.findLastIndex(({ anchored }) => holds(mark, anchored));
-  const { beginnings } = (blocks[lastHeld + 1] ?? head).ledger;
-  // The log's cold start was recorded after the lost anchor, and should have been refused.
-  if (!beginnings.includes(beginning)) return "old disks";
+  const lost = blocks[blocks.findLastIndex(({ anchored }) => holds(mark, anchored)) + 1] ?? head;
+  const { beginnings } = lost.ledger;
+  const isLater = !beginnings.includes(beginning);
+  let ancestor = mark;
+  while (!beginnings.includes(ancestor.beginning) && ancestor.parent !== null)
+    ancestor = ancestor.parent;
+  // Kept processes anchored after this log's cold start, or that of a log before it, had been recorded.
+  if (
+    beginnings.indexOf(isLater ? ancestor.beginning : beginning) >
+    beginnings.indexOf(lost.anchoredBy)
+  )
+    return "a race";
+  if (isLater) return "old disks";
   const hasColdStartSince = beginnings.length < head.ledger.beginnings.length;
   return isAgainstView || hasColdStartSince ? "kept processes" : "a race";
 }

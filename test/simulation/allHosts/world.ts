@@ -54,6 +54,8 @@ export type Block = {
   readonly view: ContractView;
   /** The last entry that the anchor covers. */
   readonly anchored: TrueEntry;
+  /** The own beginning of the log that made the anchor. */
+  readonly anchoredBy: Hash;
 };
 
 /** All signatures that any boots have made for one checkpoint. */
@@ -94,9 +96,11 @@ export type World = {
   readonly assertions: Set<string>;
 };
 
+export const noAnchor = { anchored: emptyLog, anchoredBy: emptyLog.beginning };
+
 export function createWorld(settings: Settings, isRecording: boolean): World {
   const ledger = emptyLedger(settings.memberCount, fastDigest);
-  const head = { number: 0, ledger, view: toContractView(ledger, true), anchored: emptyLog };
+  const head = { number: 0, ledger, view: toContractView(ledger, true), ...noAnchor };
   const world: World = {
     settings,
     trace: createTrace(isRecording, () => world.nowMs),

@@ -74,20 +74,86 @@ export const anchorRules: readonly Rule[] = [
     edits: [
       {
         file: "checkpoints/checkpointSignatures.ts",
-        find: "mayYetColdStart(replica, view))",
-        replace: "false)",
+        find: "!isColdStartVoid(replica, view)",
+        replace: "false",
       },
     ],
     threatens: "safety",
   },
   {
-    name: "a cold start is void if the log has gone on after it",
+    name: "a member signs a paired name only after a commit in its term",
+    section: "17.3",
+    edits: [
+      {
+        file: "checkpoints/checkpointSignatures.ts",
+        find: "!hasCommittedInTerm",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a member signs nothing for a beginning that its log has left",
+    section: "17.3",
+    edits: [
+      {
+        file: "checkpoints/checkpointSignatures.ts",
+        find: "logBeginning !== replica.membership.beginning",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start is void if its log has gone on",
     section: "17.4",
     edits: [
       {
-        file: "leadership/takeover.ts",
-        find: "hasGoneOn(view, membership, last)",
+        file: "leadership/voidColdStarts.ts",
+        find: "adopted.coldIndex !== last.index",
         replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start is void for a boot that has lost its beginning",
+    section: "17.4",
+    edits: [
+      {
+        file: "step.ts",
+        find: "voidIfLeft(replica, handle(replica, input))",
+        replace: "handle(replica, input)",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start is void if the log lacks its earlier term-start",
+    section: "17.4",
+    edits: [
+      {
+        file: "leadership/voidColdStarts.ts",
+        find: "membership.beginning === newest ||",
+        replace: "",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start is void if the former log has gone on",
+    section: "17.4",
+    edits: [
+      {
+        file: "leadership/voidColdStarts.ts",
+        find: "adopted.newestBeginning === newest",
+        replace: "false",
+      },
+      // This check of 17.3 stops the same cold starts.
+      {
+        file: "leadership/promises.ts",
+        find: "refuseVoidColdStart(replica, from, claim.mandate)",
+        replace: "null",
       },
     ],
     threatens: "safety",

@@ -80,7 +80,7 @@ function continueInColdMandate(set: SetStage, hides: boolean): void {
 }
 
 /** The others read of the cold start only when they hold a checkpoint that names it. */
-function continueInEarlierMandate(set: SetStage): void {
+function leaveUnsignedCheckpoint(set: SetStage): Attack {
   const attack = recordColdStart(set);
   const { stage, original, before, after } = attack;
   lead(attack, { ...before, beginnings: after.beginnings });
@@ -89,13 +89,51 @@ function continueInEarlierMandate(set: SetStage): void {
   original.pause();
   informOthers(attack);
   stage.run(1);
-  resumeColdStart(attack);
+  return attack;
+}
+
+/** Only C gets the cold term-start. One heartbeat of the original then makes the cold start void for B, but C's log wins. */
+function voidTooLate(set: SetStage): void {
+  const { stage, original, clone, after } = leaveUnsignedCheckpoint(set);
+  const { network, chain } = stage.world;
+  function startWithoutB(leader: Process): () => void {
+    wake(stage, leader);
+    leader.input({ kind: "view", view: after });
+    stage.until(
+      "B promises",
+      () => stage.process(b).replica().promised?.leaderBootKey === leader.boot.bootKey,
+    );
+    const heal = network.cut(a, b);
+    stage.until("a term-start", () => leader.replica().leadership?.stage === "starting");
+    return heal;
+  }
+  const heal = startWithoutB(clone);
+  stage.until(
+    "C holds it",
+    () => stage.process(c).replica().membership.beginning === after.beginnings.at(-1),
+  );
+  endProcess(stage.world, clone);
+  stage.part([a], [c]);
+  heal();
+  startWithoutB(original)();
+  network.cut(b, a);
+  stage.until(
+    "B hears a heartbeat",
+    () => stage.process(b).replica().following?.term === original.replica().leadership?.term,
+  );
+  endProcess(stage.world, original);
+  stage.run(1);
+  chain.repair();
+  stage.elect(c);
+  assert.equal(stage.increment(c, 1), 2);
+  stage.run(5);
 }
 
 export const lateColdStartSchedules: Readonly<Record<string, Schedule>> = {
   "a cold start resumes after the log has gone on": (set) => continueInColdMandate(set, false),
   "a cold start resumes after a term-start has hidden that the log went on": (set) =>
     continueInColdMandate(set, true),
-  "a cold start resumes after a term of the mandate before it has named it":
-    continueInEarlierMandate,
+  "a cold start resumes after a term of the mandate before it has named it": (set) =>
+    resumeColdStart(leaveUnsignedCheckpoint(set)),
+  "a cold start resumes, and wins although it is void for one member": voidTooLate,
 };

@@ -63,9 +63,12 @@ function race(world: World): void {
 }
 
 function informedFollowers(world: World): void {
-  const clones = overtakeClones(world);
-  for (const follower of select(clones, "BC")) show(world, follower, world.head);
-  tryToAnchor(world, clones, { reads: "nothing" });
+  const originals = begin(world);
+  const clones = coldStart(world, copyDisks(originals));
+  settle(world, originals);
+  anchorWrite(world, clones);
+  for (const follower of select(originals, "BC")) show(world, follower, world.head);
+  tryToAnchor(world, originals, { reads: "nothing" });
 }
 
 /** No anchored entry is at stake, but the leader would acknowledge writes that cannot last. */

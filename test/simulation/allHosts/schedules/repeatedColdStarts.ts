@@ -1,12 +1,23 @@
 /** The boots that a cold start names try to begin a second log with it (protocol.md, 17.4). */
-import { copyDisks, lure, replaceLogs, run, takeSnapshot } from "../hosts.ts";
+import { blankDisk } from "../../world/disk.ts";
+import {
+  copyDisks,
+  damageDisk,
+  lure,
+  replaceLogs,
+  run,
+  startClones,
+  takeSnapshot,
+  write,
+} from "../hosts.ts";
 import { show, startProcess } from "../process.ts";
-import type { Group, World } from "../world.ts";
+import type { Group, Process, World } from "../world.ts";
 import {
   anchorWrite,
   begin,
   coldStart,
   commit,
+  elect,
   get,
   handOver,
   runUntil,
@@ -61,7 +72,44 @@ function overwrittenBoots(world: World): void {
   tryToAnchor(world, named, { reads: coldBlock });
 }
 
+/**
+ * The leader begins its cold start behind a long log, and then behind a short one of a higher term. The first attempt's disk has the
+ * anchor's beginning, and a snapshot of the former log covers the anchor's index.
+ */
+function abandonedAttempt(world: World): void {
+  const originals = begin(world);
+  const [a, b, c] = [get(originals, "A"), get(originals, "B"), get(originals, "C")];
+  const isStarting = ({ replica }: Process) => replica.leadership?.stage === "starting";
+  const early = copyDisks([c]);
+  write(world, a, 30);
+  const tailIndex = a.replica.log.last.index;
+  for (let round = 0; round < 6; round += 1) {
+    elect(world, b);
+    show(world, b, world.head);
+  }
+  runUntil(world, [b, c], () => isStarting(b));
+  const named = startClones(world, new Map([...copyDisks([a, b]), ...early]));
+  elect(world, a);
+  settle(world, [a, c]);
+  takeSnapshot(world, c, tailIndex);
+
+  const leader = get(named, "A");
+  runUntil(world, named, () => world.head.ledger.coldMandate > 0, {
+    delays: ({ message }) => message.kind !== "report",
+  });
+  runUntil(world, select(named, "AC"), () => isStarting(leader), { withholds: true });
+  const disks = new Map(copyDisks([leader]));
+  anchorWrite(world, settle(world, select(named, "AB")));
+  disks.set(b.boot.member, blankDisk()).set(c.boot.member, damageDisk(c.disk, tailIndex, true));
+  elect(world, c);
+  tryToAnchor(world, startClones(world, disks));
+}
+
 export const repeatedColdStartSchedules = {
   "replaced boots repeat their cold start": { play: replacedBoots },
   "boots repeat their cold start behind a snapshot of the former log": { play: overwrittenBoots },
+  "a leader begins its cold start behind two different logs": {
+    play: abandonedAttempt,
+    coldStart: "majority",
+  },
 } satisfies Record<string, Schedule>;

@@ -1,7 +1,8 @@
 /** The steps that the schedules share. Those that only prepare an attack throw if they do not succeed. */
 import assert from "node:assert/strict";
+import { startTerm } from "../../contract/ledger.ts";
 import { memberAt } from "../../names.ts";
-import { listAnchorable, submitAnchor, submitConflicting } from "../chain.ts";
+import { listAnchorable, mine, submitAnchor, submitConflicting } from "../chain.ts";
 import { type Disks, found, isActive, type RunOptions, run, startClones, write } from "../hosts.ts";
 import { give } from "../process.ts";
 import type { Group, Process, Settings, World } from "../world.ts";
@@ -66,6 +67,11 @@ export function handOver(world: World, group: Group, letter: string): void {
     give(world, leader, { kind: "step-down", successor: successor.boot.member });
   runUntil(world, group, () => isActive(successor));
   settle(world, group);
+}
+
+/** Makes the contract name this member, as the votes of any fork can. */
+export function elect(world: World, { name, boot }: Process): void {
+  mine(world, { name: `election of ${name}`, call: (before) => startTerm(before, boot.member) });
 }
 
 /** The end of an attack: a group that lacks the anchored write tries to lead, to pass its index, and to anchor. */
