@@ -120,10 +120,16 @@ export function createPerformer(
   };
 }
 
+const sentences: Partial<Record<Note["event"], string>> = {
+  "rollback-detected":
+    "rollback-detected: the members' logs lack the anchor on the chain, so they wait: bring back a disk that holds it",
+};
+
 function logNote(note: Note, { log, names, elections }: PerformerOptions): void {
   const line = describeVote(note, names);
   if (line !== null) elections.write(line);
-  else log[note.severity]({ event: note.event, ...note.detail }, note.event);
+  else
+    log[note.severity]({ event: note.event, ...note.detail }, sentences[note.event] ?? note.event);
 }
 
 type Halter = {

@@ -1,5 +1,6 @@
 /** Implements `NodeApi`: handles clients' calls on this node, or forwards them to the leader. */
 
+import { lacksAnchor } from "../../consensus/checkpoints/anchors.ts";
 import { termToConfirm } from "../../consensus/replication/reads.ts";
 import { listUnrecorded, unrecordedMax } from "../../consensus/state/elections.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
@@ -105,7 +106,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     async query(consistency, request) {
       const query = withCallFaults(request);
       if (consistency === "uncommitted") {
-        refuseDuringRestore(requireMember(nodeState));
+        refuseBehindAnchor(refuseDuringRestore(requireMember(nodeState)));
         return readUncommitted(query);
       }
       const isLocal = consistency === "local";
@@ -489,6 +490,18 @@ function refuseDuringRestore(member: Member, service?: string): Member {
   );
   if (reason === null) return member;
   throw unavailableError(reason);
+}
+
+/** A restarted member's disk may be an old copy. The backup of a last member and `logs` can still read it. */
+function refuseBehindAnchor(member: Member): void {
+  if (member.isCaughtUp()) return;
+  const replica = member.runner.replica();
+  if (replica.view === null) throw unavailableError("the contract has not been read yet");
+  const own = { beginning: replica.membership.beginning, last: replica.log.last };
+  if (!lacksAnchor(replica, own)) return;
+  throw unavailableError(
+    "this member's log lacks the anchor on the chain, so its data are outdated: read at another member, or see /health",
+  );
 }
 
 function refuseOnChainLag({ chainLagMsMax, nowMs }: NodeApiOptions, member: Member): void {

@@ -294,8 +294,19 @@ test("a restarted node serves only uncommitted reads until it has caught up", as
   expect(() => service.log(1, 10, () => true)).toThrow("this boot has not rejoined yet");
   expect(() => service.members()).toThrow("the contract has not been read yet");
   const held = { value: "10", index: 2, term: 1, consistency: "uncommitted", ageMs: null };
-  expect(await service.query("uncommitted", count)).toEqual(held);
-  expect(await service.query("uncommitted", count)).toEqual(held);
+  await expect(service.query("uncommitted", count)).rejects.toThrow("has not been read yet");
+  function withAnchorAt(index: number): NodeApi {
+    const { beginning } = restarted.membership;
+    const anchor = { beginning, index, logRoot: beginning };
+    const view = { ...makeView(makeRoster([a, b, c]), 1, a), anchor };
+    return createApi(rejectRequest, createForwardedCalls(nowMs), { ...restarted, view });
+  }
+  const current = withAnchorAt(2);
+  expect(await current.query("uncommitted", count)).toEqual(held);
+  expect(await current.query("uncommitted", count)).toEqual(held);
+  const outdated = withAnchorAt(3);
+  await expect(outdated.query("uncommitted", count)).rejects.toThrow("lacks the anchor");
+  expect(await outdated.store.read("uncommitted", () => "for a backup")).toBe("for a backup");
 });
 
 test("a client can request a leadership handover only once in ten minutes, because each costs gas", async () => {
