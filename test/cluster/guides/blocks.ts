@@ -20,6 +20,7 @@ const skippedBlocks = {
     "--kms base": "It needs Phala Cloud, for which `app --compose` stands in.",
     "--cvm-id shop --compose": "It needs Phala Cloud, for which `app --compose` stands in.",
   },
+  sqlite: {},
   recover: {},
   "reference/standby": {},
   backup: { "S3_URL=s3://": "These are placeholders, which the rehearsal fills in." },

@@ -30,6 +30,7 @@ import {
 import { createReader } from "./reader.ts";
 import { type Shop, startShop } from "./shop.ts";
 import { prepareClone, type Terminal } from "./terminals.ts";
+import { followSqliteGuide } from "./tickets.ts";
 
 /** A version of the app, in its simulated CVM. */
 type Cvm = Awaited<ReturnType<typeof bootApp>>;
@@ -155,7 +156,10 @@ async function expectCalls<Result>(count: number, act: () => Promise<Result>): P
 }
 
 beforeAll(async () => {
-  const ports = [2379, 2479, 9090, 9379].map((port) => ({ port, purpose: "a guide" }));
+  const ports = [2379, 2479, 2579, 3001, 3002, 9090, 9379].map((port) => ({
+    port,
+    purpose: "a guide",
+  }));
   await requireFreePorts(ports, "stop the programs that use them");
   prepareClone(clone, prepareClock(clone));
   mkdirSync(join(clone, "deployment"));
@@ -211,6 +215,11 @@ const startApp = step("sidecar.md gives the app its first key", async () => {
   await expectCalls(1, () => paste("sidecar", "--role private"));
   app = { cvm, shop: await startShop(await cvm.readVariable("ETCD_ENDPOINT")) };
   expect(await etcdctlAsRoot('get "" --prefix --keys-only')).not.toContain("till");
+});
+
+step("sqlite.md refuses an old file, survives a kill, and fences a clone", async () => {
+  await startApp();
+  await followSqliteGuide(reader);
 });
 
 const backUp = step("backup.md changes settings, and fills the bucket", async () => {
