@@ -2,6 +2,8 @@
  * Generates the tables of the pages on performance and gas. The figures come from the `bench` reports in
  * docs/benchmarks, and from the gas that the contracts' tests measured.
  */
+import type { AnchoredRow } from "../lab/bench/anchored/measure.ts";
+import { tabulateAnchored } from "../lab/bench/anchored/report.ts";
 import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
 import { type OutageFigures, tabulateOutages } from "../lab/bench/outages/report.ts";
 import { outages } from "../lab/bench/outages/schedule.ts";
@@ -55,6 +57,7 @@ export function generatePerformancePages(): Pages {
       "round-trips": roundTripsTable(),
       recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
       outages: outagesTable(),
+      anchored: tabulateAnchored(readReport<{ anchored: AnchoredRow[] }>("anchored").anchored),
       scale: scaleTable(),
     }),
     fillPage("docs/reference/gas.md", {

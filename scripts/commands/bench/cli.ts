@@ -41,6 +41,8 @@ export type BenchOptions = {
   readonly roundTrip: readonly number[] | null;
   /** If set, only the RPC calls are counted, for this many minutes in each state. */
   readonly rpcCalls: number | null;
+  /** If set, only anchored calls are measured, with each of these block times in seconds. */
+  readonly anchored: readonly number[] | null;
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
   /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
@@ -116,6 +118,7 @@ const optionGroups: OptionGroups = {
     "--outages",
     "--round-trip",
     "--rpc-calls",
+    "--anchored",
     "--overload",
     "--scale",
     "--size",
@@ -183,13 +186,10 @@ export function command(): Command {
     new Option("--vs-etcd", "also measure an etcd of the same size, in alternating rounds").default(
       false,
     ),
-    new Option("--overload [times]", "run only the overload test, at this multiple of the capacity")
-      .argParser((text) => wholeNumber(text, 2, 20))
-      .preset("5")
-      .default(null)
-      .conflicts(["vsEtcd", "failovers", "loads", "connections", "recovery"]),
+    overloadOption(),
     roundTripOption(),
     rpcCallsOption(),
+    anchoredOption(),
     new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
@@ -242,6 +242,17 @@ function comparisonOptions(): readonly Option[] {
   ];
 }
 
+function overloadOption(): Option {
+  return new Option(
+    "--overload [times]",
+    "run only the overload test, at this multiple of the capacity",
+  )
+    .argParser((text) => wholeNumber(text, 2, 20))
+    .preset("5")
+    .default(null)
+    .conflicts(["vsEtcd", "failovers", "loads", "connections", "recovery"]);
+}
+
 function outagesOption(): Option {
   const parseSizes = listOf((each) => wholeNumber(each, 3, 9));
   return new Option(
@@ -288,6 +299,32 @@ function rpcCallsOption(): Option {
       "roundTrip",
       "scale",
       "seconds",
+    ]);
+}
+
+function anchoredOption(): Option {
+  return new Option(
+    "--anchored [list]",
+    "only measure anchored calls behind a sidecar, alone and 100 at once, with these block times in seconds",
+  )
+    .argParser(listOf(blockTime))
+    .preset("0.2,2")
+    .default(null)
+    .conflicts([
+      "failovers",
+      "loads",
+      "connections",
+      "tls",
+      "token",
+      "vsEtcd",
+      "overload",
+      "recovery",
+      "outages",
+      "roundTrip",
+      "rpcCalls",
+      "scale",
+      "seconds",
+      "warmUp",
     ]);
 }
 

@@ -7,6 +7,8 @@ import { cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { measureAnchored } from "../../lab/bench/anchored/measure.ts";
+import { tabulateAnchored } from "../../lab/bench/anchored/report.ts";
 import { startDstackCluster } from "../../lab/bench/dstackCluster.ts";
 import {
   describeEtcdVersion,
@@ -45,6 +47,7 @@ import {
   readUsages,
   warmUp,
 } from "../../lab/bench/throughput.ts";
+import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
@@ -81,6 +84,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     if (options.roundTrip !== null)
       return await runRoundTrips(setup, options.roundTrip, interrupted);
     if (options.rpcCalls !== null) return await runRpcCalls(setup, options.rpcCalls, interrupted);
+    if (options.anchored !== null) return await runAnchored(setup, options.anchored, interrupted);
     if (options.outages !== null) return await runRecovery(setup, systems, interrupted);
     return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
@@ -281,6 +285,15 @@ async function runRpcCalls(
 ): Promise<Result> {
   const figures = await measureRpcCalls({ minutes, dataDir: setup.dataDir, signal });
   return saveResults({ rpcCalls: figures }, setup, formatRpcCalls(figures));
+}
+
+async function runAnchored(
+  setup: BenchSetup,
+  blockTimes: readonly number[],
+  signal: AbortSignal,
+): Promise<Result> {
+  const rows = await measureAnchored({ blockTimes, dataDir: setup.dataDir, signal });
+  return saveResults({ anchored: rows }, setup, columns(tabulateAnchored(rows)).join("\n"));
 }
 
 async function runScaleTests(

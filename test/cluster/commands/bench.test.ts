@@ -35,6 +35,20 @@ test("a short benchmark measures every workload, a failover and the members", as
   expect(figures.failovers[0].milliseconds).toHaveLength(1);
 });
 
+test("--anchored reports the anchors, gas and RPC calls of one put and of 100", async () => {
+  const { code, output } = await bench("--anchored", "0.2");
+
+  expect(code, output).toBe(0);
+  const file = /written to (.*\.json)/.exec(output)?.[1] ?? "";
+  const rows = JSON.parse(readFileSync(file, "utf8")).anchored;
+  rmSync(file);
+  expect(rows).toMatchObject([{ calls: 1 }, { calls: 100 }]);
+  for (const { anchored, plain, anchorsMax, gas, rpcCalls } of rows) {
+    expect(Math.min(anchored.p50Ms, plain.during.p50Ms, anchorsMax, rpcCalls)).toBeGreaterThan(0);
+    expect(gas).toBeGreaterThan(21_000);
+  }
+});
+
 test("--overload runs only the overload test", async () => {
   const { code, output } = await bench("--seconds", "1", "--warm-up", "1", "--overload", "3");
 
