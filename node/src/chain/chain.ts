@@ -158,11 +158,10 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const { chainId, contractVersion } = identified;
   if (identified.isAssumed) assumedId = chainId;
   const currentFees = createFeeEstimator(endpoints, rpcQuorum);
-  const { address } = wallet;
   const funds = watchFunds({
     // Members start at different endpoints, so that the providers share these calls.
-    endpoints: failover(plainEndpoints, Number(BigInt(address) % BigInt(rpcUrls.length))),
-    wallet: address,
+    endpoints: failover(plainEndpoints, Number(BigInt(wallet.address) % BigInt(rpcUrls.length))),
+    wallet: wallet.address,
     currentFees,
     costMax: options.transactionCostMax,
     log,

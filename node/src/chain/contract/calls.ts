@@ -148,7 +148,11 @@ function checkpointCalls(send: Send): CheckpointCalls {
     anchor({ checkpoint, signatures }) {
       const { signerBitmap, blob } = packSignatures(signatures);
       const certificate = [toContractCheckpoint(checkpoint), signerBitmap, blob] as const;
-      return send({ name: "anchor", data: AbiFunction.encodeData(functions.anchor, certificate) });
+      return send({
+        name: "anchor",
+        data: AbiFunction.encodeData(functions.anchor, certificate),
+        isDeferrable: true,
+      });
     },
     reportEquivocation([a, b]) {
       const data = AbiFunction.encodeData(functions.reportEquivocation, [

@@ -17,8 +17,16 @@ export type Delivery = {
    * transaction
    */
   broadcast(raw: string): Promise<void>;
-  /** The transaction's receipt; null if there is none in time. */
-  waitForReceipt(hash: string, timeoutMs: number): Promise<NonNullable<Receipt> | null>;
+  /** Sends all unmined transactions again, and ignores refusals. */
+  rebroadcast(): Promise<void>;
+  /**
+   * The transaction's receipt; null if there is none in time.
+   * @param hashes its versions with different fees, to which the caller may add meanwhile
+   */
+  waitForReceipt(
+    hashes: string | readonly string[],
+    timeoutMs: number,
+  ): Promise<NonNullable<Receipt> | null>;
 };
 
 const firstPauseMs = 10;
@@ -55,13 +63,16 @@ export function createDelivery(
   }
 
   async function waitForReceipt(
-    hash: string,
+    hashes: string | readonly string[],
     timeoutMs: number,
   ): Promise<NonNullable<Receipt> | null> {
     const startMs = performance.now();
     let pauseMs = firstPauseMs * slowdown;
     while (performance.now() - startMs < timeoutMs) {
-      const receipt = await fetchReceipt(endpoints, hash);
+      const receipts = await Promise.all(
+        [hashes].flat().map((hash) => fetchReceipt(endpoints, hash)),
+      );
+      const receipt = receipts.find((found) => found !== null) ?? null;
       if (receipt !== null) {
         slowdown = 1;
         return receipt;
@@ -84,7 +95,7 @@ export function createDelivery(
   }
 
   const broadcast = (raw: string) => retryWhileBusy(() => sendToAll(raw));
-  return { broadcast, waitForReceipt };
+  return { broadcast, rebroadcast, waitForReceipt };
 }
 
 /** @param confirmations how many blocks the transaction needs, including its own */

@@ -25,6 +25,8 @@ export type Funds = {
   canPayForColdStart(memberCount: number): boolean;
   /** Whether anchors for apps' calls may be sent. They stop where the warning of a low balance begins. */
   canPayForApps(): boolean;
+  /** Whether any anchor may be sent. The rest of the balance is kept for elections. */
+  canPayForAnchor(): boolean;
   /** The factor for gas budgets on this chain; 1 until it has been measured. @see StateCosts */
   storageFactor(): bigint;
   /** Why the last transaction failed, or why transactions will soon fail; null if there is no problem. */
@@ -59,6 +61,9 @@ const coldStartGasPerMember = 9_000n;
 const leaderChangeBytes = 600;
 const coldStartBytes = { base: 200, perMember: 32 } as const;
 const leaderChangesMin = 10n;
+const reservedLeaderChanges = 2n;
+/** An anchor costs less than half of what is budgeted for a change of leader. */
+const anchorsPerLeaderChange = 2n;
 const recentMax = 100;
 const checkEveryMs = 300_000;
 const checkSoonMs = 5_000;
@@ -91,6 +96,7 @@ export function watchFunds(options: {
   let lastCheckMs = Number.NEGATIVE_INFINITY;
   let nextCheckMs = 0;
   let affordableChanges: bigint | null = null;
+  let sentSinceCheck = 0n;
   let lowBalanceWarning: string | null = null;
   let lastFailure: string | null = null;
   let feeCapWarning: string | null = null;
@@ -116,6 +122,7 @@ export function watchFunds(options: {
         lastFailure = null;
       }
       balance = current;
+      sentSinceCheck = 0n;
       updateWarning(current / (estimateCost(leaderChangeGas, leaderChangeBytes) + 1n));
     } catch (error) {
       // The next check may succeed. An unreachable chain is reported elsewhere.
@@ -142,13 +149,10 @@ export function watchFunds(options: {
   function updateWarning(leaderChanges: bigint): void {
     affordableChanges = leaderChanges;
     const wasLow = lowBalanceWarning !== null;
-    const isLow = leaderChanges < leaderChangesMin;
-    lowBalanceWarning = isLow
-      ? `the wallet ${wallet} can pay for ${leaderChanges} more changes of leader at current prices: add funds to it`
-      : null;
+    lowBalanceWarning = describeLowBalance(wallet, leaderChanges);
     if (lowBalanceWarning !== null && !wasLow)
       log.warn({ balance: inCoins(balance) }, lowBalanceWarning);
-    if (wasLow && !isLow)
+    if (wasLow && lowBalanceWarning === null)
       log.info(
         { event: "resolved", balance: inCoins(balance) },
         "the wallet has enough funds again",
@@ -159,6 +163,7 @@ export function watchFunds(options: {
     checkBalance,
     refreshBalance,
     canPayForColdStart,
+    canPayForAnchor: () => leavesReserve(affordableChanges, sentSinceCheck + 1n),
     canPayForApps: () => lowBalanceWarning === null,
     storageFactor: prices.storageFactor,
     depositCount: () => depositCount,
@@ -170,6 +175,7 @@ export function watchFunds(options: {
         .join("; ") || null,
     recentTransactions: () => recent,
     recordTransaction(transaction) {
+      if (transaction.hash !== null) sentSinceCheck += 1n;
       recent = [transaction, ...recent].slice(0, recentMax);
     },
     recordFailure(reason) {
@@ -188,6 +194,16 @@ export function watchFunds(options: {
       lastRecordedMs = performance.now();
     },
   };
+}
+
+function leavesReserve(affordableChanges: bigint | null, anchors: bigint): boolean {
+  if (affordableChanges === null) return true;
+  return anchors <= (affordableChanges - reservedLeaderChanges) * anchorsPerLeaderChange;
+}
+
+function describeLowBalance(wallet: MemberId, leaderChanges: bigint): string | null {
+  if (leaderChanges >= leaderChangesMin) return null;
+  return `the wallet ${wallet} can pay for ${leaderChanges} more changes of leader at current prices: add funds to it`;
 }
 
 /** The endpoints take turns, and a second one must confirm a change. So one that is stuck neither hides nor fakes a deposit. */

@@ -11,15 +11,23 @@ import { type Endpoints, failover } from "../endpoints/failover.ts";
 import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { ChainError, reverted } from "../errors.ts";
 import { type Fees, signTransaction } from "../signed/envelope.ts";
-import { createDelivery } from "./delivery.ts";
-import { capFees } from "./fees.ts";
+import { createDelivery, type Delivery } from "./delivery.ts";
+import { capFees, replacementFees } from "./fees.ts";
 import type { Funds } from "./funds.ts";
-import { type SentTransaction, trackUnmined } from "./unmined.ts";
+import {
+  congested,
+  type NonceAndFees,
+  type SentTransaction,
+  trackUnmined,
+  type UnminedTransactions,
+} from "./unmined.ts";
 
 export type ContractCall = {
   /** The name of the contract's function, for messages and counters. */
   readonly name: string;
   readonly data: `0x${string}`;
+  /** Set for anchors, which must neither delay an election nor spend its gas. */
+  readonly isDeferrable?: true;
 };
 
 export type SenderOptions = {
@@ -30,7 +38,12 @@ export type SenderOptions = {
   readonly costMax: bigint;
   readonly funds: Pick<
     Funds,
-    "recordFailure" | "recordFeeCap" | "recordTransaction" | "storageFactor"
+    | "recordFailure"
+    | "recordFeeCap"
+    | "recordTransaction"
+    | "storageFactor"
+    | "canPayForAnchor"
+    | "checkBalance"
   >;
   readonly chainId: number;
   readonly contract: string;
@@ -40,6 +53,17 @@ export type SenderOptions = {
 };
 
 type CallRequest = { readonly from: string; readonly to: string; readonly data: `0x${string}` };
+
+/** A call that waits for a block. `sent` is the newest of its versions. */
+type Submission = {
+  sent: SentTransaction;
+  readonly hashes: string[];
+  readonly feeMax: bigint;
+  readonly sign: (priced: NonceAndFees) => SentTransaction;
+};
+
+/** A deferrable call takes no further nonce once this many transactions are unmined, so that others always find room. */
+const deferrableUnminedMax = 2;
 
 // A call can cost more than in its simulation: a vote may meanwhile have become the deciding one, which also starts the
 // mandate. Unused gas is not paid for. The reserve is multiplied by the chain's storage factor.
@@ -60,24 +84,25 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
   const endpoints = failover(options.endpoints);
   const unmined = trackUnmined(endpoints, wallet.address);
   const delivery = createDelivery(options.endpoints, unmined.all);
+  const deferrable = new Set<Submission>();
   let queue: Promise<unknown> = Promise.resolve();
 
   async function send(call: ContractCall): Promise<void> {
-    let sent: SentTransaction | undefined;
+    let submitted: Submission | undefined;
     function recordOutcome(outcome: string): void {
       count("chain_transactions_total", { call: call.name, outcome });
       funds.recordTransaction({
         call: call.name,
         outcome,
-        hash: sent?.hash ?? null,
+        hash: submitted?.sent.hash ?? null,
         endedMs: Date.now(),
       });
     }
     try {
       const submission = queue.then(() => submit(call));
       queue = submission.catch(() => undefined);
-      sent = await submission;
-      await waitUntilMined(call, sent);
+      submitted = await submission;
+      await waitUntilMined(call, submitted);
       funds.recordFailure(null);
       recordOutcome("mined");
     } catch (error) {
@@ -91,7 +116,8 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
     }
   }
 
-  async function submit(call: ContractCall): Promise<SentTransaction> {
+  async function submit(call: ContractCall): Promise<Submission> {
+    if (call.isDeferrable) requireSpareFunds(call, options);
     const [gas, marketFees, counts] = await Promise.all([
       estimateGas(endpoints, toCallRequest(call), gasReserve * funds.storageFactor()),
       options.currentFees(),
@@ -102,15 +128,32 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
     funds.recordFeeCap(cost > options.costMax ? formatFeeCapWarning(call, cost, options) : null);
     const priced = unmined.nextNonceAndFees(counts, capFees(feeMax, marketFees), feeMax);
     const to = contract as `0x${string}`;
-    const signed = signTransaction(wallet, { chainId, to, data: call.data, gas, ...priced });
-    await delivery.broadcast(signed.raw);
-    const sent = { ...signed, ...priced };
+    const sign = (offer: NonceAndFees) => ({
+      ...offer,
+      ...signTransaction(wallet, { chainId, to, data: call.data, gas, ...offer }),
+    });
+    const ahead = unmined.all().filter(({ nonce }) => nonce < priced.nonce);
+    if (call.isDeferrable && ahead.length >= deferrableUnminedMax) {
+      // After a long outage the endpoints may have lost these, and no call may be left to send them again.
+      await delivery.rebroadcast();
+      throw congested(ahead.length);
+    }
+    const sent = sign(priced);
+    await delivery.broadcast(sent.raw);
     unmined.recordSent(sent);
-    return sent;
+    const submission = { sent, hashes: [sent.hash], feeMax, sign };
+    if (call.isDeferrable) deferrable.add(submission);
+    else
+      for (const earlier of deferrable) {
+        if (ahead.includes(earlier.sent)) await matchFees(earlier, priced.fees, delivery, unmined);
+      }
+    return submission;
   }
 
-  async function waitUntilMined(call: ContractCall, sent: SentTransaction): Promise<void> {
-    const receipt = await delivery.waitForReceipt(sent.hash, minedTimeoutMs);
+  async function waitUntilMined(call: ContractCall, submission: Submission): Promise<void> {
+    const receipt = await delivery.waitForReceipt(submission.hashes, minedTimeoutMs);
+    deferrable.delete(submission);
+    const { sent } = submission;
     if (receipt === null) {
       unmined.recordOverdue(sent);
       throw notMined(call, sent.hash, minedTimeoutMs);
@@ -125,6 +168,42 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
   }
 
   return send;
+}
+
+function requireSpareFunds({ name }: ContractCall, { funds, wallet }: SenderOptions): void {
+  // Anchors may follow each other much faster than the regular reads, which check the balance otherwise.
+  void funds.checkBalance();
+  if (funds.canPayForAnchor()) return;
+  const reason = `the wallet ${wallet.address} has only its reserve for elections: add funds to it`;
+  throw new ChainError(
+    { code: "chain.refused", call: name, reason },
+    `${name} was not sent: ${reason}`,
+  );
+}
+
+/**
+ * Makes an earlier transaction offer at least as much as one that waits behind it. The later one does not take its nonce instead,
+ * because it would be lost whenever the earlier one is mined at that moment.
+ */
+async function matchFees(
+  earlier: Submission,
+  wanted: Fees,
+  delivery: Delivery,
+  unmined: UnminedTransactions,
+): Promise<void> {
+  const { nonce, fees: offered } = earlier.sent;
+  const isEnough =
+    offered.maxFeePerGas >= wanted.maxFeePerGas &&
+    offered.maxPriorityFeePerGas >= wanted.maxPriorityFeePerGas;
+  const fees = isEnough
+    ? null
+    : replacementFees(offered, capFees(earlier.feeMax, wanted), earlier.feeMax);
+  if (fees === null) return;
+  earlier.sent = earlier.sign({ nonce, fees });
+  earlier.hashes.push(earlier.sent.hash);
+  unmined.recordSent(earlier.sent);
+  // It is refused if its first version was mined meanwhile, and is sent again if it was lost.
+  await delivery.broadcast(earlier.sent.raw).catch(() => undefined);
 }
 
 const outcomes = {

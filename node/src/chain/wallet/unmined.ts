@@ -112,7 +112,7 @@ export function trackUnmined(endpoints: Endpoints, wallet: string): UnminedTrans
   };
 }
 
-function congested(waiting: number): ChainError {
+export function congested(waiting: number): ChainError {
   return new ChainError(
     { code: "chain.congested", waiting },
     `${waiting} transactions of this wallet are pending: no more are sent until one is mined`,

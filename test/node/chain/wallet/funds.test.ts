@@ -131,3 +131,15 @@ test.each([0, 1, 2])("a deposit counts once, although endpoint %i is stuck", asy
     vi.advanceTimersByTime(300_000);
   }
 });
+
+test("apps' anchors stop with the warning, and all anchors before the reserve, even between two checks", async () => {
+  const funds = watchWallet({ gwei: 1_100_000n });
+  expect([funds.canPayForApps(), funds.canPayForAnchor()]).toEqual([true, true]);
+  await funds.checkBalance();
+  expect([funds.affordableLeaderChanges(), funds.canPayForApps()]).toEqual([4, false]);
+  for (let sent = 0; sent < 4; sent += 1) {
+    expect(funds.canPayForAnchor()).toBe(true);
+    funds.recordTransaction({ call: "anchor", outcome: "mined", hash: "0x01", endedMs: 0 });
+  }
+  expect(funds.canPayForAnchor()).toBe(false);
+});

@@ -2,6 +2,8 @@
 import { keccak256, parseTransaction } from "viem";
 import { afterEach, expect, test } from "vitest";
 import type { ChainOptions } from "../../../../node/src/chain/chain.ts";
+import { createCheckpointSigner } from "../../../../node/src/chain/signed/checkpointTypedData.ts";
+import { hash } from "../../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
 import { patience } from "../../../support/patience.ts";
 import { recordingLog } from "../../../support/recorders.ts";
@@ -149,3 +151,72 @@ test("a low balance is reported while the wallet can still pay for some leader c
   };
   await expect.poll(problem, patience).toBeNull();
 });
+
+async function openAnchoringMember(changes: Partial<ChainOptions> = {}) {
+  const world = await startSingleNodeWorld();
+  const { chain, announce } = await openMember(world, changes);
+  const { wallet } = world.enclaves[0] ?? expect.unreachable();
+  const [beginning = expect.unreachable()] = (await (await world.chain(0)).read()).view.beginnings;
+  async function anchor(index: number) {
+    const root = hash("ab".repeat(32));
+    const checkpoint = { beginning, index, logRoot: root, stateHash: root };
+    const signature = await createCheckpointSigner(chain, wallet)(checkpoint);
+    return await toOutcomeCode(chain.anchor({ checkpoint, signatures: [{ slot: 0, signature }] }));
+  }
+  return { ...world, chain, wallet, announce, anchor };
+}
+
+test("anchors that offer too little neither fill the queue nor hold back another transaction", async () => {
+  const { anvil, announce, anchor } = await openAnchoringMember();
+  await anvil.rpc("evm_setAutomine", [false]);
+  const stuck = [anchor(1), anchor(2)];
+  expect(await anchor(3)).toBe("chain.congested");
+  await anvil.rpc("anvil_setNextBlockBaseFeePerGas", [`0x${(100e9).toString(16)}`]);
+  await anvil.rpc("evm_mine");
+  let outcomes: readonly unknown[] = [];
+  void Promise.all([...stuck, toOutcomeCode(announce(1))]).then((all) => {
+    outcomes = all;
+  });
+  await expect
+    .poll(async () => {
+      await anvil.rpc("anvil_setNextBlockBaseFeePerGas", [`0x${(100e9).toString(16)}`]);
+      await anvil.rpc("evm_mine");
+      return outcomes;
+    }, patience)
+    .toEqual(["mined", "mined", "mined"]);
+});
+
+test("anchors resume after an outage that has lost them at their highest fees", async () => {
+  const { chain, proxy, anchor } = await openAnchoringMember({ minedTimeoutMs: 1 });
+  proxy.tamper(dropsTransactions);
+  await expect.poll(() => anchor(1), patience).toBe("chain.congested");
+  proxy.tamper((_, forward) => forward());
+  await expect
+    .poll(async () => {
+      await anchor(2);
+      return (await chain.read()).view.anchor?.index;
+    }, patience)
+    .toBe(2);
+});
+
+test("a wallet's last gas pays for other transactions, but not for anchors", async () => {
+  const { anvil, chain, wallet, announce, anchor } = await openAnchoringMember();
+  await anvil.rpc("anvil_setBalance", [wallet.address, `0x${(7e14).toString(16)}`]);
+  await chain.read();
+  await expect.poll(chain.funds.balance, patience).not.toBeNull();
+  expect(await anchor(1)).toBe("chain.refused");
+  expect(chain.funds.problem()).toContain("reserve for elections");
+  await announce(1);
+});
+
+test.for([
+  [undefined, true],
+  ["d88a4d09", false],
+] as const)(
+  "a contract of the release %s lets only one log anchor: %s",
+  async ([release, expected]) => {
+    const world = await startWorld({ nodes: 1, genesisSize: 1, release });
+    stops.push(() => world.stop());
+    expect(await (await world.chain(0)).anchorsOneLog()).toBe(expected);
+  },
+);
