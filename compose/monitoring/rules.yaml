@@ -347,6 +347,16 @@ groups:
         annotations:
           summary: The wallet of {{ $labels.instance }} can pay for only {{ $value }} more changes of leader
           description: Send funds to `node.wallet` in its /status.
+      # At the pace of the last six hours, a node's wallet will be empty within a week.
+      - alert: WalletDraining
+        expr: |
+          28 * (dstack_cluster_wallet_balance_coins offset 6h - dstack_cluster_wallet_balance_coins)
+            > dstack_cluster_wallet_balance_coins
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The wallet of {{ $labels.instance }} will be empty within a week
+          description: Send funds to `node.wallet` in its /status. If apps' anchors spend too much, lower APP_ANCHORS_PER_DAY.
       # A node's wallet has run out of ether, so it may be unable to record an election or pay for a cold start.
       - alert: WalletEmpty
         expr: dstack_cluster_wallet_leader_changes < 1

@@ -14,7 +14,11 @@ import {
   stepsToJson,
   totalCost,
 } from "../../operations/deploy/report.ts";
-import { estimateDeploymentCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
+import {
+  describeAppAnchors,
+  estimateDeploymentCalls,
+  formatMonthlyCalls,
+} from "../../operations/deploy/rpcCalls.ts";
 import { filterSendable } from "../../operations/deploy/sendSteps.ts";
 import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
@@ -63,11 +67,14 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
   }
   const exitCode = problems.length === 0 ? exitCodes.success : exitCodes.failure;
   const { proposal } = splitStepsBySender(voter, steps);
-  const calls = `RPC calls: ${formatMonthlyCalls(estimateDeploymentCalls(deployment))}.`;
+  const calls = [
+    `RPC calls: ${formatMonthlyCalls(estimateDeploymentCalls(deployment))}.`,
+    ...describeAppAnchors(deployment.values).map((text) => `Anchored calls: ${text}.`),
+  ];
   const transactions =
     steps.length === 0 && plan.operation !== null
       ? "Nothing can be sent yet."
-      : [formatPlan(steps, price), ...(steps.length === 0 ? [] : [calls])].join("\n");
+      : [formatPlan(steps, price), ...(steps.length === 0 ? [] : calls)].join("\n");
   const appLines = isQuiet ? [] : formatAppEffects(findAppEffects(plan));
   const summary = [transactions, ...appLines].join("\n");
   if (options.dryRun) {

@@ -6,7 +6,11 @@ import { shellWord } from "../../lib/shellWord.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
-import { estimateMonthlyCalls, formatMonthlyCalls } from "../../operations/deploy/rpcCalls.ts";
+import {
+  describeAppAnchors,
+  estimateMonthlyCalls,
+  formatMonthlyCalls,
+} from "../../operations/deploy/rpcCalls.ts";
 import { findCrowdedMachines } from "../../operations/provision/placement.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
 import { findAppEffects, formatAppEffects, formatKeptImages } from "./appsReport.ts";
@@ -31,6 +35,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
       "RPC calls",
       formatMonthlyCalls(estimateMonthlyCalls(rollout.members.length, deployment.values)),
     ],
+    ...describeAppAnchors(deployment.values).map((text) => ["anchoring", text]),
   ];
   const appLines = formatAppEffects(findRunEffects(plan));
   const actions = [

@@ -43,7 +43,7 @@ export const gasLimits = {
 } as const;
 
 /** Transactions that nodes send by themselves. */
-const nodeGas = {
+export const nodeGas = {
   register: 400_000n,
   /** Sent after a restart. */
   announceBoot: 35_000n,

@@ -7,6 +7,7 @@ import { schema } from "../../../node/src/config/schema.ts";
 import { proofAgeMsMax } from "../../../node/src/tee/own/proveBoot.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
 import type { Deployment } from "./deployment.ts";
+import { nodeGas } from "./gas.ts";
 
 const hourMs = 3_600_000;
 const monthMs = 30 * 24 * hourMs;
@@ -23,6 +24,7 @@ const settingsSchema = schema.pick({
   QUOTE_AGE_MS_MAX: true,
   REATTEST_EVERY_MS: true,
   ANCHOR_EVERY_MS: true,
+  APP_ANCHORS_PER_DAY: true,
 });
 
 /**
@@ -31,8 +33,7 @@ const settingsSchema = schema.pick({
  */
 export function estimateMonthlyCalls(memberCount: number, values: ClusterValues): number {
   const { RPC_URLS: urls = "" } = values;
-  const given = Object.entries(values).filter(([, value]) => value !== "");
-  const settings = settingsSchema.parse(Object.fromEntries(given));
+  const settings = parseSettings(values);
   const endpointCount = urls.split(",").length;
   const pollMs = Math.min(settings.CHAIN_POLL_MS, (settings.MAX_CHAIN_LAG_MS ?? monthMs) / 2);
   const askedShare =
@@ -54,6 +55,23 @@ export function estimateMonthlyCalls(memberCount: number, values: ClusterValues)
   const anchorCallsPerMs = callsPerAnchor / (settings.ANCHOR_EVERY_MS ?? Number.POSITIVE_INFINITY);
   const calls = monthMs * (memberCount * memberCallsPerMs + anchorCallsPerMs);
   return Number(calls.toPrecision(2));
+}
+
+function parseSettings(values: ClusterValues) {
+  const given = Object.entries(values).filter(([, value]) => value !== "");
+  return settingsSchema.parse(Object.fromEntries(given));
+}
+
+/** What an app costs if it uses its whole budget. @returns no text if apps cannot ask for anchors */
+export function describeAppAnchors(values: ClusterValues): readonly string[] {
+  const { ANCHOR_EVERY_MS, APP_ANCHORS_PER_DAY: perDay } = parseSettings(values);
+  if (ANCHOR_EVERY_MS === undefined || perDay === 0) return [];
+  const [gas, calls] = [Number(nodeGas.anchor) / 1e6, callsPerAnchor].map((each) =>
+    Number((30 * perDay * each).toPrecision(2)).toLocaleString("en-US"),
+  );
+  return [
+    `each app may add ${gas} million gas and ${calls} RPC calls a month (APP_ANCHORS_PER_DAY=${perDay})`,
+  ];
 }
 
 export function estimateDeploymentCalls({ members, values }: Deployment): number {
