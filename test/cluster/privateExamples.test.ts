@@ -1,5 +1,5 @@
 /** Follows docs/private-examples.md, with the files that the package ships. It needs etcdctl and python3-etcd3. */
-import { execFile, spawn, spawnSync } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -11,6 +11,7 @@ import { program } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
+import { findPython } from "../support/python.ts";
 
 const execute = promisify(execFile);
 const page = readFileSync("docs/private-examples.md", "utf8");
@@ -130,14 +131,6 @@ function findBlock(text: string): string {
   const block = blocks.find((candidate) => candidate.includes(text));
   if (block === undefined) throw new Error(`the page has no commands with "${text}"`);
   return block;
-}
-
-/** Debian installs etcd3 for its own Python, which may not be the first on the PATH. */
-function findPython(): string {
-  const hasEtcd3 = (path: string) => spawnSync(path, ["-c", "import etcd3"]).status === 0;
-  const found = ["/usr/bin/python3", "python3"].find(hasEtcd3);
-  if (found === undefined) throw new Error("no python3 can import etcd3: run .ci/packages");
-  return found;
 }
 
 /** Moves the page's commands to free ports, and skips npx, which would build the package each time. */

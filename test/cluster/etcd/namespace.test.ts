@@ -2,15 +2,17 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { call } from "../../../scripts/lab/bench/gateway.ts";
 import { useCluster } from "../../support/cluster.ts";
 import { patienceMs } from "../../support/patience.ts";
+import { findPython } from "../../support/python.ts";
 import { expectHiddenFromRoot } from "./unchanged/sidecars.ts";
 
-const cluster = useCluster({ production: true });
+const cluster = useCluster({ production: true, nodeEnvironment: { ANCHOR_EVERY_MS: "3600000" } });
 let url = "";
 
 beforeAll(async () => {
@@ -46,6 +48,19 @@ test("the member list leads gRPC, JSON and the client library back to the sideca
   expect(members).toMatchObject(listed);
   expect(await ask("cluster/member/list", {})).toMatchObject({ members: listed });
   expect((await fetch(`${url}/members`)).headers.has("x-through-connect")).toBe(true);
+});
+
+test("the metadata `anchored` of a gRPC client is confirmed for each key call, and refused for others", async () => {
+  const program = join(import.meta.dirname, "anchoredClient.py");
+  const { stdout } = await promisify(execFile)(findPython(), [program, new URL(url).port]);
+  expect(JSON.parse(stdout)).toEqual({
+    puts: Array(100).fill("OK 0"),
+    range: "OK 0",
+    txn: "OK 0",
+    delete: "OK 0",
+    unknownLease: "NOT_FOUND 0",
+    grant: "INVALID_ARGUMENT None",
+  });
 });
 
 /** One connection through the sidecar, and the position of the member that it leads to. */

@@ -178,3 +178,14 @@ test.each([2, 3, 5, 8])(
     }
   },
 );
+
+test("a requested checkpoint gets one mark at once, however often it is requested", () => {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.take(a, propose(1));
+  const request = { kind: "checkpoint-requested", index: 2 } as const;
+  for (const boot of [b, a, a]) cluster.take(boot, request);
+  expect(getEntryKinds(cluster)).toEqual(["term-start", "command", "mark"]);
+  cluster.pass(100);
+  for (const input of [hashed(3), request, propose(2), request]) cluster.take(a, input);
+  expect(getEntryKinds(cluster).slice(3)).toEqual(["checkpoint", "command"]);
+});

@@ -471,3 +471,12 @@ test("after a freeze, a write is dropped if its connection turns out to be close
   expect(await awaited).toMatchObject({ index: 7 });
   expect(sent).toHaveLength(2);
 });
+
+test("a write is not forwarded if its anchored call forbids that", async () => {
+  const { store } = createApi(() => expect.unreachable());
+  const request = { caller: null, service: "etcd/txn", command: "" };
+  const sent = store.executeRequest(request, { aborted: false }, () => {
+    throw new EtcdError("anchorUnavailable");
+  });
+  await expect(sent).rejects.toMatchObject({ kind: "anchorUnavailable" });
+});

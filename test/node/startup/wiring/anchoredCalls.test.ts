@@ -1,5 +1,5 @@
 /** The header `Anchored` at whole nodes. Each test decides when the chain mines an anchor, and what it shows. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
@@ -203,4 +203,35 @@ test("APP_ANCHORS_PER_DAY: each app has its own budget, which a restart does not
   await until(async () => expect(await app.readPlain()).toContain('"version":"3"'));
   expectError(await app.put(restarted, "c"), 429, "its 2 anchors a day");
   expect(await other.put(restarted, "a")).toMatchObject(confirmed);
+});
+
+test("in a full store, reads, deletions and the refusal of a put are confirmed", async () => {
+  const { leader, app } = await startCluster(1);
+  const login = await leader.request("POST /v3/auth/authenticate", {
+    name: "root",
+    password: "secret",
+  });
+  const headers = { authorization: (login.body as { token: string }).token };
+  await leader.request(
+    "POST /v3/maintenance/alarm",
+    { action: "ACTIVATE", alarm: "NOSPACE" },
+    { headers },
+  );
+  expect(await app.put(leader, "new")).toMatchObject({ status: 429, anchored: "0" });
+  for (const call of ["range", "deleterange"])
+    expect(await app.post(leader, `/v3/kv/${call}`, { key: app.entry().key })).toMatchObject(
+      confirmed,
+    );
+});
+
+test("a read whose anchor is never mined ends with an unknown outcome, and without its value", async () => {
+  const { contract, leader, app } = await startCluster(1);
+  contract.beforeMining = () => new Promise(() => undefined);
+  const timers = vi.spyOn(globalThis, "setTimeout");
+  onTestFinished(() => timers.mockRestore());
+  const read = app.post(leader, "/v3/kv/range", { key: app.entry().key });
+  await until(() => expect(contract.sentCount).toBe(1));
+  for (const [expire, ms] of timers.mock.calls) if (ms === 30_000) expire();
+  expectError(await read, 504, "its outcome is unknown");
+  expect((await read).text).not.toContain(btoa("first"));
 });

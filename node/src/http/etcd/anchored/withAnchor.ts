@@ -117,12 +117,13 @@ async function runBound(
 }
 
 function wasNotRun(error: unknown): boolean {
-  if (error instanceof EtcdError) return error.kind === "anchorUnavailable";
   return hasFault(error, ["leader.unknown", "read.timeout", "overloaded"]);
 }
 
 function isDefinite(error: unknown): boolean {
-  return error instanceof EtcdError || hasFault(error, ["command.refused", "command.denied"]);
+  // The log was replaced, and an earlier attempt may have been committed in the former one.
+  if (error instanceof EtcdError) return error.kind !== "anchorUnavailable";
+  return hasFault(error, ["command.refused", "command.denied"]);
 }
 
 function hasFault(error: unknown, codes: readonly string[]): boolean {

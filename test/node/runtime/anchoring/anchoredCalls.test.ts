@@ -1,0 +1,119 @@
+/** A follower with a real log, whose hosts interfere between a call and its anchor. */
+import { expect, test, vi } from "vitest";
+import { frontierAt } from "../../../../node/src/consensus/checkpoints/frontiers.ts";
+import { rootOf } from "../../../../node/src/consensus/checkpoints/merkle.ts";
+import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
+import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
+import { createAnchoredCalls } from "../../../../node/src/runtime/anchoring/anchoredCalls.ts";
+import { createLeaderRequests } from "../../../../node/src/runtime/anchoring/leaderRequests.ts";
+import type { AnchoringOptions } from "../../../../node/src/runtime/anchoring/options.ts";
+import { judgeCoverage } from "../../../../node/src/runtime/anchoring/ownLog.ts";
+import { createCalls } from "../../../../node/src/runtime/calls/calls.ts";
+import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
+import { a, b, c } from "../../consensus/boots.ts";
+import { createServingCluster } from "../../consensus/protocol/cluster.ts";
+import { propose } from "../../consensus/support.ts";
+
+const foreign = hash("f0".repeat(32));
+const request = { app: "shop", recoveriesMax: 0 };
+const waiting = { aborted: false };
+
+function createFollower() {
+  const cluster = createServingCluster([a, b, c]);
+  const hosts = { replica: {} as Partial<Replica>, recoveries: 0 };
+  const replica = () => ({ ...cluster.replica(b), ...hosts.replica });
+  const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 1 }, () => 0);
+  calls.onApplied(1);
+  function anchorAt(index: number) {
+    const frontier = frontierAt(replica(), index) ?? expect.unreachable();
+    const logRoot = rootOf(frontier, replica().setup.treeHash) ?? expect.unreachable();
+    return { beginning: replica().membership.beginning, index, logRoot };
+  }
+  function append(): number {
+    cluster.take(a, propose(1));
+    cluster.pass(300);
+    return replica().commitIndex;
+  }
+  const show = (index = replica().commitIndex) => ({
+    view: { anchor: anchorAt(index), recoveries: hosts.recoveries },
+  });
+  const read = vi.fn(async () => show());
+  const oldResponse = { kind: "failed", fault: { code: "command.failed", reason: "no service" } };
+  const options = {
+    member: {
+      runner: { replica },
+      calls,
+      replicated: { read: () => newestVersion },
+      chainView: () => ({ view: show() }),
+      peers: () => ({ request: async () => oldResponse }),
+    },
+    chain: { anchorsOneLog: async () => true, read },
+    signal: new AbortController().signal,
+  } as unknown as AnchoringOptions;
+  const runRound = vi.fn(append);
+  const admit = createAnchoredCalls(options, async (_leader, { kind }) => ({
+    kind: "done",
+    index: kind === "admit" ? 1 : runRound(),
+  }));
+  return { hosts, replica, calls, anchorAt, append, show, read, options, runRound, admit };
+}
+
+test("12.12 neither an old entry from the leader nor an old anchor confirms a call", async () => {
+  const { admit, read, show, runRound } = createFollower();
+  runRound.mockReturnValueOnce(1);
+  read.mockResolvedValueOnce(show(1));
+  await (await admit(request)).confirm(waiting);
+  expect([runRound.mock.calls.length, read.mock.calls.length]).toEqual([2, 2]);
+});
+
+test("12.12 only the root of the member's own committed log counts", () => {
+  const { replica, anchorAt, append } = createFollower();
+  const anchor = anchorAt(append());
+  expect([
+    judgeCoverage(replica(), anchor, 2),
+    judgeCoverage(replica(), anchor, 3),
+    judgeCoverage(replica(), null, 2),
+    judgeCoverage(replica(), { ...anchor, logRoot: foreign }, 2),
+    judgeCoverage({ ...replica(), commitIndex: 1 }, anchor, 2),
+    judgeCoverage({ ...replica(), frontiers: [] }, anchor, 2),
+  ]).toEqual(["covered", "tooOld", "tooOld", "otherLog", "uncommitted", "compacted"]);
+});
+
+test.for(["beginning", "snapshot", "recovery"] as const)(
+  "12.12 a new %s just before the release fails the call, although the anchor matches",
+  async (change) => {
+    const { admit, read, show, hosts, calls, replica } = createFollower();
+    read.mockImplementation(async () => {
+      if (change === "snapshot") calls.onSnapshot({ index: 2 });
+      else if (change === "recovery") hosts.recoveries = 1;
+      else hosts.replica = { membership: { ...replica().membership, beginning: foreign } };
+      return show();
+    });
+    await expect((await admit(request)).confirm(waiting)).rejects.toMatchObject({
+      kind: "anchorUnconfirmed",
+    });
+  },
+);
+
+test("12.12 nothing is sent to a leader of whose term the member has committed no entry", async () => {
+  const { admit, hosts, replica } = createFollower();
+  const call = await admit(request);
+  hosts.replica = {
+    following: { ...(replica().following ?? expect.unreachable()), term: term(9) },
+  };
+  expect(call.beforeWrite).toThrow("no leader of this member's log");
+  await expect(admit(request)).rejects.toMatchObject({ fault: { code: "leader.unknown" } });
+});
+
+test("a call is admitted only if it accepts the recoveries", async () => {
+  const { admit, hosts } = createFollower();
+  hosts.recoveries = 1;
+  await expect(admit(request)).rejects.toMatchObject({ kind: "anchorUnsupported" });
+  await (await admit({ ...request, recoveriesMax: 1 })).confirm(waiting);
+});
+
+test("a call is refused if the leader does not know the request", async () => {
+  const { options } = createFollower();
+  const admit = createAnchoredCalls(options, createLeaderRequests(options).send);
+  await expect(admit(request)).rejects.toThrow("the leader's release is too old");
+});
