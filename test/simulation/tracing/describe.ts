@@ -22,7 +22,6 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     case "state-captured":
     case "state-hashed":
     case "checkpoint-requested":
-      return () => `a checkpoint is requested for entry ${input.index}`;
     case "checkpoint-signed":
     case "vote-signed":
     case "removal-signed":
