@@ -1,10 +1,13 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import type { Verdict } from "../../../node/src/runtime/attestation.ts";
 import { mergeOsRegisters } from "../../../node/src/stateMachine/osRegisters.ts";
-import { compareOs, toOsRegisters } from "../../../node/src/tee/appOs.ts";
+import { compareOs, createAppOsCheck, toOsRegisters } from "../../../node/src/tee/appOs.ts";
+import { toAppraisal } from "../../../node/src/tee/appraise.ts";
 import { trackOsMismatches } from "../../../node/src/tee/osMismatches.ts";
-import type { Quote } from "../../../node/src/tee/quote/quote.ts";
+import { parseQuote, type Quote } from "../../../node/src/tee/quote/quote.ts";
 import { recordingLog } from "../../support/recorders.ts";
-import { goodEvidence } from "./evidence.ts";
+import { goodEvidence, goodReference } from "./evidence.ts";
+import { createRawQuote, createTestPki } from "./simulatedPccs.ts";
 
 function measure({ MRTD = "a", RTMR0 = "0", RTMR1 = "1", RTMR2 = "2" }): Quote {
   return { ...goodEvidence.quote, mrTd: MRTD, rtmrs: [RTMR0, RTMR1, RTMR2, "3"] };
@@ -30,4 +33,30 @@ test("the list of mismatches is bounded, and the log has all of them", () => {
   expect(mismatches.list()).toHaveLength(128);
   expect(mismatches.list().at(-1)?.appId).toBe("199");
   expect(lines).toHaveLength(200);
+});
+
+test("only a verified boot is recorded, and a leader that cannot record it locks no app out", async () => {
+  const raw = createRawQuote(await createTestPki());
+  const boot = {
+    proof: { ...goodEvidence.proof, quote: Buffer.from(raw).toString("hex") },
+    atMs: 0,
+  };
+  const appraisal = toAppraisal(goodEvidence, goodReference);
+  const fault = { code: "quote.malformed", reason: "" } as const;
+  let verdict: Verdict = { ...boot, kind: "refused", fault, reason: "" };
+  const add = vi.fn(() => Promise.reject(new Error("no such service")));
+  const check = createAppOsCheck({
+    refusesMismatch: true,
+    record: { read: () => mergeOsRegisters([]), add },
+    listMemberVerdicts: () => [verdict],
+    onMismatch: () => undefined,
+    log: recordingLog().log,
+  });
+  const signIn = () => check(parseQuote(raw), appraisal, true);
+  expect(signIn).toThrow("no member is known");
+  expect(add).not.toHaveBeenCalled();
+  verdict = { ...boot, kind: "verified", appraisal };
+  signIn();
+  signIn();
+  expect(add).toHaveBeenCalledTimes(2);
 });
