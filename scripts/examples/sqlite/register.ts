@@ -38,7 +38,8 @@ export function createSwap(options: RegisterOptions): Swap {
         return found === undefined ? null : atob(found.value ?? "");
       } catch (error) {
         // The swap may have happened, or may still. Repeating it is harmless, because no value is used twice.
-        options.report(`Waiting for ${options.endpoint} to confirm the token ${next}: ${error}`);
+        const reason = (error as Error).cause ?? error;
+        options.report(`Waiting for ${options.endpoint} to confirm the token ${next}: ${reason}`);
         await (options.pause ?? pause)(Math.min(500 * 2 ** attempt, pauseMsMax));
       }
     }
