@@ -22,7 +22,7 @@ import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import { createBlockCache } from "./blockCache.ts";
 import { createRecoveryReader } from "./recoveries.ts";
-import { contractRevision, oneLogRevision } from "./version.ts";
+import { anchorsOneLog } from "./version.ts";
 import { createViewCalls, hexSchema } from "./viewCalls.ts";
 import { readWorkloads, workloadsContract } from "./workloads.ts";
 
@@ -93,7 +93,7 @@ export function createContractReader(
   const snapshots = createBlockCache<Snapshot>();
   const beginRecoveryRead = createRecoveryReader(endpoint, contract);
   let lastSnapshot: Snapshot | null = null;
-  let revision = 0;
+  let hasOneLog: boolean | null = null;
 
   async function snapshot(): Promise<Snapshot> {
     const header = await readNewestHeader(endpoint, lastSnapshot?.state.block.number ?? 0n);
@@ -104,9 +104,8 @@ export function createContractReader(
 
   async function addAnchorRule(view: UnconfirmedView): Promise<UnconfirmedView> {
     if (view.anchor === null || view.beginnings.includes(view.anchor.beginning)) return view;
-    // An endpoint's failure can look like revision 0, so that result is not kept.
-    revision ||= await contractRevision(endpoint, contract);
-    return revision < oneLogRevision ? { ...view, acceptsTwoLogs: true } : view;
+    hasOneLog ??= await anchorsOneLog(endpoint, contract);
+    return hasOneLog ? view : { ...view, acceptsTwoLogs: true };
   }
 
   async function readSnapshot(header: Header): Promise<Snapshot> {

@@ -2,7 +2,7 @@
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
-import { contractRevision, oneLogRevision } from "./version.ts";
+import { anchorsOneLog } from "./version.ts";
 
 const retryMs = 3_000;
 
@@ -18,8 +18,8 @@ export function createOneLogCheck(
   async function read(): Promise<boolean | null> {
     nextReadMs = Number.POSITIVE_INFINITY;
     try {
-      const query = (endpoint: Endpoint) => contractRevision(endpoint, contract);
-      return (await readWithQuorum(endpoints, quorum, { query, toKey: String })) >= oneLogRevision;
+      const query = (endpoint: Endpoint) => anchorsOneLog(endpoint, contract);
+      return await readWithQuorum(endpoints, quorum, { query, toKey: String });
     } catch (error) {
       nextReadMs = performance.now() + retryMs;
       if (error instanceof ChainError) return null;

@@ -12,7 +12,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { type Endpoint, hexText, parseResult } from "../endpoints/rpc.ts";
-import { ChainError } from "../errors.ts";
+import { ChainError, unreachable } from "../errors.ts";
 import { toChainError } from "./refusal.ts";
 
 /** The newest version that this program knows. */
@@ -72,6 +72,28 @@ export async function contractRevision(
   contract: string,
 ): Promise<number> {
   return Number((await readNumber(endpoint, contract, revisionFunction)) ?? 0n);
+}
+
+/**
+ * Safety depends on this, and an endpoint's failure can look like a missing function. So only the code proves revision 0.
+ *
+ * @throws ChainError chain.unreachable; RpcRefusal
+ */
+export async function anchorsOneLog(
+  endpoint: Pick<Endpoint, "call">,
+  contract: string,
+): Promise<boolean> {
+  const revision = await contractRevision(endpoint, contract);
+  if (revision > 0) return revision >= oneLogRevision;
+  const code = parseResult(
+    hexText,
+    await endpoint.call("eth_getCode", [contract, "latest"]),
+    "eth_getCode",
+  );
+  const hasFunction = (definition: AbiFunction.AbiFunction) =>
+    code.toLowerCase().includes(AbiFunction.getSelector(definition).slice(2));
+  if (hasFunction(mandateFunction) && !hasFunction(revisionFunction)) return false;
+  throw unreachable("the endpoint did not return the contract's REVISION");
 }
 
 export function wrongContract(contract: string, reason: string): ChainError {

@@ -3,6 +3,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import {
+  anchorsOneLog,
   contractRevision,
   contractVersion,
   identifyContract,
@@ -100,5 +101,17 @@ test("a contract that reverts every call is not the membership contract, even wi
     problem: expect.stringMatching(
       /^it does not implement mandate\(\): expected the address at which/,
     ),
+  });
+});
+
+test("an empty response does not make the current contract look like one that accepts two logs", async () => {
+  const { contract } = world.membership;
+  expect(await anchorsOneLog(rpc, contract)).toBe(true);
+  for (const earlier of [revisionOne, revisionZero, released])
+    expect(await anchorsOneLog(rpc, earlier)).toBe(false);
+  const call: typeof rpc.call = async (method, ...rest) =>
+    method === "eth_call" ? "0x" : await rpc.call(method, ...rest);
+  await expect(anchorsOneLog({ call }, contract)).rejects.toMatchObject({
+    fault: { code: "chain.unreachable" },
   });
 });
