@@ -1,4 +1,5 @@
 /** What a member reports about anchors: that the next one is late, or that the members' logs lack the last one. */
+import { isOvertaken } from "../../consensus/checkpoints/anchoredLog.ts";
 import { lacksAnchor } from "../../consensus/checkpoints/anchors.ts";
 import { listResponding } from "../../consensus/leadership/peers.ts";
 import { quorumSize } from "../../consensus/state/quorum.ts";
@@ -29,4 +30,15 @@ export function findReportedRollback(replica: Replica): Rollback | null {
   if (!responding.every((member) => lacksAnchor(replica, member))) return null;
   const lastIndex = Math.max(...responding.map(({ last }) => last.index));
   return { anchorIndex: view.anchor.index, lastIndex };
+}
+
+/** A log that only lags is overtaken too, but has committed nothing at the anchor's index. */
+export function describeOwnFork(replica: Replica): string | null {
+  const { view, membership, commitIndex } = replica;
+  const anchorIndex = view?.anchor?.index ?? 0;
+  if (!isOvertaken(replica, membership.beginning) || commitIndex < anchorIndex) return null;
+  return (
+    `an operator: the anchor at index ${anchorIndex} on the chain is of another log than this node's: ` +
+    "once a member with that log runs, erase this node's data and restart it"
+  );
 }
