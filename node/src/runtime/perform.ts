@@ -3,7 +3,6 @@ import type { Checkpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { FetchFiles, Halt, Note } from "../consensus/effect.ts";
 import type { Input } from "../consensus/input.ts";
 import type { Hash } from "../consensus/state/ids.ts";
-import { maySnapshotAt } from "../consensus/state/forks.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import { maySignCheckpoint } from "../stateMachine/backup/recovery.ts";
 import type { Calls } from "./calls/calls.ts";
@@ -14,6 +13,7 @@ import type { Log, SignCheckpoint } from "./ports.ts";
 import { describeVote } from "./report/describeVote.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
 import type { ExternalEffect } from "./runner.ts";
+import type { Captured } from "./state/captures.ts";
 import type { CommitEvents, Replicated } from "./state/replicated.ts";
 
 /** EX_TEMPFAIL: start again as a new boot. */
@@ -35,6 +35,7 @@ export type PerformerOptions = {
   /** Calls `proceed` once a new snapshot may replace the one on the disk. */
   readonly beforeSnapshot: (proceed: () => void) => void;
   readonly snapshotEvery: number;
+  readonly maySnapshotAt: (index: number) => boolean;
   readonly log: Log;
   readonly names: Pick<MemberNames, "forWallet">;
   readonly elections: Pick<ElectionLog, "write">;
@@ -59,7 +60,6 @@ export function createPerformer(
     onApplied,
   };
   let appliedTerm = replicated.appliedTerm();
-  let inherited: Replica["inherited"] = [];
 
   function onApplied(): void {
     if (halter.isHalted()) return;
@@ -69,12 +69,12 @@ export function createPerformer(
       calls.onTermApplied(appliedTerm);
       forwardedWrites.onTermApplied(appliedTerm);
     }
-    // The core would refuse this snapshot, but a capture also settles files and erasures.
-    if (!maySnapshotAt({ inherited }, replicated.appliedIndex())) return;
-    replicated.capture(options.snapshotEvery, (captured) => {
-      options.beforeSnapshot(() => {
-        if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
-      });
+    replicated.capture(options.snapshotEvery, onCaptured, options.maySnapshotAt);
+  }
+
+  function onCaptured(captured: Captured): void {
+    options.beforeSnapshot(() => {
+      if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
     });
   }
 
@@ -82,7 +82,6 @@ export function createPerformer(
     if (halter.isHalted()) return;
     switch (effect.kind) {
       case "commit":
-        inherited = replica.inherited;
         replicated.commit(effect.entries, events);
         break;
       case "restore":

@@ -17,7 +17,7 @@ import { makeBoot, makeEntries, makeSetup } from "../consensus/support.ts";
 const signature = `0x${"1b".repeat(65)}`;
 
 /** A performer of a replica that has committed a command and, at index 2, a mark. */
-function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
+function setUp(sign: () => Promise<string> = () => Promise.resolve(signature), refusedIndex = 0) {
   const inputs: Input[] = [];
   const signed: Checkpoint[] = [];
   const halts: { exitCode: number; why: string }[] = [];
@@ -45,14 +45,14 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     refreshView: () => undefined,
     beforeSnapshot: (proceed) => proceed(),
     snapshotEvery: 3,
+    maySnapshotAt: (index) => index !== refusedIndex,
     log,
     names: { forWallet: (wallet) => wallet.replace("0x", "node") },
     elections: createElectionLog(log, () => 0),
     onInternalError: () => expect.fail(),
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),
   });
-  const perform = (effect: ExternalEffect, inherited = replica.inherited): void =>
-    performer(effect, { ...replica, inherited });
+  const perform = (effect: ExternalEffect): void => performer(effect, replica);
   const initialEntries = makeEntries([
     [1, versionRaised],
     [1, { kind: "mark" }],
@@ -72,12 +72,11 @@ const checkpointAt = (index: number, stateHash: Hash): Checkpoint => ({
 });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test("no capture begins between the entries that a cold start has committed and its term-start", async () => {
-  const { perform, following, inputs } = setUp();
-  const inherited = [{ after: 2, before: 4 }];
+test("no capture begins at an index that the core would refuse", async () => {
+  const { perform, following, inputs } = setUp(undefined, 3);
   const third = following({ kind: "mark" });
-  perform({ kind: "commit", entries: third }, inherited);
-  perform({ kind: "commit", entries: makeEntries([[1, { kind: "mark" }]], third[0]) }, inherited);
+  perform({ kind: "commit", entries: third });
+  perform({ kind: "commit", entries: makeEntries([[1, { kind: "mark" }]], third[0]) });
   const listCaptured = () => inputs.filter(({ kind }) => kind === "state-captured");
   await expect.poll(listCaptured).toMatchObject([{ index: 4 }]);
 });

@@ -3,6 +3,7 @@
  * entries.
  */
 
+import { isOvertaken } from "../checkpoints/anchoredLog.ts";
 import type { Effect } from "../effect.ts";
 import type {
   Claim,
@@ -45,7 +46,8 @@ export function refuseClaim(
       ? (refuseUnconfirmed(replica, claim.mandate) ??
         refuseWhileRecovering(replica, claim.mandate) ??
         refuseVoidColdStart(replica, from, claim.mandate))
-      : refuseLog(replica, claim.mandate, claimedBeginning(claim)))
+      : (refuseLog(replica, claim.mandate, claimedBeginning(claim)) ??
+        refuseOvertaken(replica, claim)))
   );
 }
 
@@ -87,6 +89,16 @@ function refuseLog(
 ): RefusalReason | "behind" | null {
   if (beginning === membership.beginning || isKnownBeginning(view, beginning)) return null;
   return view === null || view.mandate < claimedMandate ? "behind" : "unknown-beginning";
+}
+
+/** This disk may be the last one with the anchored log. A snapshot of that log's own past does it no harm. */
+function refuseOvertaken(replica: Replica, claim: Exclude<Claim, Prepare>): RefusalReason | null {
+  const { anchoredLog, membership, log, commitIndex } = replica;
+  if (anchoredLog?.beginning !== membership.beginning) return null;
+  const isOwnPast =
+    claim.kind === "snapshot-chunk" &&
+    (claim.at.index <= commitIndex || positionAt(log, claim.at.index)?.hash === claim.at.hash);
+  return !isOwnPast && isOvertaken(replica, claimedBeginning(claim)) ? "unknown-beginning" : null;
 }
 
 /**

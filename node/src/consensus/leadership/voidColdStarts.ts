@@ -4,10 +4,11 @@
  *
  * Memory is enough for this, because a cold start names boots.
  */
+import type { ColdStart } from "../effect.ts";
 import type { Append } from "../message.ts";
-import { newestBeginning } from "../state/beginning.ts";
+import { hashBeginning, newestBeginning } from "../state/beginning.ts";
 import type { ContractView } from "../state/contractView.ts";
-import { noHash } from "../state/ids.ts";
+import { noBoot, noHash, mandate as toMandate } from "../state/ids.ts";
 import type { Position } from "../state/log.ts";
 import type { OpenMembership } from "../state/membership.ts";
 import type { Replica, Step } from "../state/replica.ts";
@@ -19,7 +20,7 @@ export function isColdStartVoid({ voidBeginnings }: Replica, view: ContractView)
 
 /** The earlier cold starts are void too: an endpoint that lags may show one of them as the newest. */
 export function voidColdStart(replica: Replica, view: ContractView): Replica {
-  if (isColdStartVoid(replica, view)) return replica;
+  if (view.beginnings.every((beginning) => replica.voidBeginnings.has(beginning))) return replica;
   return { ...replica, voidBeginnings: new Set([...replica.voidBeginnings, ...view.beginnings]) };
 }
 
@@ -38,11 +39,40 @@ export function voidIfPassedOver(
 }
 
 /** Call this after each step. A log that has left a beginning no longer shows how far it had gone on there. */
-export function voidIfLeft({ membership: { beginning } }: Replica, taken: Step): Step {
+export function voidIfLeft({ membership: { beginning }, leftAt }: Replica, taken: Step): Step {
   const { replica, effects } = taken;
-  if (beginning === replica.membership.beginning || beginning === noHash) return taken;
+  const hasStayed = beginning === replica.membership.beginning && leftAt === replica.leftAt;
+  if (hasStayed || beginning === noHash) return taken;
   const voidBeginnings = new Set([...replica.voidBeginnings, beginning]);
   return { replica: { ...replica, voidBeginnings }, effects };
+}
+
+/**
+ * Remembers the log's last term when this leader first asks for a cold start that omits a suspended member. That member
+ * could return, sign the log after the cold start, and be suspended again, while the others' endpoints lag.
+ */
+export function recordRequest(
+  replica: Replica,
+  view: ContractView,
+  { mandate, former, bootKeys }: ColdStart,
+): Replica {
+  const { setup, requestedColdStarts, peers, membership, log } = replica;
+  if (setup.coldStart !== "all" || !bootKeys.includes(noBoot)) return replica;
+  const members = view.roster.members.map((member, position) => ({
+    ...member,
+    bootKey: bootKeys[position] ?? noBoot,
+  }));
+  const fields = { former, mandate: toMandate(mandate + 1), roster: { ...view.roster, members } };
+  const beginning = hashBeginning(fields, setup.digest);
+  if (requestedColdStarts.has(beginning)) return replica;
+  const reports = [...peers.values()].flatMap(({ report }) => report ?? []);
+  const lastTerms = [{ beginning: membership.beginning, last: log.last }, ...reports]
+    .filter((known) => known.beginning === former)
+    .map(({ last }) => last.term);
+  return {
+    ...replica,
+    requestedColdStarts: new Map(requestedColdStarts).set(beginning, Math.max(0, ...lastTerms)),
+  };
 }
 
 /**
@@ -51,12 +81,13 @@ export function voidIfLeft({ membership: { beginning } }: Replica, taken: Step):
  * @param adopted the membership of the log to adopt, which ends at `last`
  */
 export function wouldBeginSecondLog(
-  { membership }: Replica,
+  { membership, requestedColdStarts }: Replica,
   view: ContractView,
   adopted: OpenMembership,
   last: Position,
 ): boolean {
   const newest = newestBeginning(view);
   if (adopted.beginning === newest) return adopted.coldIndex !== last.index;
+  if (last.term > (requestedColdStarts.get(newest) ?? last.term)) return true;
   return membership.beginning === newest || adopted.newestBeginning === newest;
 }

@@ -5,7 +5,7 @@ import type { Write } from "../effect.ts";
 import type { StateCaptured } from "../input.ts";
 import type { SnapshotAck, SnapshotChunk } from "../message.ts";
 import { allocate } from "../state/allocate.ts";
-import { maySnapshotAt, recordLogLeft } from "../state/forks.ts";
+import { recordLogLeft } from "../state/forks.ts";
 import type { Boot, BootKey } from "../state/ids.ts";
 import {
   append,
@@ -72,6 +72,15 @@ export function onStateCaptured(replica: Replica, input: StateCaptured): Step {
       writes: [{ kind: "snapshot", snapshot: captured, keepAfter }],
     },
   );
+}
+
+/** A snapshot states that its entries were committed under its beginning (17.7), and has no boots of removed members (3.6). */
+export function maySnapshotAt(replica: Replica, index: number): boolean {
+  const { inherited, log, snapshot } = replica;
+  if (inherited.some(({ after, before }) => after < index && index < before)) return false;
+  const isNewTermStart =
+    index > (snapshot?.at.index ?? 0) && entryAt(log, index)?.body.kind === "term-start";
+  return !isNewTermStart || membershipAt(replica, index).outgoing.size === 0;
 }
 
 /** Only commands hold data. Other entries stay in memory, so that an idle member can still show its last checkpoint. */

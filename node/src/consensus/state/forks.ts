@@ -50,8 +50,3 @@ export function recordInherited(replica: Replica, entries: readonly Entry[]): Re
   if (start === undefined) return replica;
   return { ...replica, inherited: [...inherited, { after: commitIndex, before: start.index }] };
 }
-
-/** A snapshot states that its entries were committed under its beginning, so none may end in an inherited entry. */
-export function maySnapshotAt({ inherited }: Pick<Replica, "inherited">, index: number): boolean {
-  return !inherited.some(({ after, before }) => after < index && index < before);
-}

@@ -176,8 +176,9 @@ function createWriter(options: NodeApiOptions) {
   const getWakeUpDelay = createWakeUpDelay(options.nowMs);
 
   function execute(request: Request, forwardOptions: ForwardOptions): Promise<CommandResult> {
+    const followedTerm = options.nodeState.member?.runner.replica().following?.term;
     return executeOrForward(options, request, forwardOptions).then((result) => {
-      ownWrites.record(request, result);
+      ownWrites.record(request, result, followedTerm);
       return result;
     });
   }

@@ -10,23 +10,30 @@ import type { CommandResult } from "../nodeApi.ts";
 import { keepAliveCommand } from "./keepAliveBatches.ts";
 
 export type OwnWrites = {
-  /** Call this before the client gets the result. */
-  record(request: Request, result: CommandResult): void;
+  /**
+   * Call this before the client gets the result.
+   *
+   * @param followedTerm the term that this member followed when the call began. Any other may be of another log (protocol.md, 17.6)
+   */
+  record(request: Request, result: CommandResult, followedTerm: number | undefined): void;
   /** @returns null if all are applied. Rejects with CallError read.timeout */
   waitUntilApplied(member: Pick<Member, "runner" | "calls" | "replicated">): Promise<void> | null;
 };
 
 export function createOwnWrites(): OwnWrites {
   let newest: Pick<CommandResult, "index" | "term"> | null = null;
+  let isProof = false;
   return {
-    record({ service, idempotencyKey }, { index, term }) {
+    record({ service, idempotencyKey }, { index, term }, followedTerm) {
       // These change no key. A result that is repeated for an idempotency key may be from the log before a restore.
       if (service === keepAliveCommand || service === "etcd/lease-time-to-live") return;
-      if (idempotencyKey === null && index > (newest?.index ?? 0)) newest = { index, term };
+      if (idempotencyKey !== null || index <= (newest?.index ?? 0)) return;
+      newest = { index, term };
+      isProof = term === followedTerm;
     },
     waitUntilApplied({ runner, calls, replicated }) {
       if (newest === null || newest.index <= replicated.appliedIndex()) return null;
-      runner.input({ kind: "write-committed", ...newest });
+      if (isProof) runner.input({ kind: "write-committed", ...newest });
       return calls.waitUntilApplied(newest.index);
     },
   };

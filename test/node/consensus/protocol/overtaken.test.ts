@@ -4,10 +4,19 @@ import { isOvertaken } from "../../../../node/src/consensus/checkpoints/anchored
 import type { Append } from "../../../../node/src/consensus/message.ts";
 import { hashBeginning, nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
-import { type Digest, hash, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import type { PersistedState } from "../../../../node/src/consensus/state/replica.ts";
+import {
+  type Digest,
+  type Hash,
+  hash,
+  mandate,
+  noBoot,
+  suspendedBoot,
+  suspendingBoot,
+  term,
+} from "../../../../node/src/consensus/state/ids.ts";
+import { asCandidate, type PersistedState } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
-import { a, a2, a3, b, b3, c, c2, c3 } from "../boots.ts";
+import { a, a2, a3, b, b2, b3, c, c2, c3 } from "../boots.ts";
 import {
   command,
   emptyDisk,
@@ -24,6 +33,7 @@ import {
   stepAll,
   termStart,
   tick,
+  withColdStart,
 } from "../support.ts";
 import { createCluster, createServingCluster } from "./cluster.ts";
 import {
@@ -55,8 +65,10 @@ const pairedName = nameOfLog(coldBeginning, genesis, sha256);
 
 function startNamedBoots(shown: ContractView, disk: Partial<PersistedState>) {
   const cluster = createCluster([]);
-  for (const { id, bootKey } of shown.roster.members)
-    cluster.start({ member: id, bootKey }, { ...emptyDisk, ...disk });
+  const named = [a2, b, c2, a3, b3, c3].filter((one) =>
+    shown.roster.members.some(({ bootKey }) => bootKey === one.bootKey),
+  );
+  for (const one of named) cluster.start(one, { ...emptyDisk, ...disk });
   cluster.show(shown);
   cluster.pass(500);
   return cluster;
@@ -252,3 +264,52 @@ test("17.4 a cold start that has only appended its term-start is repeated", () =
   const cluster = startNamedBoots(cold, { entries: extendLog(log, [2, coldTermStart]) });
   expect(cluster.replica(a2).leadership).toMatchObject({ stage: "active", cold: true });
 });
+
+test("17.2 a member with the anchored log takes no entries of an overtaken one", () => {
+  const append = makeAppend(cold, {
+    beginning: coldBeginning,
+    entries: extendLog(log.slice(0, 1), [2, coldTermStart]),
+  });
+  const findLastIndex = (name: Hash) =>
+    stepAll(createFollower(), [
+      observeView({ ...cold, anchor: makeAnchor(name) }),
+      receive(a2, append),
+    ]).replica.log.last.index;
+  expect([genesis, pairedName].map(findLastIndex)).toEqual([2, 3]);
+});
+
+test("10.9 promises for one cold start do not serve for an earlier one of the same boots", () => {
+  const again = withColdStart(view, cold.roster, 3);
+  const cluster = startNamedBoots({ ...again, confirmed: false }, { entries: log });
+  cluster.show(again, b, c2);
+  cluster.show({ ...cold, mandate: again.mandate }, a2);
+  cluster.pass(500);
+  expect(asCandidate(cluster.replica(a2))?.promises.size).toBe(2);
+  expect(cluster.replica(b).log.last).toEqual(lastPosition(log));
+});
+
+test.each([
+  { hasGoneOn: false, stage: "active" },
+  { hasGoneOn: true, stage: "gathering" },
+])(
+  "17.4 a cold start without a suspended member is void after a further term: $hasGoneOn",
+  ({ hasGoneOn, stage }) => {
+    const suspended = extendLog(
+      log,
+      [1, { kind: "rejoin", member: c.member, bootKey: suspendingBoot }],
+      [1, { kind: "rejoin", member: c.member, bootKey: suspendedBoot }],
+    );
+    const cluster = createCluster([]);
+    for (const one of [a2, b2]) cluster.start(one, { ...emptyDisk, entries: suspended });
+    cluster.show(view);
+    cluster.pass(1_000);
+    expect(findEffects(cluster.effects(a2), "cold-start")).toHaveLength(1);
+    const entries = extendLog(suspended, [5, termStart(view.roster)]);
+    if (hasGoneOn)
+      cluster.take(b2, receive(a, makeAppend(view, { term: term(5), entries, active: false })));
+    cluster.pass(2_500);
+    cluster.show(withColdStart(view, [a2, b2, { member: c.member, bootKey: noBoot }], 2));
+    cluster.pass(1_000);
+    expect(cluster.replica(a2).leadership?.stage).toBe(stage);
+  },
+);

@@ -117,7 +117,7 @@ test("3.5 a later entry of the same term shows that a term-start was committed",
   expect(getNeededRosters(...started, [3, createTermStart([a, b])])).toEqual([1, 2, 3]);
 });
 
-test("3.5 a removed member keeps its valid boot until the removal is committed", () => {
+test("3.5 a removed member keeps its valid boot until the log shows that the removal is committed", () => {
   const membership = fold(
     [1, createTermStart([a, b, c])],
     [1, createRejoin(makeBoot(2, 2))],
@@ -125,7 +125,11 @@ test("3.5 a removed member keeps its valid boot until the removal is committed",
   );
   const contract = makeRoster([a, b]);
   expect(validBoot(membership, contract, c.member)).toBe(makeBoot(2, 2).bootKey);
-  expect(validBoot(dropReplacedRosters(membership, 3), contract, c.member)).toBeUndefined();
+  const settled = membershipAfter(
+    membership,
+    makeEntries([[2, { kind: "mark" }]], { index: 3, hash: "00".repeat(32) }),
+  );
+  expect(validBoot(settled, contract, c.member)).toBeUndefined();
 });
 
 test("3.5 a member keeps its valid boot through two uncommitted membership changes in a row", () => {
@@ -136,7 +140,7 @@ test("3.5 a member keeps its valid boot through two uncommitted membership chang
   );
   const contract = makeRoster([a]);
   expect(validBoot(membership, contract, c.member)).toBe(c.bootKey);
-  expect(validBoot(dropReplacedRosters(membership, 2), contract, c.member)).toBeUndefined();
+  expect(validBoot(dropReplacedRosters(membership, 2), contract, c.member)).toBe(c.bootKey);
   expect(validBoot(dropReplacedRosters(membership, 2), contract, b.member)).toBe(b.bootKey);
 });
 
