@@ -424,31 +424,43 @@ test("the measured file is served once it is known, unless it is private", () =>
   expect(appCompose()).toBe("{}");
 });
 
-test("a serializable read waits for the writes that the follower has acknowledged, but not for keep-alives", async () => {
-  const inputs: unknown[] = [];
-  const calls = createCalls({ commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 }, nowMs);
-  const runner = {
-    replica: followerOfA,
-    input: (input) => void inputs.push(input),
-  } as Member["runner"];
-  const { store } = createApi(async () => committed, undefined, undefined, undefined, {
-    runner,
-    calls,
-  });
-  const read = () =>
-    client({ store }).ask("etcdserverpb.KV/Range", { key: "YQ==", serializable: true });
-  await store.executeRequest(
-    { ...request, service: "etcd/lease-time-to-live" },
-    { aborted: false },
-  );
-  await read();
-  await store.executeRequest(request, { aborted: false });
-  const waiting = read();
-  await expect.poll(calls.waiting).toBe(1);
-  expect(inputs).toEqual([{ kind: "write-committed", index: 7, term: 2 }]);
-  calls.onApplied(7);
-  expect(await waiting).toHaveProperty("header");
-});
+test.each([
+  { which: "its leader's", term: 1, expected: [{ kind: "write-committed", index: 7, term: 1 }] },
+  { which: "another", term: 2, expected: [] },
+])(
+  "a serializable read waits for a write that the follower has acknowledged in $which term, but not for keep-alives",
+  async ({ term: writeTerm, expected }) => {
+    const inputs: unknown[] = [];
+    const calls = createCalls({ commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 }, nowMs);
+    const runner = {
+      replica: followerOfA,
+      input: (input) => void inputs.push(input),
+    } as Member["runner"];
+    const { store } = createApi(
+      async () => ({ ...committed, term: term(writeTerm) }),
+      undefined,
+      undefined,
+      undefined,
+      {
+        runner,
+        calls,
+      },
+    );
+    const read = () =>
+      client({ store }).ask("etcdserverpb.KV/Range", { key: "YQ==", serializable: true });
+    await store.executeRequest(
+      { ...request, service: "etcd/lease-time-to-live" },
+      { aborted: false },
+    );
+    await read();
+    await store.executeRequest(request, { aborted: false });
+    const waiting = read();
+    await expect.poll(calls.waiting).toBe(1);
+    expect(inputs).toEqual(expected);
+    calls.onApplied(7);
+    expect(await waiting).toHaveProperty("header");
+  },
+);
 
 test("after a freeze, a write is dropped if its connection turns out to be closed", async () => {
   const sent: string[] = [];
