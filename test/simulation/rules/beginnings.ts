@@ -40,6 +40,12 @@ export const beginningRules: readonly Rule[] = [
         find: ".filter(({ beginning }) => isKnownBeginning(view, beginning))",
         replace: "",
       },
+      // Rule 17.6 ignores the commit index of such a promise too.
+      {
+        file: "leadership/takeover.ts",
+        find: "findProvedCommitIndex(membership, candidate)",
+        replace: "candidate.commitIndex",
+      },
     ],
     threatens: "safety",
   },
@@ -87,6 +93,12 @@ export const beginningRules: readonly Rule[] = [
         file: "state/beginning.ts",
         find: "return [noHash, ...view.beginnings.slice(0, -1)].some(follows);",
         replace: "return true;",
+      },
+      // Rule 17.4 refuses such a cold start too, unless the log ends with a cold term-start.
+      {
+        file: "leadership/voidColdStarts.ts",
+        find: "adopted.coldIndex !== last.index",
+        replace: "false",
       },
     ],
     threatens: "safety",

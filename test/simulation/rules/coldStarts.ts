@@ -73,7 +73,7 @@ export const coldStartRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "leadership.cold ? findRollback(replica, { last, entries }) : null",
+        find: "cold ? findRollback(replica, { last, entries }) : null",
         replace: "null",
       },
       {

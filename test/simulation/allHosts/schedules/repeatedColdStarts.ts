@@ -99,6 +99,7 @@ function abandonedAttempt(world: World): void {
   });
   runUntil(world, select(named, "AC"), () => isStarting(leader), { withholds: true });
   const disks = new Map(copyDisks([leader]));
+  run(world, select(named, "AB"), { ticks: 15, withholds: true });
   anchorWrite(world, settle(world, select(named, "AB")));
   disks.set(b.boot.member, blankDisk()).set(c.boot.member, damageDisk(c.disk, tailIndex, true));
   elect(world, c);
