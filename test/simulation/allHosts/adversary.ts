@@ -32,7 +32,7 @@ export function pickPreferred<T>(
   return pickRecent(random, preferred.length > 0 ? preferred : list);
 }
 
-export function findLastEntry({ history }: World, disk: Disk): TrueEntry {
+function findLastEntry({ history }: World, disk: Disk): TrueEntry {
   return getEntry(history, hashAt(disk, getLastIndex(disk)) ?? noHash);
 }
 

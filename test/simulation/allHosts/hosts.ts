@@ -117,8 +117,11 @@ export function lure(world: World, leader: Process, group: Group, guests: Group)
   const highestTerm = Math.max(...guests.map(({ replica }) => replica.promised?.term ?? 0));
   raiseTerm(world, leader, highestTerm);
   for (const guest of guests) {
-    // A view that names the guest leader would make it take a higher term.
-    const block = world.blocks.findLast(({ ledger }) => ledger.leader !== guest.boot.member);
+    // A view that names the guest leader would make it take a higher term, and a later one may show an anchor.
+    const { beginning } = guest.replica.membership;
+    const block = world.blocks.find(
+      ({ ledger }) => ledger.leader !== guest.boot.member && ledger.beginnings.includes(beginning),
+    );
     const delays = ({ message }: Envelope) => message.kind !== "prepare";
     run(world, [leader, guest], { ticks: 1, reads, delays });
     show(world, guest, block ?? world.head);

@@ -12,12 +12,13 @@ import {
 import { asLeader } from "../../../node/src/consensus/state/replica.ts";
 import { hashAt } from "../world/disk.ts";
 import { areOnOneChain, getEntry, recordEntries } from "./history.ts";
-import { checkContinues, checkOneChain } from "./oracle.ts";
+import { checkContinues, checkOneChain, checkValidBoots } from "./oracle.ts";
 import type { Process, World } from "./world.ts";
 
 export function observeStep(world: World, process: Process, effects: readonly Effect[]): void {
   const { counts } = world;
   for (const effect of effects) {
+    if (effect.kind === "persist") checkValidBoots(world, process);
     if (effect.kind === "restore") counts["snapshots installed"] += 1;
     if (effect.kind === "note" && effect.event === "rollback-detected")
       counts["rollbacks refused"] += 1;

@@ -98,6 +98,25 @@ export function checkName(
     );
 }
 
+/** Otherwise two boots of one member could count in one log. */
+export function checkValidBoots(
+  world: World,
+  { name, replica: { log, membership } }: Process,
+): void {
+  const { valid } = membership;
+  const known = world.validBoots.get(log.last.hash);
+  if (known === undefined) world.validBoots.set(log.last.hash, valid);
+  else if (
+    known.size !== valid.size ||
+    [...known].some(([member, key]) => valid.get(member) !== key)
+  )
+    reportLemma(
+      world,
+      "equal logs have equal valid boots",
+      `${name} differs at entry ${log.last.index}`,
+    );
+}
+
 function reportLemma(world: World, lemma: string, detail: string): void {
   if (world.brokenLemma !== null) return;
   world.brokenLemma = new Violation(lemma, detail);

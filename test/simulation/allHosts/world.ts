@@ -90,6 +90,8 @@ export type World = {
   readonly signed: Map<string, Signed>;
   /** For each beginning, the last entry that a leader has committed, and the last that a member has signed. */
   readonly tips: Record<"committed" | "signed", Map<Hash, TrueEntry>>;
+  /** The valid boots that the first process found whose log ended with this hash. */
+  readonly validBoots: Map<Hash, ReadonlyMap<MemberId, BootKey>>;
   /** The first one. The run goes on, to show whether it costs an anchored entry. */
   brokenLemma: Violation | null;
   /** The core's own assertions that have ended a process. */
@@ -118,6 +120,7 @@ export function createWorld(settings: Settings, isRecording: boolean): World {
     withheld: [],
     signed: new Map(),
     tips: { committed: new Map(), signed: new Map() },
+    validBoots: new Map(),
     brokenLemma: null,
     assertions: new Set(),
   };

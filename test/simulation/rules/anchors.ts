@@ -1,4 +1,4 @@
-/** Rules about anchors when all hosts are bad (protocol.md, section 17). */
+/** Rules about anchors when all hosts are bad (protocol.md, section 17), and earlier ones on which these rely. */
 import type { Rule } from "./rule.ts";
 
 export const anchorRules: readonly Rule[] = [
@@ -54,6 +54,14 @@ export const anchorRules: readonly Rule[] = [
     name: "the leader of an overtaken log stops",
     section: "17.2",
     edits: [{ file: "step.ts", find: "mustStop ?", replace: "false ?" }],
+    threatens: "safety",
+  },
+  {
+    name: "the anchored log follows no overtaken leader",
+    section: "17.2",
+    edits: [
+      { file: "leadership/promises.ts", find: "refuseOvertaken(replica, claim)", replace: "null" },
+    ],
     threatens: "safety",
   },
   {
@@ -159,6 +167,18 @@ export const anchorRules: readonly Rule[] = [
     threatens: "safety",
   },
   {
+    name: "a cold start without a suspended member is void after a later term",
+    section: "17.4",
+    edits: [
+      {
+        file: "leadership/voidColdStarts.ts",
+        find: "requestedColdStarts.get(newest) ?? last.term",
+        replace: "last.term",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
     name: "a boot does not count while it is behind the log that it left",
     section: "17.5",
     edits: [{ file: "state/forks.ts", find: "isGreater(leftAt, log.last)", replace: "false" }],
@@ -236,6 +256,42 @@ export const anchorRules: readonly Rule[] = [
         file: "replication/follow.ts",
         find: "entries[before.index - previous.index - 1]?.hash !== before.hash",
         replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a cold start is carried out only in its own mandate",
+    section: "10.9",
+    edits: [
+      {
+        file: "leadership/takeover.ts",
+        find: "leadership.cold && view.coldMandate !== view.mandate",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "only the log decides when a removed member loses its boot",
+    section: "3.5",
+    edits: [
+      {
+        file: "state/membership.ts",
+        find: "rosters: membership.rosters.slice(current)",
+        replace: "rosters: membership.rosters.slice(current), outgoing: new Map()",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "no snapshot ends with a removal",
+    section: "3.6",
+    edits: [
+      {
+        file: "replication/snapshotTransfer.ts",
+        find: "membershipAt(replica, index).outgoing.size === 0",
+        replace: "true",
       },
     ],
     threatens: "safety",

@@ -5,6 +5,7 @@
  *
  * The core is not prepared for this: its source is changed as Node loads it. Prints a `Finding` as JSON.
  */
+import { anchorRules } from "./anchors.ts";
 import { findSeed, type Rule, type Run } from "./rule.ts";
 import { findRule } from "./rules.ts";
 import { switchOff } from "./switchOff.ts";
@@ -73,7 +74,7 @@ async function find(
   const shortSeeds = seeds.flatMap((seed) => [`short seed ${seed}`, `recovery seed ${seed}`]);
   // Schedules come first, because seeds change their meaning with the core.
   // The other rules must show their worth within the fault model of section 1.
-  const byAllHosts = rule.section.startsWith("17.") ? Object.keys(attacks) : [];
+  const byAllHosts = anchorRules.includes(rule) ? Object.keys(attacks) : [];
   const others = isSearch
     ? [...byAllHosts, ...Object.keys(schedules), ...Object.keys(explored), ...shortSeeds, ...seeds]
     : [];

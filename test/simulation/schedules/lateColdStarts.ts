@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
+import { listSuspended } from "../../../node/src/consensus/state/membership.ts";
 import type { Process } from "../process/process.ts";
 import type { Schedule, SetStage, Stage } from "../stage.ts";
 import { endProcess } from "../world/machines.ts";
@@ -21,16 +22,20 @@ type Attack = {
   readonly after: ContractView;
 };
 
-/** C restarts while only A's clone is heard, so that a cold start is due. Afterwards no endpoint responds. */
-function recordColdStart(set: SetStage): Attack {
+function begin(set: SetStage): Attack {
   const stage = set(3, { checkpointMs: 300 });
-  const { chain } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
+  return recordColdStart(stage, [c]);
+}
+
+/** Only A's clone is heard while C does not count, so that a cold start is due. Afterwards no endpoint responds. */
+function recordColdStart(stage: Stage, restarting: readonly number[]): Attack {
+  const { chain } = stage.world;
   const original = stage.process(a);
   const before = chain.newestView();
   original.pause();
   const clone = stage.clone(a);
-  stage.start(c, stage.crash(c));
+  for (const site of restarting) stage.start(site, stage.crash(site));
   stage.until("a cold start", () => chain.head().coldMandate > 0);
   for (const endpoint of chain.endpoints) endpoint.away = true;
   const after = chain.newestView();
@@ -66,8 +71,8 @@ function resumeColdStart({ stage, original, clone }: Attack): void {
 }
 
 /** @param hides whether a last term-start names the beginning before the cold start as the newest */
-function continueInColdMandate(set: SetStage, hides: boolean): void {
-  const attack = recordColdStart(set);
+function continueInColdMandate(set: SetStage, hides: boolean): Attack {
+  const attack = begin(set);
   const { stage, original, before, after } = attack;
   informOthers(attack);
   lead(attack, after);
@@ -76,12 +81,66 @@ function continueInColdMandate(set: SetStage, hides: boolean): void {
     original.replica().certification.certificate ?? assert.fail("expected a certificate");
   assert(!after.beginnings.includes(checkpoint.beginning), "expected a paired name");
   if (hides) lead(attack, { ...after, beginnings: before.beginnings });
+  return attack;
+}
+
+/** The clone gets promises for a later, ordinary mandate, and is then shown the void cold start as that mandate's. */
+function resumeInLaterMandate(set: SetStage): void {
+  const attack = continueInColdMandate(set, true);
+  const { stage, original, clone } = attack;
+  stage.run(1);
+  original.pause();
+  stage.elect(b);
+  stage.elect(a);
+  const later = stage.world.chain.newestView();
+  informOthers({ ...attack, after: later });
+  wake(stage, clone);
+  clone.input({ kind: "view", view: { ...later, coldMandate: later.mandate, confirmed: false } });
+  stage.run(10);
+  clone.input({ kind: "view", view: later });
+  stage.run(5);
+  resumeColdStart(attack);
+}
+
+/** The cold start omits the suspended C, which returns, signs, and is suspended again. B's endpoint lags meanwhile. */
+function suspendedSigner(set: SetStage): void {
+  const stage = set(3, {
+    checkpointMs: 300,
+    versions: { first: 7, restarted: 7 },
+    suspendAfterMs: 1_500,
+    chainWaitMs: null,
+  });
+  const { chain } = stage.world;
+  assert.equal(stage.increment(a, 1), 1);
+  function suspendC(): () => void {
+    const heal = stage.part([c], [a, b]);
+    stage.until(
+      "C is suspended",
+      () => listSuspended(stage.process(b).replica().membership).length > 0,
+    );
+    stage.run(1);
+    return heal;
+  }
+  const heal = suspendC();
+  const attack = recordColdStart(stage, []);
+  heal();
+  stage.run(30);
+  stage.process(c).input({ kind: "view", view: attack.after });
+  lead(attack, attack.after);
+  stage.run(20);
+  lead(attack, attack.before);
+  const healAgain = suspendC();
+  attack.original.pause();
+  chain.repair();
+  wake(stage, attack.clone);
+  stage.run(20);
+  healAgain();
   resumeColdStart(attack);
 }
 
 /** The others read of the cold start only when they hold a checkpoint that names it. */
 function leaveUnsignedCheckpoint(set: SetStage): Attack {
-  const attack = recordColdStart(set);
+  const attack = begin(set);
   const { stage, original, before, after } = attack;
   lead(attack, { ...before, beginnings: after.beginnings });
   stage.run(20);
@@ -130,9 +189,12 @@ function voidTooLate(set: SetStage): void {
 }
 
 export const lateColdStartSchedules: Readonly<Record<string, Schedule>> = {
-  "a cold start resumes after the log has gone on": (set) => continueInColdMandate(set, false),
+  "a cold start resumes after the log has gone on": (set) =>
+    resumeColdStart(continueInColdMandate(set, false)),
   "a cold start resumes after a term-start has hidden that the log went on": (set) =>
-    continueInColdMandate(set, true),
+    resumeColdStart(continueInColdMandate(set, true)),
+  "a cold start resumes in a later mandate": resumeInLaterMandate,
+  "a cold start resumes without a suspended member that has signed": suspendedSigner,
   "a cold start resumes after a term of the mandate before it has named it": (set) =>
     resumeColdStart(leaveUnsignedCheckpoint(set)),
   "a cold start resumes, and wins although it is void for one member": voidTooLate,

@@ -1,6 +1,15 @@
 /** Two logs with different beginnings compete for the anchor (protocol.md, 17.1 and 17.2). */
 import { Violation } from "../../oracle/violation.ts";
-import { copyDisks, isActive, run, startClones, takeSnapshot } from "../hosts.ts";
+import { holdsAnchor } from "../adversary.ts";
+import {
+  copyDisks,
+  isActive,
+  lure,
+  replaceLogs,
+  run,
+  startClones,
+  takeSnapshot,
+} from "../hosts.ts";
 import { show } from "../process.ts";
 import type { Group, World } from "../world.ts";
 import {
@@ -79,6 +88,22 @@ function informedLeader(world: World): void {
     throw new Violation("an overtaken log does not serve", "its leader has read the anchor");
 }
 
+/** The anchor would stay, but no disk might be left from which the cluster can go on. */
+function overtakenLeader(world: World): void {
+  const originals = begin(world);
+  const clones = coldStart(world, copyDisks(originals));
+  anchorWrite(world, clones);
+  commit(world, originals, 30);
+  const leader = get(originals, "A");
+  const guest = get(clones, "B");
+  lure(world, leader, originals, [guest]);
+  takeSnapshot(world, leader);
+  show(world, guest, world.head);
+  replaceLogs(world, leader, [guest]);
+  if (!holdsAnchor(world, guest.disk))
+    throw new Violation("a member keeps the anchored log", `${guest.name} has read the anchor`);
+}
+
 export const overtakingSchedules = {
   "old disks have snapshots past the anchor": { play: oldDisks },
   "the only member's old disk has a snapshot past the anchor": { play: oldDisks, memberCount: 1 },
@@ -90,4 +115,5 @@ export const overtakingSchedules = {
     contractRevision: 3,
   },
   "a leader reads that it is overtaken": { play: informedLeader },
+  "an overtaken leader sends its snapshot to the anchored log": { play: overtakenLeader },
 } satisfies Record<string, Schedule>;

@@ -56,8 +56,8 @@ function overwrittenBoots(world: World): void {
   const underB = world.head;
   const named = coldStart(world, copyDisks(originals));
   const coldBlock = world.head;
-  anchorWrite(world, named);
   handOver(world, named, "A");
+  anchorWrite(world, named);
   commit(world, originals, 30);
   for (const [letter, block, guests] of [
     ["B", underB, "AC"],
