@@ -72,7 +72,7 @@ function withGuests(group: Group, guests: Group): Group {
 
 /** A boot hears the leader of another group for a few messages, and then returns to its own. */
 export function visit(adversary: Adversary): void {
-  const { world, random, groups } = adversary;
+  const { random, groups } = adversary;
   const home = pickGroup(adversary);
   const leaders = groups
     .flat()
