@@ -14,8 +14,8 @@ import type {
   Refusal,
   RefusalReason,
 } from "../message.ts";
-import { isKnownBeginning } from "../state/beginning.ts";
-import { type Boot, type Hash, type Mandate, type Term, term } from "../state/ids.ts";
+import { hashBeginning, isKnownBeginning } from "../state/beginning.ts";
+import { type Boot, type Hash, type Mandate, noHash, type Term, term } from "../state/ids.ts";
 import { batchAfter, positionAt } from "../state/log.ts";
 import { listStillAbsent } from "../state/omissions.ts";
 import { hasAbandonedLog, isAbandonedTerm, isTermOfLaterRecovery } from "../state/recoveries.ts";
@@ -132,11 +132,17 @@ function refuseVoidColdStart(
   from: Boot,
   claimedMandate: Mandate,
 ): RefusalReason | null {
-  const { view } = replica;
-  if (view?.coldMandate !== claimedMandate || !isColdStartVoid(replica, view)) return null;
-  return findMember(view.roster, from.member)?.bootKey === from.bootKey
-    ? "unknown-beginning"
-    : null;
+  const { view, voidBeginnings, setup } = replica;
+  if (view === null || findMember(view.roster, from.member)?.bootKey !== from.bootKey) return null;
+  if (view.coldMandate === claimedMandate)
+    return isColdStartVoid(replica, view) ? "unknown-beginning" : null;
+  // A mandate that is borrowed or unrecorded may be that of a cold start which this view does not show.
+  if (view.confirmed) return null;
+  const fields = { mandate: claimedMandate, roster: view.roster };
+  const isVoid = [noHash, ...view.beginnings, ...voidBeginnings].some((former) =>
+    voidBeginnings.has(hashBeginning({ ...fields, former }, setup.digest)),
+  );
+  return isVoid ? "unknown-beginning" : null;
 }
 
 /** From now on every lower term, and every other boot in this term, is refused. */

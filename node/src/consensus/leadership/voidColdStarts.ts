@@ -29,13 +29,29 @@ export function voidColdStart(replica: Replica, view: ContractView): Replica {
  * which a leader whose endpoint lies can name any beginning.
  */
 export function voidIfPassedOver(
-  replica: Replica,
+  before: Replica,
   { mandate, rosterHash, beginning }: Pick<Append, "mandate" | "rosterHash" | "beginning">,
 ): Replica {
-  const { view } = replica;
+  const { view, servedMandates } = before;
+  const isLater = mandate > Math.max(view?.coldMandate ?? 0, servedMandates.get(rosterHash) ?? 0);
+  const replica = isLater
+    ? { ...before, servedMandates: new Map(servedMandates).set(rosterHash, mandate) }
+    : before;
   if (view === null || beginning === newestBeginning(view)) return replica;
   const isAfterColdStart = mandate >= view.coldMandate && rosterHash === view.roster.hash;
   return isAfterColdStart ? voidColdStart(replica, view) : replica;
+}
+
+/**
+ * Call this with each view. A boot can follow a borrowed or unrecorded mandate before the contract makes that a cold start. A
+ * suspended member takes such a term for proof that the cold start is void.
+ */
+export function voidIfServedBefore(replica: Replica, view: ContractView): Replica {
+  const { servedMandates, membership } = replica;
+  if (membership.beginning === newestBeginning(view)) return replica;
+  const omitsMember = view.roster.members.some(({ bootKey }) => bootKey === noBoot);
+  const hasServed = (servedMandates.get(view.roster.hash) ?? 0) >= view.coldMandate;
+  return omitsMember && hasServed ? voidColdStart(replica, view) : replica;
 }
 
 /** Call this after each step. A log that has left a beginning no longer shows how far it had gone on there. */

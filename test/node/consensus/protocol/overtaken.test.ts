@@ -313,3 +313,27 @@ test.each([
     expect(cluster.replica(a2).leadership?.stage).toBe(stage);
   },
 );
+
+test("17.3 a void cold start gets no promise in a view that has its mandate only from a peer", () => {
+  const borrowed = { ...view, roster: cold.roster, mandate: cold.mandate, confirmed: false };
+  const inputs = [observeView(borrowed), receive(a2, makePrepare(cold, { term: term(3) }))];
+  const promiseCounts = [createFollower(), continueFirstLog(cold).replica].map(
+    (replica) => findMessages(stepAll(replica, inputs).effects, "promise").length,
+  );
+  expect(promiseCounts).toEqual([1, 0]);
+});
+
+test("17.3 a cold start that omits a member is void for a boot that served in its mandate before it was recorded", () => {
+  const omitting = withColdStart(view, [a2, b, { member: c.member, bootKey: noBoot }], 3);
+  const promiseCounts = [2, 3].map((served) => {
+    const early = { ...view, roster: omitting.roster, mandate: mandate(served), confirmed: false };
+    const { effects } = stepAll(createFollower(), [
+      observeView(early),
+      receive(a, makeAppend(early)),
+      observeView(omitting),
+      receive(a2, makePrepare(omitting, { term: term(4) })),
+    ]);
+    return findMessages(effects, "promise").length;
+  });
+  expect(promiseCounts).toEqual([1, 0]);
+});
