@@ -124,8 +124,13 @@ export function createPeerEvents(
         if (readIndex !== null)
           return { kind: "read-index", index: readIndex.index, term: readIndex.term };
       }
-      if (request.kind !== "service")
-        return handleForwardedCall({ runner, calls, execute }, budget, request);
+      if (request.kind !== "service") {
+        const { leftAt } = runner.replica();
+        const response = await handleForwardedCall({ runner, calls, execute }, budget, request);
+        // What a log with another beginning has committed or dropped says nothing about the sender's log (protocol.md, 17.6).
+        const isOtherLog = request.kind === "command" && runner.replica().leftAt !== leftAt;
+        return isOtherLog ? { kind: "failed", fault: { code: "leader.lost" } } : response;
+      }
       if (request.service === keepAliveService) return handleKeepAlives(request.payload, execute);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };

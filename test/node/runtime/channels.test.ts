@@ -13,7 +13,8 @@ import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { a, b, c, d } from "../consensus/boots.ts";
 import { createServingCluster } from "../consensus/protocol/cluster.ts";
-import { makeRoster, makeView, makeVote } from "../consensus/support.ts";
+import { cold, coldBeginning } from "../consensus/protocol/forkedLogs.ts";
+import { makeAppend, makeRoster, makeView, makeVote, receive } from "../consensus/support.ts";
 import { dayMs, startMachine } from "./clock/machine.ts";
 
 const view = makeView(makeRoster([a, b, c]), 5, a);
@@ -147,7 +148,8 @@ test("a leader starts a heartbeat round for a follower's read only if the follow
 test("a leader limits the bytes of forwarded commands", async () => {
   const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 4_096 }, () => 0);
   const propose = vi.fn();
-  const events = createPeerEvents({ propose } as unknown as Runner, calls, {
+  const leader = createServingCluster([a, b, c]).replica(a);
+  const events = createPeerEvents({ propose, replica: () => leader } as unknown as Runner, calls, {
     ...({} as Options),
     clock: startMachine().clock,
     peers: () => null,
@@ -162,3 +164,27 @@ test("a leader limits the bytes of forwarded commands", async () => {
   void forward();
   expect(propose).toHaveBeenCalledTimes(65);
 });
+
+test.each([
+  { hasLeft: false, code: "leader.unknown" },
+  { hasLeft: true, code: "leader.lost" },
+])(
+  "17.6 a former leader says that a forwarded write did not run only if it has stayed in its log: $code",
+  async ({ hasLeft, code }) => {
+    const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 1 }, () => 0);
+    const cluster = createServingCluster([a, b, c]);
+    const propose = vi.fn();
+    const runner = { propose, replica: () => cluster.replica(a) } as unknown as Runner;
+    const events = createPeerEvents(runner, calls, {
+      ...({} as Options),
+      clock: startMachine().clock,
+      peers: () => null,
+    });
+    const response = events.request(b, { kind: "command", payload: new Uint8Array(2_000) });
+    const later = { ...cold, leader: c.member };
+    cluster.show(later, a);
+    cluster.take(a, receive(c, makeAppend(later, hasLeft ? { beginning: coldBeginning } : {})));
+    calls.onDeclined({ kind: "declined", tickets: propose.mock.calls.map(([ticket]) => ticket) });
+    expect(await response).toMatchObject({ kind: "failed", fault: { code } });
+  },
+);

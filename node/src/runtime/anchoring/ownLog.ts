@@ -13,6 +13,8 @@ import { findServingLeader, type ServingLeader } from "../calls/currentLeader.ts
 export function findLeaderOfOwnLog(replica: Replica): ServingLeader | null {
   const leader = findServingLeader(replica);
   if (leader === null || replica.status !== "normal") return null;
+  // `following` outlasts a term that this member has led since, and in which its log may have got another beginning.
+  if (replica.promised?.term !== leader.term) return null;
   return positionAt(replica.log, replica.commitIndex)?.term === leader.term ? leader : null;
 }
 

@@ -116,14 +116,15 @@ async function runBound(
   }
 }
 
+/** A denial gets no entry, and may rest on a revocation that is never committed. So no anchor can confirm it. */
 function wasNotRun(error: unknown): boolean {
-  return hasFault(error, ["leader.unknown", "read.timeout", "overloaded"]);
+  return hasFault(error, ["leader.unknown", "read.timeout", "overloaded", "command.denied"]);
 }
 
 function isDefinite(error: unknown): boolean {
   // The log was replaced, and an earlier attempt may have been committed in the former one.
   if (error instanceof EtcdError) return error.kind !== "anchorUnavailable";
-  return hasFault(error, ["command.refused", "command.denied"]);
+  return hasFault(error, ["command.refused"]);
 }
 
 function hasFault(error: unknown, codes: readonly string[]): boolean {
