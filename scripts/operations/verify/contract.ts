@@ -6,11 +6,13 @@
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import { createAdmissionReader } from "../../../node/src/chain/contract/admission.ts";
+import { readContractWithQuorum } from "../../../node/src/chain/contract/commonBlock.ts";
 import {
   type ContractReader,
   type ContractState,
   createContractReader,
   readBlock,
+  type Snapshot,
 } from "../../../node/src/chain/contract/contractReader.ts";
 import { identifyContract, wrongContract } from "../../../node/src/chain/contract/version.ts";
 import { readWithQuorum } from "../../../node/src/chain/endpoints/quorumRead.ts";
@@ -54,7 +56,13 @@ export type Contract = {
 };
 
 type EndpointResult =
-  | { readonly kind: "cluster"; readonly cluster: Omit<ClusterOnChain, "contract">; text: string }
+  | {
+      readonly kind: "cluster";
+      readonly cluster: Omit<ClusterOnChain, "contract">;
+      readonly text: string;
+      readonly snapshot: Snapshot;
+      readonly rest: string;
+    }
   | { readonly kind: "other"; readonly text: string };
 
 /** These never change, because the contract is not upgradeable. */
@@ -112,11 +120,13 @@ export function openContract(
     const { chainId, codeHash, contractVersion } = constants;
     const snapshot = await getReader(endpoint).snapshot();
     requireCurrent?.(snapshot.state);
-    const text = `${chainId} ${codeHash} ${contractVersion} ${snapshot.text}`;
+    const rest = `${chainId} ${codeHash} ${contractVersion}`;
     return {
       kind: "cluster",
       cluster: { ...snapshot.state, chainId, contractVersion, codeHash },
-      text,
+      text: `${rest} ${snapshot.text}`,
+      snapshot,
+      rest,
     };
   }
 
@@ -130,8 +140,10 @@ export function openContract(
     address: contract,
     endpoints: endpoints.map(({ name }) => name),
     async read() {
-      const result = await readWithQuorum(endpoints, quorum, {
+      const result = await readContractWithQuorum(endpoints, quorum, {
         query: readFromEndpoint,
+        getReader,
+        split: (found) => (found.kind === "cluster" ? found : null),
         toKey: ({ text }) => text,
         turn: getTurn?.(),
       });

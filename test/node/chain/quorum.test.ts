@@ -1,6 +1,10 @@
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createCheckpointSigner } from "../../../node/src/chain/signed/checkpointTypedData.ts";
+import { newestBeginning } from "../../../node/src/consensus/state/beginning.ts";
+import { noHash } from "../../../node/src/consensus/state/ids.ts";
 import { falsifyResult } from "../../../scripts/local/network/lies.ts";
+import { openContract } from "../../../scripts/operations/verify/contract.ts";
 import { catchFault } from "../../support/faults.ts";
 import { forgeClusterResult } from "../../support/forgedCluster.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -286,3 +290,60 @@ test("a member list that cannot be decoded makes an endpoint unreachable", async
 function eventually<T>(value: () => T) {
   return expect.poll(value, { interval: 10 });
 }
+
+describe("with an anchor in each block", () => {
+  /** The block that has the anchor of each index. */
+  const blocks = new Map<number, unknown>();
+
+  function endsAt(index: number, otherwise: Tamper = (_, forward) => forward()): Tamper {
+    return async (call, forward) =>
+      call.method === "eth_getBlockByNumber" && call.params[0] === "latest"
+        ? JSON.stringify({ jsonrpc: "2.0", id: 1, result: blocks.get(index) })
+        : await otherwise(call, forward);
+  }
+
+  beforeAll(async () => {
+    const chain = await world.chain(0);
+    const sign = createCheckpointSigner(chain, world.enclaves[0]?.wallet ?? expect.unreachable());
+    const beginning = newestBeginning((await chain.read()).view);
+    for (const index of [1, 2, 3]) {
+      const checkpoint = { beginning, index, logRoot: noHash, stateHash: noHash };
+      await chain.anchor({
+        checkpoint,
+        signatures: [{ slot: 0, signature: await sign(checkpoint) }],
+      });
+      blocks.set(index, await world.anvil.rpc("eth_getBlockByNumber", ["latest", false]));
+    }
+  });
+
+  test.each([
+    ["is down", isUnreachable],
+    ["hangs", neverResponds],
+  ])(
+    "two endpoints at different blocks agree on the earlier anchor while the third %s",
+    async (_, third) => {
+      tamper(1, endsAt(2));
+      tamper(2, third);
+      const { chain, counts } = await open(2, 600_000);
+      expect((await chain.read()).view.anchor?.index).toBe(2);
+      expect(counts.of("chain_disagreements_total")).toBe(0);
+    },
+  );
+
+  test("an endpoint that lags cannot forge the anchor of its block", async () => {
+    tamper(1, endsAt(2, forgesAnchor));
+    tamper(2, isUnreachable);
+    const { chain } = await open(2);
+    expect(await catchFault(chain.read())).toMatchObject({ code: "chain.disputed" });
+  });
+
+  test("a verifier that needs all three endpoints gets the anchor of the slowest", async () => {
+    tamper(1, endsAt(2));
+    tamper(2, endsAt(1));
+    const endpoints = proxies.map(({ url }, position) =>
+      createRpcEndpoint(url, position, patienceMs),
+    );
+    const contract = openContract(endpoints, world.membership.contract);
+    expect((await contract.read()).view.anchor?.index).toBe(1);
+  });
+});

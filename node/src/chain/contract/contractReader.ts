@@ -36,11 +36,14 @@ export type Snapshot = {
   readonly parentHash: string;
   /** The contract's whole state as text, without the block: equal texts mean equal states. */
   readonly text: string;
+  readonly textWithoutAnchor: string;
 };
 
 export type ContractReader = {
   /** Reads at the endpoint's newest block, but only if that block has changed. */
   readonly snapshot: () => Promise<Snapshot>;
+  /** The `text` at the block of another endpoint's snapshot. It is not cached, because that block's number and time may be false. */
+  readonly readTextAt: (other: Snapshot) => Promise<string>;
   /** The last snapshot; null before the first one. */
   readonly latest: () => Snapshot | null;
   /** The `mandateKey` at that block. Fails where the contract is not deployed yet. */
@@ -98,7 +101,9 @@ export function createContractReader(
   async function snapshot(): Promise<Snapshot> {
     const header = await readNewestHeader(endpoint, lastSnapshot?.state.block.number ?? 0n);
     if (lastSnapshot?.state.block.hash === header.hash) return lastSnapshot;
-    lastSnapshot = await snapshots(header.hash, "snapshot", () => readSnapshot(header));
+    lastSnapshot = await snapshots(header.hash, "snapshot", () =>
+      readSnapshot(toBlock(header), header.parentHash),
+    );
     return lastSnapshot;
   }
 
@@ -108,8 +113,7 @@ export function createContractReader(
     return hasOneLog ? view : { ...view, acceptsTwoLogs: true };
   }
 
-  async function readSnapshot(header: Header): Promise<Snapshot> {
-    const block = toBlock(header);
+  async function readSnapshot(block: Block, parentHash: string): Promise<Snapshot> {
     const blockSelector = { blockHash: block.hash };
     const readRecovery = beginRecoveryRead(block);
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
@@ -130,8 +134,8 @@ export function createContractReader(
     const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
     const view = await addAnchorRule(state.view);
     const recovery = await readRecovery(view);
-    const results = [cluster, pending, anchor, owner, workloads, recovery, view.acceptsTwoLogs];
-    const text = JSON.stringify(results, (_, value: unknown) =>
+    const results = [cluster, pending, owner, workloads, recovery];
+    const textWithoutAnchor = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
     const recovered = recovery && {
@@ -140,8 +144,9 @@ export function createContractReader(
     };
     return {
       state: { ...state, view, ...recovered, owner, workloads, block },
-      parentHash: header.parentHash,
-      text,
+      parentHash,
+      text: textWithoutAnchor + JSON.stringify([anchor, view.acceptsTwoLogs]),
+      textWithoutAnchor,
     };
   }
 
@@ -167,7 +172,14 @@ export function createContractReader(
     });
   }
 
-  return { snapshot, latest: () => lastSnapshot, readMandateAt, readNode };
+  return {
+    snapshot,
+    readTextAt: async ({ state, parentHash }) =>
+      (await readSnapshot({ ...state.block, timestampMs: 0 }, parentHash)).text,
+    latest: () => lastSnapshot,
+    readMandateAt,
+    readNode,
+  };
 }
 
 /**

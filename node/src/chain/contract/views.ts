@@ -6,8 +6,9 @@ import {
   recordHead,
 } from "../../runtime/contract/chainProgress.ts";
 import type { ChainView } from "../../runtime/ports.ts";
-import { readWithQuorum, type Settled } from "../endpoints/quorumRead.ts";
+import type { Settled } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
+import { readContractWithQuorum } from "./commonBlock.ts";
 import { type ConfirmationOptions, createConfirmationCheck } from "./confirmation.ts";
 import { mandateKey, type Snapshot } from "./contractReader.ts";
 
@@ -50,8 +51,10 @@ export function createViews(
   }
 
   async function read(turn?: number): Promise<ChainView> {
-    const { state, text } = await readWithQuorum(endpoints, quorum, {
+    const { state, text } = await readContractWithQuorum(endpoints, quorum, {
       query,
+      getReader,
+      split: (snapshot) => ({ snapshot, rest: "" }),
       toKey: ({ text }) => text,
       // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
       isPreferred: ({ state }) => state.block.number >= newestBlockNumber(),

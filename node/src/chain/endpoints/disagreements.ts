@@ -1,5 +1,6 @@
 /** Logs once when an endpoint fails or disagrees with the other endpoints, and again when it recovers. */
 import type { Count, Log } from "../../runtime/ports.ts";
+import { differsOnlyByLag } from "../contract/commonBlock.ts";
 import type { Snapshot } from "../contract/contractReader.ts";
 import type { Settled } from "./quorumRead.ts";
 
@@ -16,7 +17,12 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
   let disagreeing: readonly string[] = [];
 
   function record({ results, failed, agreed }: Settled<Snapshot>): void {
-    const outvoted = results.filter(({ key }) => key !== agreed?.key);
+    const references = results.filter(({ key }) => agreed === null || key === agreed.key);
+    const outvoted = results.filter(
+      ({ key, value }) =>
+        key !== agreed?.key &&
+        !references.some((other) => other.key !== key && differsOnlyByLag(value, other.value)),
+    );
     const asked = [...results, ...failed].map(({ endpoint }) => endpoint.name);
     disagreeing = [
       ...disagreeing.filter((name) => !asked.includes(name)),
@@ -24,7 +30,7 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
     ];
     for (const { endpoint, value: snapshot, key } of results) {
       const { name } = endpoint;
-      if (key === agreed?.key) {
+      if (!outvoted.some((result) => result.endpoint === endpoint)) {
         if (problems.delete(name))
           log.info(
             { event: "resolved", endpoint: name },
