@@ -31,6 +31,8 @@ const mebibyte = 2 ** 20;
 const appMax = { calls: 256, bytes: 4 * mebibyte };
 const reserve = createWaitingRoom(appMax, { calls: 4 * appMax.calls, bytes: 4 * appMax.bytes });
 const roomText = `expected at most ${appMax.calls} waiting calls of an app with ${appMax.bytes / mebibyte} MiB, and four times that of all apps`;
+const timeoutText =
+  "its time has run out: repeat it, and if this lasts, check the chain and the leader with `dstack-cluster doctor`";
 
 /** The returned method has no relays, so no fast path can bypass the wait. */
 export function withAnchor(method: Method, options: AnchorOptions): Method {
@@ -85,7 +87,10 @@ async function runAndWait(
     });
     await anchored.confirm(signal);
     if (outcome.kind !== "tooLarge") return outcome;
-    throw new EtcdError("anchorUnconfirmed", `its response was too large to hold: ${roomText}`);
+    throw new EtcdError(
+      "anchorUnconfirmed",
+      `its response was too large to hold: ${roomText}; read fewer keys with \`limit\``,
+    );
   } finally {
     // A cancelled call keeps its room until its own wait has ended too.
     for (const release of releases) void responded.then(release);
@@ -110,7 +115,10 @@ async function runBound(
     if (wasNotRun(error)) throw error;
     if (isDefinite(error)) return { kind: "error", error };
     // The write may still be committed after any anchor.
-    throw new EtcdError("anchorUnconfirmed");
+    throw new EtcdError(
+      "anchorUnconfirmed",
+      "the leader did not report its outcome: repeat it with a compare",
+    );
   } finally {
     ran.resolve();
   }
@@ -157,7 +165,7 @@ function* holdResponse(
 function untilEnded<Result>(call: Call, pending: Promise<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     const signal = toAbortSignal(call.signal);
-    const end = () => reject(new EtcdError("anchorUnconfirmed"));
+    const end = () => reject(new EtcdError("anchorUnconfirmed", timeoutText));
     if (signal.aborted) end();
     signal.addEventListener("abort", end, { once: true });
     pending.then(resolve, reject);
