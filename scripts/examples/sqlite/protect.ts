@@ -92,16 +92,16 @@ function prepareFile(database: DatabaseSync): Tokens {
   // If a power cut lost a commit after its swap, the app would refuse its own file.
   database.exec(`
     PRAGMA synchronous = EXTRA;
-    CREATE TABLE IF NOT EXISTS tokens AS SELECT '${noToken}' AS previous, '${noToken}' AS current;
+    CREATE TABLE IF NOT EXISTS rollback_tokens AS SELECT '${noToken}' AS previous, '${noToken}' AS current;
   `);
-  return database.prepare("SELECT previous, current FROM tokens").get() as Tokens;
+  return database.prepare("SELECT previous, current FROM rollback_tokens").get() as Tokens;
 }
 
 function commit(database: DatabaseSync, expected: string, next: Tokens, jobs: readonly Job[]) {
   database.exec("BEGIN IMMEDIATE");
   try {
     const { changes } = database
-      .prepare("UPDATE tokens SET previous = ?, current = ? WHERE current = ?")
+      .prepare("UPDATE rollback_tokens SET previous = ?, current = ? WHERE current = ?")
       .run(next.previous, next.current, expected);
     // The file was replaced, or another process uses it.
     if (changes !== 1) throw new StaleFileError(expected);

@@ -77,7 +77,7 @@ export function createHost() {
       starting,
       respond,
       readToken: () =>
-        String(Object.values(database.prepare("SELECT current FROM tokens").get() ?? {})),
+        String(Object.values(database.prepare("SELECT current FROM rollback_tokens").get() ?? {})),
       /** @returns all entries so far */
       async append(entry: string, beforeCommit?: () => void): Promise<string> {
         const transact = await starting;
