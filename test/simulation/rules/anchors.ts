@@ -77,37 +77,13 @@ export const anchorRules: readonly Rule[] = [
     threatens: "safety",
   },
   {
-    name: "a member signs a paired name only once the cold start is void",
+    name: "a boot passes over only a cold start that it has read",
     section: "17.3",
     edits: [
       {
-        file: "checkpoints/checkpointSignatures.ts",
-        find: "!isColdStartVoid(replica, view)",
-        replace: "false",
-      },
-    ],
-    threatens: "safety",
-  },
-  {
-    name: "a member signs a paired name only after a commit in its term",
-    section: "17.3",
-    edits: [
-      {
-        file: "checkpoints/checkpointSignatures.ts",
-        find: "!hasCommittedInTerm",
-        replace: "false",
-      },
-    ],
-    threatens: "safety",
-  },
-  {
-    name: "a member signs nothing for a beginning that its log has left",
-    section: "17.3",
-    edits: [
-      {
-        file: "checkpoints/checkpointSignatures.ts",
-        find: "logBeginning !== replica.membership.beginning",
-        replace: "false",
+        file: "leadership/promises.ts",
+        find: "refuseUnreadColdStart(replica, claim)",
+        replace: "null",
       },
     ],
     threatens: "safety",

@@ -29,7 +29,7 @@ import {
   stay,
 } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
-import { isColdStartVoid } from "./voidColdStarts.ts";
+import { findPassedOver, isColdStartVoid } from "./voidColdStarts.ts";
 
 /**
  * The reason to refuse `claim`, if any. `behind`: the view must be refreshed first. `unconfirmed`: the chain must
@@ -47,6 +47,7 @@ export function refuseClaim(
         refuseWhileRecovering(replica, claim.mandate) ??
         refuseVoidColdStart(replica, from, claim.mandate))
       : (refuseLog(replica, claim.mandate, claimedBeginning(claim)) ??
+        refuseUnreadColdStart(replica, claim) ??
         refuseOvertaken(replica, claim)))
   );
 }
@@ -89,6 +90,12 @@ function refuseLog(
 ): RefusalReason | "behind" | null {
   if (beginning === membership.beginning || isKnownBeginning(view, beginning)) return null;
   return view === null || view.mandate < claimedMandate ? "behind" : "unknown-beginning";
+}
+
+/** A beginning can be predicted. A leader whose endpoint lies must not commit checkpoints for one that is yet to come. */
+function refuseUnreadColdStart({ view }: Replica, claim: Claim): RefusalReason | null {
+  const passedOver = claim.kind === "append" ? findPassedOver(claim) : null;
+  return passedOver === null || isKnownBeginning(view, passedOver) ? null : "unknown-beginning";
 }
 
 /** This disk may be the last one with the anchored log. A snapshot of that log's own past does it no harm. */

@@ -8,7 +8,7 @@ import type { ColdStart } from "../effect.ts";
 import type { Append } from "../message.ts";
 import { hashBeginning, newestBeginning } from "../state/beginning.ts";
 import type { ContractView } from "../state/contractView.ts";
-import { noBoot, noHash, mandate as toMandate } from "../state/ids.ts";
+import { type Hash, noBoot, noHash, mandate as toMandate } from "../state/ids.ts";
 import type { Position } from "../state/log.ts";
 import type { OpenMembership } from "../state/membership.ts";
 import type { Replica, Step } from "../state/replica.ts";
@@ -18,40 +18,25 @@ export function isColdStartVoid({ voidBeginnings }: Replica, view: ContractView)
   return voidBeginnings.has(newestBeginning(view));
 }
 
-/** The earlier cold starts are void too: an endpoint that lags may show one of them as the newest. */
-export function voidColdStart(replica: Replica, view: ContractView): Replica {
-  if (view.beginnings.every((beginning) => replica.voidBeginnings.has(beginning))) return replica;
-  return { ...replica, voidBeginnings: new Set([...replica.voidBeginnings, ...view.beginnings]) };
+/** The earlier cold starts are void too, because a certificate under this one would overtake their logs as well. */
+export function voidColdStart(replica: Replica, beginning: Hash): Replica {
+  const beginnings = replica.view?.beginnings ?? [];
+  const voided = beginnings.slice(0, beginnings.indexOf(beginning) + 1);
+  return { ...replica, voidBeginnings: new Set([...replica.voidBeginnings, ...voided]) };
 }
 
-/**
- * Call this for the term that this boot leads or follows. It goes by the boot's own view, and not by the `term-start`, in
- * which a leader whose endpoint lies can name any beginning.
- */
-export function voidIfPassedOver(
-  before: Replica,
-  { mandate, rosterHash, beginning }: Pick<Append, "mandate" | "rosterHash" | "beginning">,
-): Replica {
-  const { view, servedMandates } = before;
-  const isLater = mandate > Math.max(view?.coldMandate ?? 0, servedMandates.get(rosterHash) ?? 0);
-  const replica = isLater
-    ? { ...before, servedMandates: new Map(servedMandates).set(rosterHash, mandate) }
-    : before;
-  if (view === null || beginning === newestBeginning(view)) return replica;
-  const isAfterColdStart = mandate >= view.coldMandate && rosterHash === view.roster.hash;
-  return isAfterColdStart ? voidColdStart(replica, view) : replica;
-}
-
-/**
- * Call this with each view. A boot can follow a borrowed or unrecorded mandate before the contract makes that a cold start. A
- * suspended member takes such a term for proof that the cold start is void.
- */
-export function voidIfServedBefore(replica: Replica, view: ContractView): Replica {
-  const { servedMandates, membership } = replica;
-  if (membership.beginning === newestBeginning(view)) return replica;
-  const omitsMember = view.roster.members.some(({ bootKey }) => bootKey === noBoot);
-  const hasServed = (servedMandates.get(view.roster.hash) ?? 0) >= view.coldMandate;
-  return omitsMember && hasServed ? voidColdStart(replica, view) : replica;
+/** The cold start that this message's uncommitted `term-start` goes on without. The term's checkpoints will name it (12.5). */
+export function findPassedOver({
+  active,
+  entries,
+  term,
+  commitIndex,
+  beginning,
+}: Append): Hash | null {
+  if (active) return null;
+  const start = entries.find((entry) => entry.term === term && entry.body.kind === "term-start");
+  if (start?.body.kind !== "term-start" || start.index <= commitIndex) return null;
+  return start.body.beginning === beginning ? null : start.body.beginning;
 }
 
 /** Call this after each step. A log that has left a beginning no longer shows how far it had gone on there. */
@@ -65,7 +50,7 @@ export function voidIfLeft({ membership: { beginning }, leftAt }: Replica, taken
 
 /**
  * Remembers the log's last term when this leader first asks for a cold start that omits a suspended member. That member
- * could return, sign the log after the cold start, and be suspended again, while the others' endpoints lag.
+ * could return, help to pass the cold start over, and be suspended again, while the others' endpoints lag.
  */
 export function recordRequest(
   replica: Replica,

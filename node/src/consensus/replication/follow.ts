@@ -2,7 +2,7 @@
 
 import { refuseColdStart } from "../checkpoints/anchors.ts";
 import type { Effect } from "../effect.ts";
-import { voidIfPassedOver } from "../leadership/voidColdStarts.ts";
+import { findPassedOver, voidColdStart } from "../leadership/voidColdStarts.ts";
 import type { Append } from "../message.ts";
 import { hasReachedBeginning, recordLogLeft } from "../state/forks.ts";
 import type { Boot } from "../state/ids.ts";
@@ -14,8 +14,9 @@ import { commitTo, updateStatus } from "./commit.ts";
 import { haltOnConflict, mergeEntries } from "./mergeEntries.ts";
 
 export function onAppend(replica: Replica, from: Boot, message: Append): Step {
+  const passedOver = findPassedOver(message);
   return andThen(recordLeaderContact(replica, from, message), (next) =>
-    handleAppend(voidIfPassedOver(next, message), from, message),
+    handleAppend(passedOver === null ? next : voidColdStart(next, passedOver), from, message),
   );
 }
 

@@ -1,13 +1,11 @@
 /** protocol.md, 17.2 to 17.4: overtaken logs and void cold starts. */
 import { expect, test } from "vitest";
 import { isOvertaken } from "../../../../node/src/consensus/checkpoints/anchoredLog.ts";
-import type { Append } from "../../../../node/src/consensus/message.ts";
 import { hashBeginning, nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import {
   type Digest,
   type Hash,
-  hash,
   mandate,
   noBoot,
   suspendedBoot,
@@ -154,11 +152,21 @@ test("17.2 a leader stops when its log is overtaken, and takes no further term",
   });
 });
 
-/** A continues the first log with B, and commits a checkpoint. */
-function continueFirstLog(shown: ContractView, changes: Partial<Append> = {}) {
-  const entries = addCheckpoint(extendLog(log, [2, ordinaryTermStart]), coldBeginning);
-  const append = makeAppend(cold, { entries, commitIndex: entries.length, ...changes });
-  return stepAll(createFollower(), [observeView(shown), receive(a, append)]);
+/** A continues the first log with B, in a term that names this beginning. */
+function passOver(shown: ContractView, beginning = coldBeginning) {
+  const entries = extendLog(log, [2, { ...ordinaryTermStart, beginning }]);
+  const append = makeAppend(shown, { term: term(2), entries, active: false });
+  return { entries, ...stepAll(createFollower(), [observeView(shown), receive(a, append)]) };
+}
+
+/** A then commits a checkpoint. */
+function continueFirstLog(shown: ContractView) {
+  const started = passOver(shown);
+  const entries = addCheckpoint(started.entries, coldBeginning);
+  return step(
+    started.replica,
+    receive(a, makeAppend(cold, { entries, commitIndex: entries.length })),
+  );
 }
 
 test("17.2 a member signs no checkpoint of an overtaken log", () => {
@@ -168,55 +176,38 @@ test("17.2 a member signs no checkpoint of an overtaken log", () => {
   expect(listSigned({ ...cold, anchor: makeAnchor(coldBeginning) })).toEqual([]);
 });
 
-test("17.3 a boot that has followed the former log refuses the cold start, whatever the term-start named", () => {
-  const lying = { ...ordinaryTermStart, beginning: hash("ba".repeat(32)) };
-  const { replica } = continueFirstLog(cold, { entries: extendLog(log, [2, lying]) });
-  const prepare = makePrepare(cold, { term: term(3) });
+test("17.3 a boot that has helped to pass a cold start over refuses it, whatever a later term-start names", () => {
+  const passed = passOver(cold);
+  const entries = extendLog(passed.entries, [3, { ...ordinaryTermStart, beginning: genesis }]);
+  const { replica } = step(
+    passed.replica,
+    receive(a, makeAppend(cold, { term: term(3), entries })),
+  );
+  const prepare = makePrepare(cold, { term: term(4) });
   expect(findMessages(step(replica, receive(a2, prepare)).effects, "promise")).toEqual([]);
   expect(findMessages(step(replica, receive(a, prepare)).effects, "promise")).toHaveLength(1);
 });
 
-test("17.3 a term from before a cold start neither makes it void, nor gets a signature under it", () => {
-  const entries = addCheckpoint(log, coldBeginning);
-  const { replica, effects } = continueFirstLog(cold, {
-    term: term(1),
-    mandate: mandate(1),
-    entries,
-  });
-  expect(replica.commitIndex).toBe(entries.length);
-  expect(findEffects(effects, "sign-checkpoint")).toEqual([]);
-  expect(
-    findMessages(step(replica, receive(a2, makePrepare(cold))).effects, "promise"),
-  ).toHaveLength(1);
-});
-
-/** B holds a checkpoint that foresaw the cold start, and hears a term of the first log that commits nothing. */
-function hearIdleTerm() {
-  const entries = addCheckpoint(log, coldBeginning);
-  const early = { term: term(1), mandate: mandate(1), entries };
-  const heartbeat = makeAppend(cold, { term: term(3), previous: lastPosition(entries) });
-  const { replica } = step(continueFirstLog(cold, early).replica, receive(a, heartbeat));
-  return { replica, entries };
-}
-
-test("17.3 the former log is not signed before it has committed after the cold start", () => {
-  expect(findEffects(step(hearIdleTerm().replica, tick(100)).effects, "sign-checkpoint")).toEqual(
-    [],
+test("17.3 a boot acknowledges no term-start that names a cold start which it has not read", () => {
+  const ackCounts = [cold, view].map(
+    (shown) => findMessages(passOver(shown).effects, "ack").length,
   );
+  expect(ackCounts).toEqual([1, 0]);
 });
 
-test("17.3 the former log is not signed once the cold start's log has won", () => {
-  const { replica, entries: former } = hearIdleTerm();
-  const entries = extendLog(former, [2, coldTermStart], [4, ordinaryTermStart]);
-  const later = { ...cold, mandate: mandate(4), leader: c.member };
-  const append = makeAppend(later, {
-    beginning: coldBeginning,
-    entries,
-    commitIndex: entries.length,
+test("17.3 a term-start makes void the cold starts up to the one that it names", () => {
+  const promiseCounts = [genesis, secondBeginning].map((named) => {
+    const inputs = [observeView(cold), receive(a2, makePrepare(cold, { term: term(3) }))];
+    return findMessages(stepAll(passOver(second, named).replica, inputs).effects, "promise").length;
   });
-  const taken = stepAll(replica, [observeView(later), receive(c2, append), tick(100)]);
-  expect(taken.replica.commitIndex).toBe(entries.length);
-  expect(findEffects(taken.effects, "sign-checkpoint")).toEqual([]);
+  expect(promiseCounts).toEqual([1, 0]);
+});
+
+test("17.3 a cold start is void for the leader that passes it over", () => {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.show(cold);
+  cluster.pass(300);
+  expect(cluster.replica(a).voidBeginnings).toContain(coldBeginning);
 });
 
 test("17.4 a boot that a leader of the past has led out of a cold start's log refuses that cold start", () => {
@@ -320,20 +311,5 @@ test("17.3 a void cold start gets no promise in a view that has its mandate only
   const promiseCounts = [createFollower(), continueFirstLog(cold).replica].map(
     (replica) => findMessages(stepAll(replica, inputs).effects, "promise").length,
   );
-  expect(promiseCounts).toEqual([1, 0]);
-});
-
-test("17.3 a cold start that omits a member is void for a boot that served in its mandate before it was recorded", () => {
-  const omitting = withColdStart(view, [a2, b, { member: c.member, bootKey: noBoot }], 3);
-  const promiseCounts = [2, 3].map((served) => {
-    const early = { ...view, roster: omitting.roster, mandate: mandate(served), confirmed: false };
-    const { effects } = stepAll(createFollower(), [
-      observeView(early),
-      receive(a, makeAppend(early)),
-      observeView(omitting),
-      receive(a2, makePrepare(omitting, { term: term(4) })),
-    ]);
-    return findMessages(effects, "promise").length;
-  });
   expect(promiseCounts).toEqual([1, 0]);
 });

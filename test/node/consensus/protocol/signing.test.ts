@@ -148,11 +148,7 @@ test.each([
     const committed = step(other, receiveAppend(entries, 4));
     expect(getCheckpointsToSign(committed.effects)).toEqual([]);
     expect(getCheckpointsToSign(step(committed.replica, tick(250)).effects)).toEqual([]);
-    const right = stepAll(committed.replica, [
-      observeView(cold.signed),
-      receiveAppend(entries, 4),
-      tick(250),
-    ]);
+    const right = stepAll(committed.replica, [observeView(cold.signed), tick(250)]);
     const beginning = nameOfLog(logged.beginning, hashGenesis(roster), sha256);
     expect(getCheckpointsToSign(right.effects)).toEqual([{ ...logged, beginning }]);
   },
