@@ -74,6 +74,7 @@ const refreshEveryMs = 2_000;
 const recheckMs = 30_000;
 /** Prices take more calls than the balance. While the balance stays the same, they are read after this many checks, or this time. */
 const pricesEvery = { checks: 15, ms: 1_800_000 } as const;
+const spikeFactor = 2n;
 /** The costs of state change only with a hard fork. */
 const measureEveryMs = 6 * 3_600_000;
 
@@ -115,7 +116,8 @@ export function watchFunds(options: {
       nowMs + (isHealthy ? checkEveryMs : chooseWaitPauseMs(nowMs - lastHealthyMs, recheckMs));
     try {
       const current = await fetchBalance(endpoints, wallet, balance);
-      if (current !== balance || prices.countCheck() === "due") await prices.update(isHealthy);
+      if (current !== balance || prices.countCheck(isHealthy) === "due")
+        await prices.update(isHealthy);
       if (balance !== null && current > balance) {
         depositCount += 1;
         // The last transaction may have failed for lack of these funds. If not, its retry reports the failure again.
@@ -229,11 +231,14 @@ async function fetchBalance(
 function trackPrices(endpoints: Endpoints, currentFees: () => Promise<Fees>) {
   const storage = trackStorageFactor(endpoints);
   let last = { feePerGas: 0n, dataFee: noDataFee, atMs: 0, checks: 0 };
+  let lowestFee: bigint | null = null;
   return {
     storageFactor: storage.factor,
     estimateCost: (gas: bigint, dataBytes: number) =>
       gas * storage.factor() * last.feePerGas + last.dataFee(dataBytes),
-    countCheck(): "due" | "recent" {
+    countCheck(isHealthy: boolean): "due" | "recent" {
+      // Apps' anchors wait for the end of a spike, and meanwhile the balance does not change.
+      if (!isHealthy && last.feePerGas > spikeFactor * (lowestFee ?? 0n)) return "due";
       last.checks += 1;
       const isOld = performance.now() - last.atMs >= pricesEvery.ms;
       return isOld || last.checks >= pricesEvery.checks ? "due" : "recent";
@@ -244,6 +249,7 @@ function trackPrices(endpoints: Endpoints, currentFees: () => Promise<Fees>) {
         fetchDataFee(endpoints).catch(() => last.dataFee),
         storage.update(isHealthy),
       ]);
+      if (lowestFee === null || maxFeePerGas < lowestFee) lowestFee = maxFeePerGas;
       last = { feePerGas: maxFeePerGas, dataFee, atMs: performance.now(), checks: 0 };
     },
   };

@@ -35,11 +35,20 @@ export function createAnchoredCalls(
   options: AnchoringOptions,
   send: SendToLeader,
 ): AdmitAnchoredCall {
-  const context = { ...options, send, readView: createAnchorReader(options.chain) };
+  const read = createAnchorReader(options.chain);
+  let hasReadFailed = false;
+  async function readView(): Promise<ContractView | null> {
+    const view = await read();
+    hasReadFailed = view === null;
+    return view;
+  }
+  const context = { ...options, send, readView };
   const { runner, calls, replicated } = options.member;
 
   return async (request) => {
     await requireContract(options, request);
+    // One endpoint is enough to send an anchor, so the app would pay for a call that cannot be confirmed.
+    if (hasReadFailed && (await readView()) === null) throw noContractError();
     const { beginning } = runner.replica().membership;
     const snapshotCount = calls.snapshotCount();
     const isSameLog = () =>
@@ -75,11 +84,7 @@ async function requireContract(
   request: AnchoredRequest,
 ): Promise<void> {
   const anchorsOneLog = await chain.anchorsOneLog();
-  if (anchorsOneLog === null)
-    throw new EtcdError(
-      "anchorUnavailable",
-      "it cannot read the contract: try again, or use another member",
-    );
+  if (anchorsOneLog === null) throw noContractError();
   const refusal = anchorsOneLog
     ? refuseRecoveries(member.chainView()?.view.view ?? null, request)
     : "its contract lets hosts replace an anchor: expected revision 4 or later; move to a new cluster";
@@ -145,6 +150,13 @@ function requireWaiting({ signal }: Context, call: WaitingCall): void {
   if (call.signal.aborted || signal.aborted) throw new EtcdError("anchorUnconfirmed");
   if (!call.isSameLog())
     throw new EtcdError("anchorUnconfirmed", "this member's log was replaced meanwhile");
+}
+
+function noContractError(): EtcdError {
+  return new EtcdError(
+    "anchorUnavailable",
+    "it cannot read the contract: try again, or use another member",
+  );
 }
 
 function noLeaderError(): CallError {

@@ -103,7 +103,7 @@ function explainExhausted(
     return `the app has used its ${anchorsPerDay} anchors a day: try again in ${Math.ceil(waitMs / 1_000)} s, or have APP_ANCHORS_PER_DAY raised`;
   if (chain.canPayForApps()) return null;
   chain.refreshBalance();
-  return `the leader's wallet ${member.runner.replica().setup.self.member} has only its reserve for elections: add funds to it`;
+  return `the leader's wallet ${member.runner.replica().setup.self.member} has only its reserve for elections at current prices: add funds to it`;
 }
 
 function toRetry(error: unknown): LeaderResponse {

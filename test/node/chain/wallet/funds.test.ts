@@ -30,9 +30,9 @@ test("a wallet failure is reported until no further failure has occurred for hal
   expect(funds.problem()).toBeNull();
 });
 
-/** Gas costs one gwei. */
+/** Gas costs one gwei by default. */
 function watchWallet(
-  wallet: { gwei: bigint; hasEip8037?: boolean; dataFee?: string },
+  wallet: { gwei: bigint; hasEip8037?: boolean; dataFee?: string; gweiPerGas?: bigint },
   costMax = 10n ** 17n,
 ) {
   vi.useFakeTimers();
@@ -46,7 +46,10 @@ function watchWallet(
       rotate: () => undefined,
     },
     wallet: memberId(`0x${"3c".repeat(20)}`),
-    currentFees: async () => ({ maxFeePerGas: 10n ** 9n, maxPriorityFeePerGas: 1n }),
+    currentFees: async () => ({
+      maxFeePerGas: (wallet.gweiPerGas ?? 1n) * 10n ** 9n,
+      maxPriorityFeePerGas: 1n,
+    }),
     costMax,
     log: recordingLog().log,
   });
@@ -142,4 +145,21 @@ test("apps' anchors stop with the warning, and all anchors before the reserve, e
     funds.recordTransaction({ call: "anchor", outcome: "mined", hash: "0x01", endedMs: 0 });
   }
   expect(funds.canPayForAnchor()).toBe(false);
+});
+
+test("apps' anchors go on at the first check after a spike of the gas price", async () => {
+  const wallet = { gwei: 5_000_000n, gweiPerGas: 1n };
+  const funds = watchWallet(wallet);
+  const canPay = [];
+  for (const [gweiPerGas, pauseMs] of [
+    [1n, 0],
+    [40n, 1_800_000],
+    [1n, 2_000],
+  ] as const) {
+    wallet.gweiPerGas = gweiPerGas;
+    vi.advanceTimersByTime(pauseMs);
+    await funds.refreshBalance();
+    canPay.push(funds.canPayForApps());
+  }
+  expect(canPay).toEqual([true, false, true]);
 });

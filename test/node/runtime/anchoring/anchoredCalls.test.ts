@@ -1,5 +1,6 @@
 /** A follower with a real log, whose hosts interfere between a call and its anchor. */
 import { expect, test, vi } from "vitest";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { frontierAt } from "../../../../node/src/consensus/checkpoints/frontiers.ts";
 import { rootOf } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
@@ -116,4 +117,19 @@ test("a call is refused if the leader does not know the request", async () => {
   const { options } = createFollower();
   const admit = createAnchoredCalls(options, createLeaderRequests(options).send);
   await expect(admit(request)).rejects.toThrow("the leader's release is too old");
+});
+
+test("no call is admitted while the member cannot read the anchor", async () => {
+  const { admit, read, show } = createFollower();
+  const signal = { aborted: false };
+  read.mockImplementation(async () => {
+    signal.aborted = true;
+    throw unreachable("down");
+  });
+  await expect((await admit(request)).confirm(signal)).rejects.toMatchObject({
+    kind: "anchorUnconfirmed",
+  });
+  await expect(admit(request)).rejects.toMatchObject({ kind: "anchorUnavailable" });
+  read.mockImplementation(async () => show());
+  await (await admit(request)).confirm(waiting);
 });
