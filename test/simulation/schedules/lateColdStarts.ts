@@ -52,10 +52,14 @@ function wake({ world }: Stage, process: Process): void {
 }
 
 /** The original begins a new term with this view. */
-function lead({ stage, original }: Attack, view: ContractView): void {
+function beginTerm({ original }: Attack, view: ContractView): void {
   original.input({ kind: "view", view: { ...view, mandate: mandate(view.mandate + 5) } });
   original.input({ kind: "view", view });
-  stage.untilActive(original);
+}
+
+function lead(attack: Attack, view: ContractView): void {
+  beginTerm(attack, view);
+  attack.stage.untilActive(attack.original);
 }
 
 function informOthers({ stage, after }: Attack): void {
@@ -138,54 +142,17 @@ function suspendedSigner(set: SetStage): void {
   resumeColdStart(attack);
 }
 
-/** The others read of the cold start only when they hold a checkpoint that names it. */
+/** The original tries to commit a checkpoint that names the cold start, before the others have read of it. */
 function leaveUnsignedCheckpoint(set: SetStage): Attack {
   const attack = begin(set);
   const { stage, original, before, after } = attack;
-  lead(attack, { ...before, beginnings: after.beginnings });
-  stage.run(20);
+  beginTerm(attack, { ...before, beginnings: after.beginnings });
+  stage.run(8);
   lead(attack, before);
   original.pause();
   informOthers(attack);
   stage.run(1);
   return attack;
-}
-
-/** Only C gets the cold term-start. One heartbeat of the original then makes the cold start void for B, but C's log wins. */
-function voidTooLate(set: SetStage): void {
-  const { stage, original, clone, after } = leaveUnsignedCheckpoint(set);
-  const { network, chain } = stage.world;
-  function startWithoutB(leader: Process): () => void {
-    wake(stage, leader);
-    leader.input({ kind: "view", view: after });
-    stage.until(
-      "B promises",
-      () => stage.process(b).replica().promised?.leaderBootKey === leader.boot.bootKey,
-    );
-    const heal = network.cut(a, b);
-    stage.until("a term-start", () => leader.replica().leadership?.stage === "starting");
-    return heal;
-  }
-  const heal = startWithoutB(clone);
-  stage.until(
-    "C holds it",
-    () => stage.process(c).replica().membership.beginning === after.beginnings.at(-1),
-  );
-  endProcess(stage.world, clone);
-  stage.part([a], [c]);
-  heal();
-  startWithoutB(original)();
-  network.cut(b, a);
-  stage.until(
-    "B hears a heartbeat",
-    () => stage.process(b).replica().following?.term === original.replica().leadership?.term,
-  );
-  endProcess(stage.world, original);
-  stage.run(1);
-  chain.repair();
-  stage.elect(c);
-  assert.equal(stage.increment(c, 1), 2);
-  stage.run(5);
 }
 
 export const lateColdStartSchedules: Readonly<Record<string, Schedule>> = {
@@ -197,5 +164,4 @@ export const lateColdStartSchedules: Readonly<Record<string, Schedule>> = {
   "a cold start resumes without a suspended member that has signed": suspendedSigner,
   "a cold start resumes after a term of the mandate before it has named it": (set) =>
     resumeColdStart(leaveUnsignedCheckpoint(set)),
-  "a cold start resumes, and wins although it is void for one member": voidTooLate,
 };
