@@ -63,7 +63,7 @@ export function recordSignature(world: World, process: Process, checkpoint: Chec
   signed.signers.add(process.boot.member);
   signed.isAgainstView ||= !areOnOneChain(mark, process.block?.anchored ?? emptyLog);
   const tips = world.tips.signed;
-  if (!tips.has(beginning) && tips.values().some((tip) => !areOnOneChain(tip, mark)))
+  if (!tips.has(beginning) && [...tips.values()].some((tip) => !areOnOneChain(tip, mark)))
     world.counts["forks signed"] += 1;
   checkName(world, process, signed);
   checkOneChain(world, process, { kind: "signed", beginning, entry: mark });

@@ -52,7 +52,7 @@ function observeCommit(world: World, process: Process, { hash, body }: Entry): v
     if (listUnrecorded(process.replica.elections).length > 0) counts["unrecorded leaders"] += 1;
     if (body.cold && !tips.committed.has(entry.beginning)) {
       countColdStart(world, body);
-      if (tips.committed.values().some((tip) => !areOnOneChain(tip, entry)))
+      if ([...tips.committed.values()].some((tip) => !areOnOneChain(tip, entry)))
         counts["forks committed"] += 1;
     }
   }
