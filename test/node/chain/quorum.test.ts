@@ -293,7 +293,7 @@ function eventually<T>(value: () => T) {
 
 describe("with an anchor in each block", () => {
   /** The block that has the anchor of each index. */
-  const blocks = new Map<number, unknown>();
+  const blocks = new Map<number, { readonly hash: string }>();
 
   function endsAt(index: number, otherwise: Tamper = (_, forward) => forward()): Tamper {
     return async (call, forward) =>
@@ -335,6 +335,21 @@ describe("with an anchor in each block", () => {
     tamper(2, isUnreachable);
     const { chain } = await open(2);
     expect(await catchFault(chain.read())).toMatchObject({ code: "chain.disputed" });
+  });
+
+  test("an endpoint cannot pass off an older block as a later one", async () => {
+    blocks.set(0, { ...blocks.get(2), hash: blocks.get(1)?.hash ?? "" });
+    tamper(1, endsAt(0));
+    tamper(2, isUnreachable);
+    const { chain } = await open(2);
+    expect(await catchFault(chain.read())).toMatchObject({ code: "chain.disputed" });
+  });
+
+  test("an endpoint that forges the anchor cannot keep two honest ones from agreeing", async () => {
+    tamper(1, endsAt(2));
+    tamper(2, forgesAnchor);
+    const { chain } = await open(2);
+    expect((await chain.read()).view.anchor?.index).toBe(2);
   });
 
   test("a verifier that needs all three endpoints gets the anchor of the slowest", async () => {

@@ -7,11 +7,11 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { type QuorumRead, readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
-import { ChainError } from "../errors.ts";
+import { ChainError, unreachable } from "../errors.ts";
 import type { ContractReader, Snapshot } from "./contractReader.ts";
 
 export type ContractRead<Value> = QuorumRead<Value> & {
-  readonly getReader: (endpoint: Endpoint) => Pick<ContractReader, "readTextAt">;
+  readonly getReader: (endpoint: Endpoint) => Pick<ContractReader, "confirms">;
   /** @returns the value's snapshot, and the rest of its key; null if it has no snapshot */
   readonly split: (value: Value) => { readonly snapshot: Snapshot; readonly rest: string } | null;
 };
@@ -25,6 +25,8 @@ type Result<Value> = {
 
 /** How long a further endpoint may take to break a tie. */
 const tieMsMax = 250;
+/** An endpoint that is further behind is stuck. */
+const lagMsMax = 30_000;
 
 /** @throws ChainError chain.unreachable, chain.disputed */
 export async function readContractWithQuorum<Value>(
@@ -46,11 +48,20 @@ export async function readContractWithQuorum<Value>(
   });
 
   async function findCommon(isWanted: (value: Value) => boolean = () => true) {
+    const checks: Promise<Result<Value> | null>[] = [];
+    const found = Promise.withResolvers<Result<Value>>();
     for (const { result, ahead } of listCandidates(results, quorum)) {
-      if (isWanted(result.value) && (await isShownBy(ahead, quorum - 1, result.snapshot, read)))
-        return result;
+      if (!isWanted(result.value)) continue;
+      const check = isShownBy(ahead, quorum - 1, result.snapshot, read).then((isShown) => {
+        if (isShown) found.resolve(result);
+        return isShown ? result : null;
+      });
+      checks.push(check);
+      // An endpoint that hangs must not hold up the next candidate.
+      const common = await Promise.race([found.promise, check, pause(tieMsMax, null)]);
+      if (common !== null) return common;
     }
-    return null;
+    return await Promise.race([found.promise, Promise.all(checks).then(() => null)]);
   }
 
   try {
@@ -69,7 +80,9 @@ export async function readContractWithQuorum<Value>(
 /** True if honest endpoints could have returned both, while only anchors were written. */
 export function differsOnlyByLag(a: Snapshot, b: Snapshot): boolean {
   return (
-    a.textWithoutAnchor === b.textWithoutAnchor && a.state.block.number !== b.state.block.number
+    a.textWithoutAnchor === b.textWithoutAnchor &&
+    a.state.block.number !== b.state.block.number &&
+    Math.abs(a.state.block.timestampMs - b.state.block.timestampMs) <= lagMsMax
   );
 }
 
@@ -103,8 +116,11 @@ async function isShownBy<Value>(
       others.map(({ endpoint }) => endpoint),
       quorum,
       {
-        query: async (endpoint) =>
-          (await getReader(endpoint).readTextAt(snapshot)) === snapshot.text,
+        async query(endpoint) {
+          // A denial must not count as a result, or fewer than a quorum could veto.
+          if (await getReader(endpoint).confirms(snapshot)) return true;
+          throw unreachable(`${endpoint.name} shows another state at that block`);
+        },
         toKey: String,
       },
     );

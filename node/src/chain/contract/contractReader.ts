@@ -42,8 +42,8 @@ export type Snapshot = {
 export type ContractReader = {
   /** Reads at the endpoint's newest block, but only if that block has changed. */
   readonly snapshot: () => Promise<Snapshot>;
-  /** The `text` at the block of another endpoint's snapshot. It is not cached, because that block's number and time may be false. */
-  readonly readTextAt: (other: Snapshot) => Promise<string>;
+  /** True if this endpoint's chain has the block of another's snapshot, and the same state there. */
+  readonly confirms: (other: Snapshot) => Promise<boolean>;
   /** The last snapshot; null before the first one. */
   readonly latest: () => Snapshot | null;
   /** The `mandateKey` at that block. Fails where the contract is not deployed yet. */
@@ -105,6 +105,12 @@ export function createContractReader(
       readSnapshot(toBlock(header), header.parentHash),
     );
     return lastSnapshot;
+  }
+
+  async function confirms({ state: { block }, parentHash, text }: Snapshot): Promise<boolean> {
+    const own = await readBlock(endpoint, block.number);
+    if (own?.hash !== block.hash || own.timestampMs !== block.timestampMs) return false;
+    return (await readSnapshot(own, parentHash)).text === text;
   }
 
   async function addAnchorRule(view: UnconfirmedView): Promise<UnconfirmedView> {
@@ -174,8 +180,7 @@ export function createContractReader(
 
   return {
     snapshot,
-    readTextAt: async ({ state, parentHash }) =>
-      (await readSnapshot({ ...state.block, timestampMs: 0 }, parentHash)).text,
+    confirms,
     latest: () => lastSnapshot,
     readMandateAt,
     readNode,
