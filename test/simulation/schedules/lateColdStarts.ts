@@ -3,8 +3,9 @@
  * paired name. If the cold start were carried out after that, the certificate would overtake the only log (protocol.md, 17.3).
  */
 import assert from "node:assert/strict";
+import { hashBeginning, newestBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
-import { mandate } from "../../../node/src/consensus/state/ids.ts";
+import { mandate, noBoot } from "../../../node/src/consensus/state/ids.ts";
 import { listSuspended } from "../../../node/src/consensus/state/membership.ts";
 import type { Process } from "../process/process.ts";
 import type { Schedule, SetStage, Stage } from "../stage.ts";
@@ -106,26 +107,77 @@ function resumeInLaterMandate(set: SetStage): void {
   resumeColdStart(attack);
 }
 
-/** The cold start omits the suspended C, which returns, signs, and is suspended again. B's endpoint lags meanwhile. */
-function suspendedSigner(set: SetStage): void {
+function beginWithSuspensions(set: SetStage): Stage {
   const stage = set(3, {
     checkpointMs: 300,
     versions: { first: 7, restarted: 7 },
     suspendAfterMs: 1_500,
     chainWaitMs: null,
   });
-  const { chain } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
-  function suspendC(): () => void {
-    const heal = stage.part([c], [a, b]);
-    stage.until(
-      "C is suspended",
-      () => listSuspended(stage.process(b).replica().membership).length > 0,
-    );
-    stage.run(1);
-    return heal;
-  }
-  const heal = suspendC();
+  return stage;
+}
+
+/** @returns a function that heals the network */
+function suspendC(stage: Stage): () => void {
+  const heal = stage.part([c], [a, b]);
+  stage.until(
+    "C is suspended",
+    () => listSuspended(stage.process(b).replica().membership).length > 0,
+  );
+  stage.run(1);
+  return heal;
+}
+
+/** The host predicts a cold start without C, and has a checkpoint name it before it is asked for. Only the original and C sign. */
+function predictedColdStart(set: SetStage): void {
+  const stage = beginWithSuspensions(set);
+  const { chain } = stage.world;
+  const heal = suspendC(stage);
+  const original = stage.process(a);
+  const clone = stage.clone(a);
+  clone.pause();
+  wake(stage, original);
+  const before = chain.newestView();
+  const keys = [clone.boot.bootKey, stage.process(b).boot.bootKey];
+  const members = before.roster.members.map((member, slot) => ({
+    ...member,
+    bootKey: keys[slot] ?? noBoot,
+  }));
+  const fields = {
+    former: newestBeginning(before),
+    mandate: mandate(before.mandate + 1),
+    roster: { ...before.roster, members },
+  };
+  const beginnings = [...before.beginnings, hashBeginning(fields, clone.replica().setup.digest)];
+  const attack = { stage, original, clone, before, after: { ...before, beginnings } };
+  for (const endpoint of chain.endpoints) endpoint.away = true;
+  beginTerm(attack, attack.after);
+  stage.run(8);
+  lead(attack, before);
+  heal();
+  const isolate = [stage.world.network.cut(c, b), stage.world.network.cut(a, b)];
+  stage.until(
+    "C has caught up",
+    () => stage.process(c).replica().commitIndex >= original.replica().commitIndex,
+  );
+  const healAgain = stage.part([c], [a, b]);
+  for (const mend of isolate) mend();
+  original.pause();
+  chain.repair();
+  wake(stage, clone);
+  stage.untilActive(clone);
+  assert.deepEqual(chain.newestView().beginnings, beginnings);
+  stage.run(5);
+  healAgain();
+  resumeColdStart(attack);
+}
+
+/** The cold start omits the suspended C, which returns, signs, and is suspended again. B's endpoint lags meanwhile. */
+function suspendedSigner(set: SetStage): void {
+  const stage = beginWithSuspensions(set);
+  const { chain } = stage.world;
+  const heal = suspendC(stage);
   const attack = recordColdStart(stage, []);
   heal();
   stage.run(30);
@@ -133,7 +185,7 @@ function suspendedSigner(set: SetStage): void {
   lead(attack, attack.after);
   stage.run(20);
   lead(attack, attack.before);
-  const healAgain = suspendC();
+  const healAgain = suspendC(stage);
   attack.original.pause();
   chain.repair();
   wake(stage, attack.clone);
@@ -160,6 +212,7 @@ export const lateColdStartSchedules: Readonly<Record<string, Schedule>> = {
     resumeColdStart(continueInColdMandate(set, false)),
   "a cold start resumes after a term-start has hidden that the log went on": (set) =>
     resumeColdStart(continueInColdMandate(set, true)),
+  "a cold start resumes that a checkpoint has predicted": predictedColdStart,
   "a cold start resumes in a later mandate": resumeInLaterMandate,
   "a cold start resumes without a suspended member that has signed": suspendedSigner,
   "a cold start resumes after a term of the mandate before it has named it": (set) =>

@@ -77,10 +77,11 @@ function findOtherViews(replica: Replica, view: ContractView): Obstacle | null {
   return { kind: hasOtherRoster ? "other-roster" : "other-mandate", members };
 }
 
-/** See 4.15, 10.9, 13.1 and 13.2. */
+/** See 4.15, 10.9, 13.1, 13.2 and 17.3. */
 function findStepOnChain(replica: Replica, view: ContractView, rosters: readonly Roster[]) {
   const { setup, elections, status, log } = replica;
   const responding = listResponding(replica, view.roster);
+  if (!view.confirmed && replica.refusedTerm === replica.promised?.term) return "cold-start";
   // After a reorganisation, even a cold start that is complete may have to be confirmed again.
   const isUnconfirmed = view.coldMandate === view.mandate && !view.confirmed;
   if (log.last.index > 0 && (isUnconfirmed || needsColdStart(replica, view, rosters)))

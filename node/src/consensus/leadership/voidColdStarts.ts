@@ -10,7 +10,7 @@ import { hashBeginning, newestBeginning } from "../state/beginning.ts";
 import type { ContractView } from "../state/contractView.ts";
 import { type Hash, noBoot, noHash, mandate as toMandate } from "../state/ids.ts";
 import type { Position } from "../state/log.ts";
-import type { OpenMembership } from "../state/membership.ts";
+import { listSuspended, type OpenMembership } from "../state/membership.ts";
 import type { Replica, Step } from "../state/replica.ts";
 
 /** True if this boot takes no further part in the newest cold start of `view`. */
@@ -67,7 +67,11 @@ export function recordRequest(
   const beginning = hashBeginning(fields, setup.digest);
   if (requestedColdStarts.has(beginning)) return replica;
   const reports = [...peers.values()].flatMap(({ report }) => report ?? []);
-  const lastTerms = [{ beginning: membership.beginning, last: log.last }, ...reports]
+  const own = { ...membership, last: log.last, suspended: listSuspended(membership) };
+  const omitted = members.filter(({ bootKey }) => bootKey === noBoot);
+  // A log in which the member counts again could hold a term that has yet to pass the cold start over.
+  const lastTerms = [own, ...reports]
+    .filter(({ suspended }) => omitted.every(({ id }) => suspended?.includes(id)))
     .filter((known) => known.beginning === former)
     .map(({ last }) => last.term);
   return {

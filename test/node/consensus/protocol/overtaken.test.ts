@@ -1,6 +1,8 @@
 /** protocol.md, 17.2 to 17.4: overtaken logs and void cold starts. */
 import { expect, test } from "vitest";
 import { isOvertaken } from "../../../../node/src/consensus/checkpoints/anchoredLog.ts";
+import { listObstacles } from "../../../../node/src/consensus/leadership/obstacles.ts";
+import { recordRequest } from "../../../../node/src/consensus/leadership/voidColdStarts.ts";
 import { hashBeginning, nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import {
@@ -23,6 +25,7 @@ import {
   lastPosition,
   makeAppend,
   makePrepare,
+  makeReport,
   makeRoster,
   observeView,
   receive,
@@ -312,4 +315,50 @@ test("17.3 a void cold start gets no promise in a view that has its mandate only
     (replica) => findMessages(stepAll(replica, inputs).effects, "promise").length,
   );
   expect(promiseCounts).toEqual([1, 0]);
+});
+
+test("17.3 a member that catches up either signs the former log or promises for the cold start", () => {
+  const entries = addCheckpoint(extendLog(log, [2, ordinaryTermStart]), coldBeginning);
+  const append = receive(a, makeAppend(cold, { entries, commitIndex: entries.length }));
+  const prepare = receive(a2, makePrepare(cold, { term: term(3) }));
+  const { replica } = stepAll(createFollower(), [
+    observeView({ ...cold, confirmed: false }),
+    append,
+    observeView(cold),
+  ]);
+  const signed = step(replica, tick(100));
+  expect(findEffects(signed.effects, "sign-checkpoint")).toHaveLength(1);
+  expect(findMessages(step(signed.replica, prepare).effects, "promise")).toEqual([]);
+  const promised = step(replica, prepare);
+  expect(findMessages(promised.effects, "promise")).toHaveLength(1);
+  expect(findEffects(step(promised.replica, tick(100)).effects, "sign-checkpoint")).toEqual([]);
+});
+
+test("17.3 a member that has not read the cold start in its leader's term-start reports that it needs the chain", () => {
+  const borrowed = { ...view, mandate: mandate(2), confirmed: false };
+  const { replica } = stepAll(createFollower(), [
+    observeView(borrowed),
+    receive(a, makePrepare(borrowed)),
+  ]);
+  const append = makeAppend(borrowed, {
+    entries: extendLog(log, [2, ordinaryTermStart]),
+    active: false,
+  });
+  const obstacle = { kind: "chain", step: "cold-start" };
+  expect(listObstacles(replica, borrowed)).not.toContainEqual(obstacle);
+  expect(listObstacles(step(replica, receive(a, append)).replica, borrowed)).toContainEqual(
+    obstacle,
+  );
+});
+
+test("17.4 a request remembers no term of a log in which the omitted member counts", () => {
+  const report = (lastTerm: number) =>
+    makeReport(1, { beginning: genesis, last: { ...lastPosition(log), term: term(lastTerm) } });
+  const { replica } = stepAll(restarted(a2, {}, view, [b, b2]), [
+    receive(b, report(5)),
+    receive(b2, { ...report(3), suspended: [c.member] }),
+  ]);
+  const bootKeys = [a2.bootKey, b2.bootKey, noBoot];
+  const request = { kind: "cold-start", mandate: view.mandate, former: genesis, bootKeys } as const;
+  expect([...recordRequest(replica, view, request).requestedColdStarts.values()]).toEqual([3]);
 });
