@@ -34,6 +34,7 @@ import { describeTotals } from "../../test/simulation/workers/totals.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { readArgumentFile } from "../lib/givenFile.ts";
+import { groupOptions } from "../lib/optionGroups.ts";
 import { printLine } from "../lib/terminal.ts";
 
 type Options = {
@@ -56,7 +57,7 @@ type Options = {
 };
 
 export function command(): Command {
-  return newCommand({
+  const sim = newCommand({
     name: "sim",
     description: "Simulates whole clusters on simulated time, network, disks, chain and hosts.",
     examples: [
@@ -102,6 +103,18 @@ export function command(): Command {
     )
     .option("--seconds <n>", "with --exhaust: how long to search", parsePositive, 60)
     .option("--replay <moves>", "replay a schedule, given directly or as a file");
+  return groupOptions(sim, {
+    "Kinds of runs": [
+      "--members",
+      "--liveness",
+      "--recoveries",
+      "--all-hosts",
+      "--contract-revision",
+      "--rules",
+    ],
+    Seeds: ["--seed", "--trace", "--minutes", "--seeds", "--from", "--failures"],
+    "Every order of a few events": ["--exhaust", "--seconds", "--replay"],
+  });
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
