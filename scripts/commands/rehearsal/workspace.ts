@@ -52,12 +52,10 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   await symlink(dir, join(workspace, "deployment"));
   for (const name of ["releases.json", "releases"])
     await symlink(join(dir, name), join(workspace, "compose", name));
-  const monitoring = join(projectRoot, "compose/monitoring");
-  if (existsSync(monitoring))
-    await cp(monitoring, join(workspace, "compose/monitoring"), { recursive: true });
-  // The examples import other files of the clone, so a copy would not run.
-  await makeFolder(join(workspace, "scripts"));
-  await symlink(join(projectRoot, "scripts/examples"), join(workspace, "scripts/examples"));
+  for (const folder of ["compose/monitoring", "scripts/examples/sqlite"]) {
+    const source = join(projectRoot, folder);
+    if (existsSync(source)) await cp(source, join(workspace, folder), { recursive: true });
+  }
 
   const { rpc, kms, operator, root, vmmUrls, values, environment } = options.providers;
   const { basePort, accounts, machinesUrl } = options.providers;

@@ -68,7 +68,7 @@ async function sendAnchored(options: RegisterOptions, body: string, isRetry: boo
     signal: AbortSignal.timeout(attemptTimeoutMs),
   });
   const text = await response.text();
-  if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
+  if (!response.ok) throw new Error(`status ${response.status}: ${text.replace(/\p{C}/gu, " ")}`);
   if (response.headers.get("anchored") !== anchored) {
     throw new Error("the response lacks the header Anchored, so upgrade the cluster");
   }

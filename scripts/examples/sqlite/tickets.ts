@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { DatabaseSync } from "node:sqlite";
 import { parseArgs } from "node:util";
-import { printError, printLine } from "../../lib/terminal.ts";
 import { protect } from "./protect.ts";
 import { createSwap } from "./register.ts";
 
@@ -15,7 +14,7 @@ async function main(): Promise<void> {
   // The port comes first, so that a process which cannot serve does not fence one that can.
   const server = createServer().listen(port, "127.0.0.1");
   await once(server, "listening");
-  const swap = createSwap({ endpoint, recoveries, report: printError });
+  const swap = createSwap({ endpoint, recoveries, report: console.error });
   const starting = protect(database, { name: "tickets", swap, adopt });
 
   server.on("request", async ({ method, url }, response) => {
@@ -31,7 +30,7 @@ async function main(): Promise<void> {
     }
   });
   await starting;
-  printLine(`Serving ${file} at http://127.0.0.1:${port}. Press Ctrl-C to stop.`);
+  console.log(`Serving ${file} at http://127.0.0.1:${port}. Press Ctrl-C to stop.`);
 }
 
 function issueTicket(database: DatabaseSync): number | bigint {
@@ -64,6 +63,6 @@ function parseOptions() {
 }
 
 function exit(error: unknown): never {
-  printError(`error: ${error instanceof Error ? error.message : error}`);
+  console.error(`error: ${error instanceof Error ? error.message : error}`);
   process.exit(1);
 }

@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { closeSync, globSync, openSync, readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 
-/** Exceptions: terminal.ts itself, and tools that print only their own text. */
-const free = /^(?:lib\/terminal|operations\/release\/strip|build\/.*)\.ts$/;
+/** Exceptions: terminal.ts itself, tools that print only their own text, and an example that is shipped without terminal.ts. */
+const free =
+  /^(?:lib\/terminal|operations\/release\/strip|build\/.*|examples\/sqlite\/tickets)\.ts$/;
 
 test("scripts print only through terminal.ts", () => {
   const writers = globSync("**/*.ts", { cwd: "scripts" })
