@@ -232,28 +232,26 @@ test("a member that signed two roots for one index is revoked when anybody repor
   });
 });
 
-test.runIf(createdBy.contractVersion > 1)(
-  "17.1 from revision 4 on, only the first log to anchor after a cold start anchors again",
-  async () => {
-    const { view } = await nodeChain(0).read();
-    const bootKeys = view.roster.members.map((member) => member.bootKey);
-    await nodeChain(0).coldStart({ mandate: view.mandate, bootKeys, former: checkpoint.beginning });
-    const newest = newestBeginning((await nodeChain(0).read()).view);
-    async function anchor(changes: Partial<Checkpoint>) {
-      const next = { ...checkpoint, ...changes };
-      const signatures = await Promise.all([0, 1].map((node) => signCheckpoint(node, next)));
-      await nodeChain(0).anchor({ checkpoint: next, signatures });
-    }
-    await anchor({ beginning: newest, index: 50 });
+test("17.1 from revision 4 on, only the first log to anchor after a cold start anchors again", async () => {
+  const { view } = await nodeChain(0).read();
+  const bootKeys = view.roster.members.map((member) => member.bootKey);
+  await nodeChain(0).coldStart({ mandate: view.mandate, bootKeys, former: checkpoint.beginning });
+  const newest = newestBeginning((await nodeChain(0).read()).view);
+  async function anchor(changes: Partial<Checkpoint>) {
+    const next = { ...checkpoint, ...changes };
+    const signatures = await Promise.all([0, 1].map((node) => signCheckpoint(node, next)));
+    await nodeChain(0).anchor({ checkpoint: next, signatures });
+  }
+  await anchor({ beginning: newest, index: 50 });
 
-    const keptLog = nameOfLog(newest, checkpoint.beginning, sha256);
-    const [outcome] = await Promise.allSettled([anchor({ beginning: keptLog, index: 60 })]);
-    const refusal = { reason: { message: expect.stringContaining("LogOvertaken") } };
-    expect(outcome).toMatchObject(
-      createdBy.release === undefined ? refusal : { status: "fulfilled" },
-    );
-    const { acceptsTwoLogs = false } = (await nodeChain(0).read()).view;
-    expect(acceptsTwoLogs).toBe(createdBy.release !== undefined);
-    await anchor({ beginning: newest, index: 70 });
-  },
-);
+  const keptLog = nameOfLog(newest, checkpoint.beginning, sha256);
+  const [outcome] = await Promise.allSettled([anchor({ beginning: keptLog, index: 60 })]);
+  // Version 1 knows no paired names.
+  const error = createdBy.contractVersion === 1 ? "StaleBeginning" : "LogOvertaken";
+  const refusal = { reason: { message: expect.stringContaining(error) } };
+  const hasRace = createdBy.release !== undefined && createdBy.contractVersion > 1;
+  expect(outcome).toMatchObject(hasRace ? { status: "fulfilled" } : refusal);
+  const { acceptsTwoLogs = false } = (await nodeChain(0).read()).view;
+  expect(acceptsTwoLogs).toBe(hasRace);
+  await anchor({ beginning: newest, index: 70 });
+});
