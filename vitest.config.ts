@@ -59,6 +59,8 @@ const sharedProcess = {
 
 // Commands under test must not find a Compose cluster that a developer runs from this folder.
 Object.assign(process.env, { COMPOSE_PROJECT_NAME: "dstack-cluster-none" });
+// Their output must not depend on the speed of the machine.
+Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =

@@ -12,6 +12,7 @@ import { openCluster } from "../lab/faults/open.ts";
 import { describeChain, formatLongProblems, formatStatusTable } from "../lab/faults/table.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { setProgress } from "../lib/progress.ts";
 import { printError } from "../lib/terminal.ts";
 import { fetchIdentities } from "../local/members/identities.ts";
 
@@ -38,6 +39,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { dataDir, compose = null } = status.opts<ParsedOptions>();
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
+  setProgress("Querying the nodes and the chain");
   const observed = await cluster.observe();
   // Unlike the commands that wait for a node, this one also fails for lost values, and for a daemon that keeps failing.
   const observation = {

@@ -5,6 +5,7 @@ import { findComposeProjects } from "../clusterAccess/find.ts";
 import { createLayout } from "../clusterAccess/layout.ts";
 import { dataDirOption } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { setProgress } from "../lib/progress.ts";
 import { stopRecorded } from "../local/stopRecorded.ts";
 import { removeWorkloads } from "../local/workloads.ts";
 
@@ -23,7 +24,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const layout = createLayout(parsed.dataDir);
   const { dataDir } = layout;
   const projects = await findComposeProjects(parsed);
+  setProgress("Waiting for the cluster's processes to exit");
   const ended = (await stopRecorded(layout)).map(({ name, pid }) => ({ name, pid }));
+  setProgress("Removing the containers of deployments");
   const containers = await removeWorkloads(layout);
   const wasRunning = ended.length > 0;
   const stoppedNames = [...ended.map(({ name, pid }) => `${name} (pid ${pid})`), ...containers];

@@ -2,6 +2,7 @@
 import { openSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { ReadStream } from "node:tty";
+import { withProgress } from "./progress.ts";
 
 /**
  * The answer is not echoed.
@@ -15,9 +16,12 @@ export async function askSecret(question: string): Promise<string | null> {
   const input = new ReadStream(descriptor);
   const lines = createInterface({ input, terminal: true, historySize: 0 });
   writeSync(descriptor, question);
-  const answer = await new Promise<string | null>((resolve) => {
-    lines.once("line", resolve).once("close", () => resolve(null));
-  });
+  const answer = await withProgress(
+    null,
+    new Promise<string | null>((resolve) => {
+      lines.once("line", resolve).once("close", () => resolve(null));
+    }),
+  );
   lines.close();
   writeSync(descriptor, "\n");
   input.destroy();

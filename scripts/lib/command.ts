@@ -5,6 +5,7 @@
 import { Command, type Option } from "commander";
 import { describeError } from "./failure.ts";
 import { optionOrder } from "./optionGroups.ts";
+import { startProgress, stopProgress } from "./progress.ts";
 import { reportDroppedValues } from "./repeatedOptions.ts";
 import { hideSecrets, printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
@@ -169,7 +170,9 @@ export async function runAndReport(
   );
   reserveStdout(isJson);
   hideSecrets(args);
+  startProgress();
   const result = await catchToResult(work);
+  stopProgress();
   const { exitCode, document, text, note, isOnlyWaiting, ongoingWork } = result;
   const closing = result.closing?.(args);
   if (isJson) printJson(closing ? { ...document, ...closing.document } : document);

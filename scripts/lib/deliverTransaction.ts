@@ -17,6 +17,7 @@ import {
   raiseBid,
 } from "./bids.ts";
 import { describeError } from "./failure.ts";
+import { withProgress } from "./progress.ts";
 import { classifyRejection, sendOnce } from "./sendOnce.ts";
 import { printError } from "./terminal.ts";
 import { createViemActions, waitForReceipt } from "./viem.ts";
@@ -89,7 +90,10 @@ export async function deliverTransaction(
   const endMs = performance.now() + timeoutMs;
   let [lastText, takenChecks] = ["", 0];
   for (let checks = 1; ; checks += 1) {
-    const receipt = await waitForReceipt(rpc, [...progress.hashes], checkEveryMs);
+    const receipt = await withProgress(
+      `Waiting for a block with the transaction to ${delivery.purpose}`,
+      waitForReceipt(rpc, [...progress.hashes], checkEveryMs),
+    );
     if (receipt !== null) return receipt;
     const { text, bid, isNonceTaken } = await diagnose(
       progress,

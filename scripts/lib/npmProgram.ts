@@ -10,6 +10,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { makeFolder } from "../../node/src/lib/folder.ts";
 import { describeError, StartError } from "./failure.ts";
+import { withProgress } from "./progress.ts";
 import { printError } from "./terminal.ts";
 
 export type NpmProgram = {
@@ -57,7 +58,10 @@ async function fetchInto(folder: string, packageSpec: string): Promise<void> {
   const stagingDir = await mkdtemp(`${folder}.`);
   try {
     const options = ["--ignore-scripts", "--no-save", "--no-audit", "--no-fund", "--no-global"];
-    await promisify(execFile)("npm", ["install", "--prefix", stagingDir, ...options, packageSpec]);
+    await withProgress(
+      `Downloading ${packageSpec}`,
+      promisify(execFile)("npm", ["install", "--prefix", stagingDir, ...options, packageSpec]),
+    );
     await rename(stagingDir, folder).catch((error: unknown) => {
       if (!existsSync(folder)) throw error;
     });

@@ -20,6 +20,7 @@ process.stdout.on("error", (error) => {
 });
 
 let isStdoutReserved = false;
+let lastOutputMs = 0;
 let redact = (text: string): string => text;
 
 /** Keeps the secrets in these arguments and in the environment out of all further output. */
@@ -45,13 +46,19 @@ export function humanStream(): NodeJS.WriteStream {
 /** @param text the text to print, without a trailing newline */
 export function printLine(text: string): void {
   observeOutput(text);
+  lastOutputMs = performance.now();
   // Tabs only move the cursor to the right, so they hide nothing.
   humanStream().write(`${redact(text).split("\t").map(printableLines).join("\t")}\n`);
 }
 
-/** Prints what a command is waiting for, but only on a terminal. */
+/** When `printLine` or `printError` was last called, by `performance.now()`. */
+export function getLastOutputMs(): number {
+  return lastOutputMs;
+}
+
+/** Prints a report of `progress.ts`, which does not count as the command's output. */
 export function printProgress(text: string): void {
-  if (!isStdoutReserved && process.stdout.isTTY) printLine(text);
+  process.stderr.write(`${printableLines(redact(text))}\n`);
 }
 
 /** Prints a JSON document. Big integers become strings. */
@@ -66,6 +73,7 @@ export function printJson(document: object): void {
 /** Prints errors, and progress that is never part of the result. */
 export function printError(text: string): void {
   observeOutput(text);
+  lastOutputMs = performance.now();
   process.stderr.write(`${printableLines(redact(text))}\n`);
 }
 

@@ -1,5 +1,6 @@
 /** Runs the docker CLI. Returns its output, or throws an error with its message. */
 import { spawn } from "node:child_process";
+import { withProgress } from "../../lib/progress.ts";
 
 /** Docker refused or failed. The message ends with its error output. */
 export class DockerError extends Error {
@@ -26,7 +27,7 @@ export async function docker(
   args: readonly string[],
   options: DockerOptions = {},
 ): Promise<string> {
-  return (await dockerWithStderr(args, options)).stdout;
+  return (await withProgress(`Running docker ${args[0]}`, dockerWithStderr(args, options))).stdout;
 }
 
 /**

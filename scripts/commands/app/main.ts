@@ -12,6 +12,7 @@ import {
 } from "../../clusterAccess/runningCluster.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { setProgress, stopProgress, withProgress } from "../../lib/progress.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -58,6 +59,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const starting =
     rehearsal === null ? startLocally(options) : startInRehearsal(options, rehearsal);
   const { agent, url, failure } = await Promise.race([starting, waitForInterrupt()]);
+  stopProgress();
   const { user, appId, socket } = agent;
   const variables = {
     ETCDCTL_API: "3",
@@ -89,7 +91,9 @@ async function startLocally(options: AppOptions): Promise<RunningApp> {
   }
   const layout = createLayout(dataDir);
   requireTls(layout);
+  setProgress("Starting the app's guest agent");
   const agent = await startAppAgent(name);
+  setProgress("Granting the app's roles on the chain");
   await grantRoles(layout, agent.user, roles);
   const url = await signIn(options, agent, {
     cluster: { dataDir },
@@ -105,13 +109,17 @@ async function startInRehearsal(
 ): Promise<RunningApp> {
   const { compose, roles, port } = options;
   const { rpc, root, basePort, workspace } = rehearsal;
+  setProgress("Starting the app's CVM");
   if (compose !== undefined) {
     const file = readAppFile(compose, rehearsal, process.env);
     const agent = await bootAppCvm(rehearsal, { ...options, composeFile: file.text });
+    // The sidecar's process prints what it waits for.
+    stopProgress();
     return { agent, ...(await startFileSidecar(rehearsal, { file, agent, port })) };
   }
   const agent = await bootAppCvm(rehearsal, options);
   const { contract } = await fetchCluster(rehearsal);
+  setProgress("Granting the app's roles on the chain");
   const missing = await inTurn(workspace, () =>
     grantIfUnlocked(openChain(rehearsal), { contract, user: agent.user, roles }),
   );
@@ -130,7 +138,7 @@ async function signIn(
   { cluster, ownerOptions, isGranted }: Access,
 ): Promise<string> {
   const verifyOptions = { ...localVerifyOptions(), ...cluster, quorum: true };
-  const { server } = await openSidecar({
+  const opening = openSidecar({
     port,
     agent: agent.socket,
     verify: createMemberVerifier(verifyOptions),
@@ -141,6 +149,7 @@ async function signIn(
     namespace,
     times: { retryMs },
   });
+  const { server } = await withProgress("Verifying the members and signing in", opening);
   return `http://${host}:${(server.address() as AddressInfo).port}`;
 }
 

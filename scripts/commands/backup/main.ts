@@ -8,7 +8,7 @@ import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { requireUnused } from "../../lib/newFile.ts";
-import { createProgressReporter, formatSize } from "../../lib/progress.ts";
+import { formatSize, setProgress } from "../../lib/progress.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { type Downloaded, downloadBackup, recordBackup } from "../../operations/backup/download.ts";
 import { describeGaps, encodeKeys } from "../../operations/backup/gaps.ts";
@@ -34,6 +34,7 @@ const incompleteAdvice =
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBackupOptions(args);
+  setProgress(options.check ? "Checking the file" : "Waiting for a member to send the backup");
   if (options.check) return await withSource(options, (source) => check(source, options));
   requireUnused(options.file);
   if (options.lastSigned) return await exportLastSigned(await withVerifiedPin(options));
@@ -58,7 +59,7 @@ async function exportLastSigned(options: BackupOptions): Promise<Result> {
   const { user, ...access } = await resolveAccess(options, findSurvivorPin);
   const etcd = await openEtcd({ ...access, user: null });
   const request = { path: "/@cluster/backup/last-signed", body: user === null ? {} : { user } };
-  const summary = await downloadBackup(etcd, options.file, createBytesReporter(), request).finally(
+  const summary = await downloadBackup(etcd, options.file, reportBytes, request).finally(
     etcd.close,
   );
   const { time, revision, newestRevision = revision, lostValues } = summary;
@@ -77,7 +78,7 @@ async function exportLastSigned(options: BackupOptions): Promise<Result> {
 }
 
 async function backUp(etcd: Etcd, file: string): Promise<Result> {
-  const summary = await downloadBackup(etcd, file, createBytesReporter());
+  const summary = await downloadBackup(etcd, file, reportBytes);
   // The member has recorded an incomplete backup by itself.
   if (!isComplete(summary)) return describeDownload(file, summary, []);
   const notes = await recordBackup(etcd, summary).then(
@@ -89,9 +90,8 @@ async function backUp(etcd: Etcd, file: string): Promise<Result> {
   return describeDownload(file, summary, notes);
 }
 
-function createBytesReporter(): (bytes: number) => void {
-  const report = createProgressReporter();
-  return (bytes) => report(`${formatSize(bytes)} written`);
+function reportBytes(bytes: number): void {
+  setProgress(`${formatSize(bytes)} written`);
 }
 
 function describeDownload(

@@ -49,6 +49,7 @@ import {
 } from "../../lab/bench/throughput.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { printError } from "../../lib/terminal.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
@@ -68,7 +69,10 @@ type BenchSetup = {
 };
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const options = parseBenchOptions(args);
+  return await withProgress("Measuring", runBenchmark(parseBenchOptions(args)));
+}
+
+async function runBenchmark(options: BenchOptions): Promise<Result> {
   const dataDir = join(outputDir, `data-${process.pid}`);
   const systems: BenchSystem[] = [];
   const interrupted = createInterruptSignal();

@@ -21,6 +21,7 @@ import {
 import { startContainers } from "../../lab/containers/start.ts";
 import { startProcesses } from "../../lab/processes/start.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { setProgress, stopProgress } from "../../lib/progress.ts";
 import { humanStream, printLine } from "../../lib/terminal.ts";
 import { type ChaosOptions, parseChaosOptions } from "./cli.ts";
 
@@ -88,6 +89,7 @@ async function runSchedule(
   const interrupt = createInterruptSignal();
   const notes: string[] = [];
   const progressLine = createProgressLine(humanStream());
+  setProgress("Starting the cluster");
   const testCluster = await selectBackend(options).start(
     {
       dataDir: folder,
@@ -111,7 +113,11 @@ async function runSchedule(
       clientCount: clients,
       pauseMs: pause,
       durationMs: each ? 0 : seconds * 1_000,
-      onProgress: progressLine.show,
+      onProgress(progress) {
+        // The run has a progress line of its own.
+        stopProgress();
+        progressLine.show(progress);
+      },
       signal: interrupt,
     });
     progressLine.clear();

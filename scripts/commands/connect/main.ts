@@ -2,6 +2,7 @@
 
 import { host } from "../../clusterAccess/ports.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { setProgress, stopProgress } from "../../lib/progress.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { parseConnectOptions } from "./cli.ts";
 
@@ -15,6 +16,9 @@ export async function main(args: readonly string[]): Promise<Result> {
     text,
     ongoingWork: stopRequested(),
   });
+  // These two run as services, and log each obstacle once.
+  if (options.attest !== null || own !== null) stopProgress();
+  else setProgress("Verifying the members");
   // Each mode's module is imported only when it is needed. Otherwise the verifier would take up memory in every
   // member's CVM.
   if (options.attest !== null) {

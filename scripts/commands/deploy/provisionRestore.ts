@@ -6,7 +6,7 @@ import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { createProgressReporter } from "../../lib/progress.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { formatCounts } from "../../operations/backup/source.ts";
@@ -108,9 +108,8 @@ export async function restoreBackup({ plan, choices }: Progress): Promise<void> 
       return role === "leader" || role === "follower" ? null : `it is waiting for ${waitingFor}`;
     });
   }
-  const report = createProgressReporter();
   const onPosition = (position: number) =>
-    report(`${position} of ${source.request.itemCount} items written`);
+    setProgress(`${position} of ${source.request.itemCount} items written`);
   const { revision, notes } = await withEnclaves(plan, members, (etcd) => {
     printLine("  The new members are verified, and get the backup.");
     return restoreDeclared(etcd, source, { onPosition }).catch((error: unknown) => {

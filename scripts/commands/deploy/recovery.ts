@@ -9,7 +9,8 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { type Result, UsageError } from "../../lib/command.ts";
 import { readTokenNames } from "../../lib/memberNames.ts";
-import { printLine, printProgress } from "../../lib/terminal.ts";
+import { setProgress } from "../../lib/progress.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { type Deployment, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
@@ -45,7 +46,7 @@ export async function withRecovery(
   const saved = await requireFolder(rpc, options);
   const ownKey = join(dir, fileNames.backupKey);
   const identity = options.identity ?? (existsSync(ownKey) ? ownKey : undefined);
-  printProgress("Checking the backup.");
+  setProgress("Checking the backup");
   return await withSource({ file, identity }, async (source) => {
     const declared = (await readRecoveries(rpc, saved.contract)).map((one) => one.ticketHash);
     const number = declared.length + 1;

@@ -6,6 +6,7 @@
 import { join } from "node:path";
 import { catchToResult, exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { setRunObserver } from "../../lib/runObserver.ts";
 import { printError } from "../../lib/terminal.ts";
 import { fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
@@ -21,7 +22,7 @@ import { main as runChecks } from "./main.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDoctorOptions(args);
-  const check = () => runChecks(args, checkProvider);
+  const check = () => withProgress("Checking the cluster", runChecks(args, checkProvider));
   return await (options.report ? withReport(options, check) : check());
 }
 

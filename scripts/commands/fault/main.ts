@@ -15,6 +15,7 @@ import { formatComparisonTable, formatMemberTable } from "../../lab/faults/table
 import { type Observation, observeNode } from "../../lab/observation.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { parseFaultOptions } from "./cli.ts";
@@ -31,6 +32,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     printLine(withTimestamp(line));
   };
   const cluster = await openCluster(options, logStep);
+  setProgress("Querying the nodes and the chain");
   // `heal` expects a broken cluster, and should not wait for it to recover.
   const before = await (action.kind === "heal"
     ? cluster.observe()
@@ -110,6 +112,7 @@ async function waitForReaction(
     after = await observe();
     inspectedAtMs = performance.now();
     missing = await checkObservation(after);
+    if (missing !== null) setProgress(`Waiting for the cluster to settle: ${missing}`);
     return missing === null;
   }, timeoutMs);
   return { after, missing };

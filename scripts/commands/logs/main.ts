@@ -4,6 +4,7 @@ import { ChainError } from "../../../node/src/chain/errors.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeEntry, parseEntry } from "../../lib/logLines.ts";
+import { stopProgress } from "../../lib/progress.ts";
 import { isOutputOpen, printError, printLine } from "../../lib/terminal.ts";
 import { openLog, type ReadLog } from "../../operations/logs/openLog.ts";
 import { parseLogsOptions } from "./cli.ts";
@@ -14,6 +15,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseLogsOptions(args);
   const read = await openLog(options);
   const all = await readPatiently(read, options.timeoutMs);
+  stopProgress();
   const lines = all.slice(Math.max(0, all.length - (options.tail ?? all.length)));
   const print = (line: string) => printLine(options.raw ? line : formatLine(line));
   if (!options.json) lines.forEach(print);

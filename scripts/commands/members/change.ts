@@ -8,6 +8,7 @@ import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { type CommandHelp, exitCodes, newCommand, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { ChangeError } from "../../lib/failure.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { requestChange } from "../../local/control/client.ts";
 import { type ChangeRequest, timeoutSecondsMax } from "../../local/control/messages.ts";
@@ -46,7 +47,10 @@ export async function runChange(
   }
   const { layout } = cluster;
   const record = requireRunningRecord(layout);
-  const number = await requestChange(layout, request, (line) => printLine(`${elapsed()} ${line}`));
+  const number = await withProgress(
+    `Waiting for the node to ${request.kind}`,
+    requestChange(layout, request, (line) => printLine(`${elapsed()} ${line}`)),
+  );
   if (number === null)
     throw new Error("the change is done, but the supervisor did not report the node's number");
   const document = { name: nodeName(number), url: nodeUrl(record, number) };

@@ -6,7 +6,7 @@
  * new cluster's clients have removed since.
  */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { printProgress } from "../../lib/terminal.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { requireNoPrivateState } from "../../operations/backup/privateState.ts";
 import { missingGrants } from "../../operations/move/access.ts";
 import { chooseMethod } from "../../operations/move/chooseMethod.ts";
@@ -55,7 +55,7 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
   const restoreTarget = await inspectTarget(old, next);
   const isRestoring = restoreTarget.restore?.isFinished === false;
   const record = isRestoring ? null : await findRecord(old, next, restoreTarget);
-  printProgress("Reading both clusters.");
+  setProgress("Reading both clusters");
   const unsettled = await findUnsettled(old);
   const { governance, missing } = await planGovernance(old, isRestoring ? null : next, sharesChain);
   const [source, target] = await Promise.all([

@@ -7,6 +7,7 @@ import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { setProgress } from "../../lib/progress.ts";
 
 type Manifest = {
   readonly name: string;
@@ -29,7 +30,9 @@ export async function readOwnManifest(): Promise<Manifest> {
 
 /** @returns the name of the tarball that was written to `destination` */
 export async function packOwnPackage(destination: string): Promise<string> {
+  setProgress("Building dstack-cluster for the new service");
   if (isClone) await execute(process.execPath, [join(root, "scripts/build/package.ts")]);
+  setProgress("Packing dstack-cluster with npm");
   // npm would run the `prepare` script, whose sources an installed package lacks. So this function packs a copy that
   // has no scripts.
   const { scripts: _, ...manifest } = await readOwnManifest();

@@ -6,8 +6,8 @@ import { findLocalCluster } from "../../clusterAccess/find.ts";
 import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { createProgressReporter } from "../../lib/progress.ts";
-import { printError, printProgress } from "../../lib/terminal.ts";
+import { setProgress } from "../../lib/progress.ts";
+import { printError } from "../../lib/terminal.ts";
 import { type BackupSource, requireBackup } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { withoutPrivateState } from "../../operations/backup/privateState.ts";
@@ -27,7 +27,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { bumpRevision: bump = defaultBump, startOver: startsOver } = options;
   // Connect first, so that a wrong password shows before gigabytes are checked.
   return await withStore(options, (etcd) => {
-    printProgress("Checking the file.");
+    setProgress("Checking the file");
     return withSource({ ...options, defersStateHash: true }, async (whole) => {
       const signerNotes = await checkOrigin(whole, options);
       const source = options.withoutPrivate ? await withoutPrivateState(whole) : whole;
@@ -51,7 +51,7 @@ async function recover(options: RestoreOptions): Promise<Result> {
   requireRecoveryOptions(options);
   const { user: _user, token: _token, ...anonymous } = options;
   const etcd = await openEtcd(await resolveAccess(anonymous, findSurvivorPin));
-  printProgress("The cluster's owner has declared a recovery. Checking the file.");
+  setProgress("The cluster's owner has declared a recovery. Checking the file");
   return await withSource({ ...options, defersStateHash: true }, async (file) => {
     const source = requireBackup(file);
     if (namesSigners(options)) await checkOrigin(source, options);
@@ -91,11 +91,10 @@ async function withProgress(
   restore: (onPosition: (position: number) => void) => Promise<RestoreResult>,
 ): Promise<RestoreResult> {
   const { itemCount } = source.request;
-  const report = createProgressReporter();
   let written: number | null = null;
   function onPosition(position: number): void {
     written = position;
-    report(`${position} of ${itemCount} items written`);
+    setProgress(`${position} of ${itemCount} items written`);
   }
   return await restore(onPosition).catch((cause: unknown) => {
     const isFinal = hasCondition(cause, "restoreReplaced", "backupDamaged");

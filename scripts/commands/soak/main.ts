@@ -17,6 +17,7 @@ import {
   hasPassed,
 } from "../../lab/soak/verdict.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
@@ -39,7 +40,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     const { nodes: nodeCount } = options;
     const basePort = options.basePort ?? (await findBasePort(nodeCount));
     cluster = await startCluster({ dataDir, basePort, nodeCount, report: printLine }, interrupted);
-    const result = await soak(cluster, options, interrupted);
+    const result = await withProgress("Running the load", soak(cluster, options, interrupted));
     await cluster.stop();
     // After a failure, the nodes' logs are kept: they say what went wrong.
     if (result.exitCode === exitCodes.success) rmSync(dataDir, { recursive: true, force: true });

@@ -13,6 +13,7 @@ import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { describeError } from "../../lib/failure.ts";
+import { stopProgress, withProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import type { ClusterOptions } from "../../local/context.ts";
@@ -32,9 +33,11 @@ const unauthorized = 401;
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseStartOptions(args);
   if (options.inBackground) return runInBackground(options);
-  if (!options.detach) return runInForeground(options);
+  const activity = "Waiting for the cluster to be ready";
+  if (!options.detach) return withProgress(activity, runInForeground(options));
   const withoutDetach = args.filter((arg) => arg !== "--detach");
-  return { exitCode: exitCodes.success, ...(await startInBackground(withoutDetach, printLine)) };
+  const output = await withProgress(activity, startInBackground(withoutDetach, printLine));
+  return { exitCode: exitCodes.success, ...output };
 }
 
 async function runInForeground(options: StartOptions): Promise<Result> {
@@ -61,6 +64,7 @@ async function runInForeground(options: StartOptions): Promise<Result> {
 const stoppedBeforeServing: ServingOutput = { document: { nodes: [] } };
 
 async function runInBackground(options: StartOptions): Promise<Result> {
+  stopProgress();
   const stopRequests = listenForStop(null);
   const layout = createLayout(options.dataDir);
   const foreground = connectToForeground(layout);

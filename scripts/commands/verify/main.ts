@@ -1,5 +1,6 @@
 /** Verifies a cluster from outside: reads the options, checks the members, and prints the verdict and the audit. */
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { auditCluster } from "../../operations/verify/auditCluster.ts";
 import { formatReport, isAccepted, reportToJson } from "../../operations/verify/report.ts";
 import { parseVerifyOptions } from "./cli.ts";
@@ -10,6 +11,7 @@ import { parseVerifyOptions } from "./cli.ts";
  */
 export async function main(args: readonly string[]): Promise<Result> {
   const { options, sources, delayPolicy } = parseVerifyOptions(args);
+  setProgress("Verifying the members against the contract");
   const report = await auditCluster(options, sources, delayPolicy);
   const exitCode = isAccepted(report) ? exitCodes.success : exitCodes.failure;
   return { exitCode, document: reportToJson(report), text: formatReport(report) };

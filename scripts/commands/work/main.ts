@@ -5,6 +5,7 @@ import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
+import { stopProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { createAccount } from "../../operations/jobs/account.ts";
 import {
@@ -55,6 +56,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const settled = settle(options, market, settlementAbort.signal).catch((error: unknown) => {
     printLine(`earnings stay unpaid until somebody settles them: ${describeError(error)}`);
   });
+  stopProgress();
   const outcomes = await runWorker({
     market,
     content,

@@ -1,6 +1,7 @@
 /** Asks the user before money is spent. */
 import { createInterface } from "node:readline";
 import { UsageError } from "../../lib/command.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { humanStream } from "../../lib/terminal.ts";
 
 /**
@@ -15,11 +16,14 @@ export async function confirm(
     throw new UsageError(`cannot ask without a terminal: expected ${option}`);
   }
   const terminal = createInterface({ input: process.stdin, output: humanStream() });
-  const answer = await new Promise<string>((resolve) => {
-    // Ctrl-C and Ctrl-D close it without an answer.
-    terminal.once("close", () => resolve(""));
-    terminal.question(`${question} [y/N] `, resolve);
-  });
+  const answer = await withProgress(
+    null,
+    new Promise<string>((resolve) => {
+      // Ctrl-C and Ctrl-D close it without an answer.
+      terminal.once("close", () => resolve(""));
+      terminal.question(`${question} [y/N] `, resolve);
+    }),
+  );
   terminal.close();
   return /^y(es)?$/i.test(answer.trim());
 }

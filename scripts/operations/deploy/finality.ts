@@ -8,6 +8,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../../lib/failure.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import { formatDuration } from "../governance/readView.ts";
 import { union } from "./chooseDeployment.ts";
@@ -104,6 +105,7 @@ export async function awaitFinality(
       lastText ||= obstacle;
     }
     if (performance.now() - startMs >= timeoutMs) return `the changes are not final: ${obstacle}`;
+    setProgress("Waiting for finality");
     await pause(waitMs);
   }
   log(`The changes are final, after ${formatDuration((performance.now() - startMs) / 1_000)}.`);

@@ -14,6 +14,7 @@ import { UsageError } from "../../lib/command.ts";
 import { deliverTransaction, type Pace } from "../../lib/deliverTransaction.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { addGasMargin } from "../../lib/gasLimit.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
@@ -222,11 +223,11 @@ export async function cast(args: readonly string[], input: number | null = null)
     child.once("error", reject);
     child.once("close", resolve);
   });
-  const [code, stdout, stderr] = await Promise.all([
-    exited,
-    text(child.stdout),
-    text(child.stderr),
-  ]);
+  // With the terminal as its input, `cast` may ask for a password or a PIN.
+  const [code, stdout, stderr] = await withProgress(
+    input === null ? null : "Waiting for cast",
+    Promise.all([exited, text(child.stdout), text(child.stderr)]),
+  );
   if (code === 0) return stdout.trim();
   // The message of `cast` if it cannot open a terminal for its question.
   if (/\(os error 6\)/.test(stderr)) {

@@ -1,6 +1,7 @@
 /** Removes deployments and volumes. A volume is deleted only if the command names it, or says `--volumes`. */
 import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 import { waitUntilGone } from "./wait.ts";
@@ -45,6 +46,7 @@ export async function removeVolumes(
   }
   const document = { name, removed: ids };
   const names = await cluster.names();
+  setProgress("Waiting for the members to delete the volumes");
   for (const startMs = performance.now(); ; await pause(pollIntervalMs)) {
     const remainingVolumes = (await fetchVolumes(cluster, name)).filter(({ id }) =>
       ids.includes(id),

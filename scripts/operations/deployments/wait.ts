@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { elapsed } from "../../lib/elapsed.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
+import { setProgress } from "../../lib/progress.ts";
 import type { Condition } from "./compose/schema.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
@@ -46,6 +47,7 @@ export async function waitUntilHealthy(
     const lines = formatProgress(shown, names);
     for (const line of lines) if (!previousLines.includes(line)) log(`${elapsed()} ${line}`);
     previousLines = lines;
+    setProgress(`Waiting for the replicas of ${name}`);
     // Keep the last reason, because a replica briefly reports none while it is being restarted.
     lastReason = findReason(shown, names) ?? lastReason;
     const nowMs = performance.now();

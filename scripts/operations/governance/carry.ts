@@ -1,7 +1,7 @@
 /** `carry --wait`: waits for the vote, then queues and executes the proposal, each step when it is due. */
 import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { printProgress } from "../../lib/terminal.ts";
+import { setProgress } from "../../lib/progress.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import type { Phase } from "./phases.ts";
 import { readPhase } from "./proposals.ts";
@@ -54,7 +54,7 @@ async function waitUntilDue(
     if (remainingSeconds <= 0) return phase;
     const milestone = phase === "queued" ? "its delay" : "the end of its vote";
     if (milestone !== awaitedMilestone) {
-      printProgress(`Waiting for ${milestone}, in ${formatDuration(remainingSeconds)}.`);
+      setProgress(`Waiting ${formatDuration(remainingSeconds)} in all for ${milestone}`);
       [awaitedMilestone, deadlineMs] = [
         milestone,
         performance.now() + (remainingSeconds + lateSecondsMax) * 1_000,

@@ -10,7 +10,7 @@ import { findChain, findMembers } from "../../clusterAccess/find.ts";
 import { fetchDomain } from "../../clusterAccess/identify.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { printProgress } from "../../lib/terminal.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { confirm } from "../deploy/confirm.ts";
@@ -137,7 +137,7 @@ function nullIfUnknown(error: unknown): null {
  * one event.
  */
 async function requireFollowed(governance: string, call: Call): Promise<void> {
-  printProgress("Waiting for members to read the contracts' past events.");
+  setProgress("Waiting for members to read the contracts' past events");
   let lastReadBlock = 0;
   const isFollowed = await pollUntil(async () => {
     const { sources: known } = await call("GET /api/v1/events/summary/stats");

@@ -1,5 +1,6 @@
 /** Shows what a job prints, while it runs. */
 import { setTimeout as pause } from "node:timers/promises";
+import { stopProgress } from "../../lib/progress.ts";
 import type { Market } from "../worker/market.ts";
 import { fetchOutput } from "./show.ts";
 
@@ -54,6 +55,7 @@ export async function showLog(
     }
     if (chunk.from > nextOffset)
       printStatus(`${id}: ${chunk.from - nextOffset} characters are no longer kept`);
+    stopProgress();
     show(chunk.text);
     nextOffset = chunk.next;
     const { status } = chunk;

@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findReputationBook } from "../../contracts/reputationBook.ts";
+import { setProgress } from "../../lib/progress.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Market } from "../worker/market.ts";
 import { type Account, fundOnDevelopmentChain } from "./account.ts";
@@ -45,6 +46,7 @@ export type ReputationContext = {
 
 /** This may take a while, because the leader first has to get the wallet from its enclave. */
 async function fetchWriter(market: ReputationContext["market"]): Promise<string> {
+  setProgress("Waiting for the wallet that writes reputations");
   const deadlineMs = performance.now() + walletTimeoutMs;
   while (performance.now() < deadlineMs) {
     const { wallet } = await market.call<{ readonly wallet: string | null }>(

@@ -1,6 +1,7 @@
 /** Settles a job's reward with the members' signatures, which anybody may submit. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { setProgress } from "../../lib/progress.ts";
 import type { Market } from "../worker/market.ts";
 import type { Account } from "./account.ts";
 import { claim, expire, hasVersion, readCredit, settle } from "./book.ts";
@@ -73,6 +74,7 @@ export async function settleJob(
 
 /** Members sign the decision some seconds after it was written. */
 async function waitForProof(market: Market, key: string): Promise<string> {
+  setProgress("Waiting for the members to sign their decision");
   const deadlineMs = performance.now() + decisionTimeoutMs;
   for (;;) {
     const proof = await market.proof(key);

@@ -5,8 +5,8 @@
  * interruption takes a new backup, and discards the unfinished restore. A restore is finished only if no client has
  * written to the old cluster meanwhile, because a finished restore cannot be replaced.
  */
-import { createProgressReporter, formatSize } from "../../lib/progress.ts";
-import { printProgress } from "../../lib/terminal.ts";
+
+import { formatSize, setProgress } from "../../lib/progress.ts";
 import { type BackupSource, checkBackupFile } from "../backup/backupFile.ts";
 import { decryptInput } from "../backup/decrypt.ts";
 import { receiveBackup } from "../backup/download.ts";
@@ -70,10 +70,9 @@ async function withBackup(
   identity: string | undefined,
   use: (backup: BackupSource) => Promise<CopyResult>,
 ): Promise<CopyResult> {
-  printProgress("Taking a backup of the old cluster.");
-  const report = createProgressReporter();
+  setProgress("Taking a backup of the old cluster");
   const { stored } = await receiveBackup(etcd, copyStream, (bytes) =>
-    report(`${formatSize(bytes)} received`),
+    setProgress(`${formatSize(bytes)} received`),
   );
   try {
     const input = identity === undefined ? stored : await decryptInput(stored, identity);
@@ -96,12 +95,12 @@ async function restore(
   const revision = String(backup.header.revision);
   const copied = await readContentAt(old, source, revision);
   let lateKeys: LateKeys = null;
-  printProgress("Restoring it into the new cluster.");
-  const report = createProgressReporter();
+  setProgress("Restoring it into the new cluster");
   const { notes, isFinished } = await restoreSource(next.etcd, backup, {
     bump: defaultBump,
     startsOver,
-    onPosition: (position) => report(`${position} of ${backup.request.itemCount} items written`),
+    onPosition: (position) =>
+      setProgress(`${position} of ${backup.request.itemCount} items written`),
     async mayFinish() {
       lateKeys = await addLateRows(old, revision, compareContent(copied, await readContent(old)));
       return lateKeys === null;

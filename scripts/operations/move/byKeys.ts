@@ -2,7 +2,8 @@
  * Copies keys, users and roles through etcd's API. This works with every release, and with a target that is not empty.
  * It writes only what is missing, so it can be repeated.
  */
-import { printProgress } from "../../lib/terminal.ts";
+
+import { setProgress } from "../../lib/progress.ts";
 import { missingGrants } from "./access.ts";
 import { compareContent, readContent } from "./content.ts";
 import { requireKeysAtSource } from "./direction.ts";
@@ -24,7 +25,7 @@ export function planKeyCopy(
     copy,
     losses: findLosses(affectedKeys, source.keys.carried),
     async run() {
-      printProgress(`Copying only keys, users and roles, because ${fallback.reason}.`);
+      setProgress(`Copying only keys, users and roles, because ${fallback.reason}`);
       for (const { path, body } of missingGrants(source.access, target.access)) {
         await next.etcd.request(path, body);
       }

@@ -1,6 +1,7 @@
 /** Waits for a provider or a member, and shows what it waits for. */
 import { setTimeout as pause } from "node:timers/promises";
 import { describeError } from "../../lib/failure.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 
 /** Waiting any longer would not help. */
@@ -24,12 +25,20 @@ const reportEveryMs = 15_000;
  *
  * @throws HopelessError from `findProblem`; Error after the timeout
  */
-export async function waitUntilSolved(
+export function waitUntilSolved(
   awaited: string | AdvisedWait,
   findProblem: () => Promise<string | null>,
   timeoutMs = defaultTimeoutMs,
 ): Promise<void> {
-  const { subject, advise } = typeof awaited === "string" ? { subject: awaited } : awaited;
+  const wait = typeof awaited === "string" ? { subject: awaited, advise: () => null } : awaited;
+  return withProgress(`Waiting for ${wait.subject}`, poll(wait, findProblem, timeoutMs));
+}
+
+async function poll(
+  { subject, advise }: AdvisedWait,
+  findProblem: () => Promise<string | null>,
+  timeoutMs: number,
+): Promise<void> {
   const startMs = performance.now();
   let reportedMs = startMs;
   for (;;) {
@@ -40,7 +49,7 @@ export async function waitUntilSolved(
     if (problem === null) return;
     const nowMs = performance.now();
     if (nowMs - startMs >= timeoutMs) {
-      const details = [problem, advise?.()].filter(Boolean).join("; ");
+      const details = [problem, advise()].filter(Boolean).join("; ");
       throw new Error(`${subject} is not ready after ${timeoutMs / 60_000} minutes: ${details}`);
     }
     if (nowMs - reportedMs >= reportEveryMs) {

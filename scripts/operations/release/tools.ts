@@ -1,6 +1,7 @@
 /** Runs the programs that a release needs: git, docker, tar. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { withProgress } from "../../lib/progress.ts";
 
 const execute = promisify(execFile);
 const outputBytesMax = 64 * 1024 * 1024;
@@ -17,7 +18,8 @@ export async function run(
 ): Promise<string> {
   const settings = { ...options, maxBuffer: outputBytesMax };
   try {
-    return (await execute(program, args, settings)).stdout;
+    return (await withProgress(`Running ${program} ${args[0]}`, execute(program, args, settings)))
+      .stdout;
   } catch (error) {
     const { code, stderr = "" } = error as NodeJS.ErrnoException & { stderr?: string };
     if (code === "ENOENT") throw new Error(`${program} is not installed`, { cause: error });
