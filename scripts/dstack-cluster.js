@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 /**
- * `dstack-cluster`, for whichever Node.js runs it. An installed package has the program as JavaScript. A clone runs it as
- * it is written, by the Node.js that `npm ci` brings.
+ * `dstack-cluster`, for whichever Node.js runs it. An installed package has the program as JavaScript. A clone runs it with
+ * the Node.js that `npm ci` brings.
  */
-import { spawn } from "node:child_process";
 import { existsSync, realpathSync } from "node:fs";
+import module from "node:module";
 import { fileURLToPath } from "node:url";
 
 const pathOf = (path) => fileURLToPath(new URL(path, import.meta.url));
@@ -20,9 +20,15 @@ async function runClone() {
     ? realpathSync(node) === realpathSync(process.execPath)
     : Boolean(process.features.typescript) && existsSync(pathOf("../node_modules/commander"));
   // npm scripts take this way. `start` ends with its parent, so no process may stand between them.
-  if (canRunHere) await import("./main.ts");
-  else if (hasOwnNode) handOver(node, pathOf("main.ts"));
+  if (canRunHere) await runMain();
+  else if (hasOwnNode) await handOver(node, pathOf("dstack-cluster.js"));
   else fail(`the project's packages are not installed. Run \`npm ci\` in ${pathOf("..")} first.`);
+}
+
+async function runMain() {
+  // Before any TypeScript is loaded, so that the type stripper need not be. The folder is that of lib/compileCache.ts.
+  module.enableCompileCache(pathOf("../node_modules/.cache/compile"));
+  await import("./main.ts");
 }
 
 async function runPackage() {
@@ -40,7 +46,8 @@ async function runPackage() {
   );
 }
 
-function handOver(node, program) {
+async function handOver(node, program) {
+  const { spawn } = await import("node:child_process");
   // SIGKILL cannot be passed on, so the child watches for this process's end (main.ts).
   const env = { ...process.env, DSTACK_CLUSTER_LAUNCHER: String(process.pid) };
   const child = spawn(node, [program, ...args], { stdio: "inherit", env });

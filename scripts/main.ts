@@ -1,15 +1,16 @@
-/** `dstack-cluster COMMAND`: sets up Node.js's code cache, and then loads `program.ts`. */
+/** `dstack-cluster COMMAND`: sets up Node.js's code cache, and then loads `program.ts` or its bundle. */
 import module from "node:module";
+import { pathToFileURL } from "node:url";
 import "./lib/olderNode.ts";
+import { findBundle } from "./lib/bundles.ts";
 import { compileCacheDir } from "./lib/compileCache.ts";
 
 endWithLauncher();
 // Node.js 20 has no such cache.
 module.enableCompileCache?.(compileCacheDir);
-const [{ run }, { flushOutput }] = await Promise.all([
-  import("./program.ts"),
-  import("./lib/terminal.ts"),
-]);
+const bundle = findBundle("scripts/program.ts");
+const { run, flushOutput }: typeof import("./program.ts") =
+  bundle === null ? await import("./program.ts") : await import(pathToFileURL(bundle).href);
 const exitCode = await run(process.argv.slice(2));
 const isWritten = await flushOutput();
 // A cancelled command may still wait for an answer on which nothing depends.

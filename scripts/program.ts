@@ -6,6 +6,8 @@ import { commandGroups, commands } from "./commands/table.ts";
 import { exitCodes, type Result, runAndReport, UsageError } from "./lib/command.ts";
 import { describeError } from "./lib/failure.ts";
 
+export { flushOutput } from "./lib/terminal.ts";
+
 /** @returns the exit code */
 export function run(args: readonly string[]): Promise<number> {
   return runAndReport(args, () => carryOut(args));

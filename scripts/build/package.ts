@@ -2,13 +2,17 @@
  * Builds `dist/`, the code that the npm package ships. Run by `npm ci` and `npm pack`.
  *
  * Node.js does not run TypeScript inside `node_modules`. So `dist/` mirrors the project's folders in JavaScript, with
- * types for the modules that `package.json` exports. The node in it is bundled.
+ * types for the modules that `package.json` exports. The node in it is bundled. `dist/clone/` has the bundles that only
+ * a clone runs.
  */
-import { execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { chmod, cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
+import { promisify } from "node:util";
+import { writeDurably } from "../../node/src/lib/durableFile.ts";
+import { readStamp, stampsFile } from "../lib/bundles.ts";
 import { vendorPackages } from "./vendor.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -30,11 +34,14 @@ const hashFile = "sources.sha256";
 /** After `npm ci --omit=dev` it is missing, and the node loads its modules one by one. */
 const hasBundler = existsSync(join(root, "node_modules/rolldown"));
 
-// Skip the build if the sources are unchanged: npm also triggers one when npx runs a command in a clone, and two when
-// it installs from git.
+const sources = listSources();
+// Read first, so that a file that is saved during the build counts as changed.
+const stamps = sources.map((file) => [file, readStamp(join(root, file))]);
+// Skip the build if the sources are unchanged: npm triggers two when it installs from git.
 const hash = hashSources();
 const hashPath = join(output, hashFile);
 if (!existsSync(hashPath) || readFileSync(hashPath, "utf8") !== hash) await replaceOutput();
+if (hasBundler) await writeDurably(join(output, stampsFile), JSON.stringify(stamps));
 
 /** Builds in a temporary folder, because programs may be reading the old output, and then swaps the new output in. */
 async function replaceOutput(): Promise<void> {
@@ -50,41 +57,61 @@ async function replaceOutput(): Promise<void> {
 }
 
 async function buildInto(folder: string): Promise<void> {
-  run("scripts/operations/release/strip.ts", folder, ...programs);
-  // The types are checked by `npm run types`.
-  const tsc = "node_modules/typescript/bin/tsc";
-  run(tsc, "-p", "tsconfig.package.json", "--noCheck", "--outDir", folder);
-  for (const file of globSync("**/*.d.ts", { cwd: folder }))
-    rewriteDeclarationImports(join(folder, file));
+  // All parts must have ended before a failed build's folder is removed.
+  const parts = [writePrograms(folder), writeTypes(folder), writeCloneBundles(folder)];
+  await Promise.allSettled(parts);
+  await Promise.all(parts);
+  writeFileSync(join(folder, hashFile), hash);
+  await chmod(folder, 0o755);
+}
+
+async function writePrograms(folder: string): Promise<void> {
+  await run("scripts/operations/release/strip.ts", folder, ...programs);
   // `sim` is a tool for protocol developers, so the package does not include that command.
   await rm(join(folder, "test"), { recursive: true });
   await rm(join(folder, "scripts/commands/sim.js"));
   for (const path of ["package.json", template]) {
     await cp(join(root, path), join(folder, path), { recursive: true });
   }
-  if (hasBundler) run("scripts/operations/release/bundle.ts", folder);
+  if (hasBundler) await run("scripts/operations/release/bundle.ts", folder);
   vendorPackages(folder);
-  writeFileSync(join(folder, hashFile), hash);
-  await chmod(folder, 0o755);
+}
+
+async function writeTypes(folder: string): Promise<void> {
+  // The types are checked by `npm run types`.
+  const tsc = "node_modules/typescript/bin/tsc";
+  await run(tsc, "-p", "tsconfig.package.json", "--noCheck", "--outDir", folder);
+  for (const file of globSync("**/*.d.ts", { cwd: folder }))
+    rewriteDeclarationImports(join(folder, file));
+}
+
+async function writeCloneBundles(folder: string): Promise<void> {
+  if (!hasBundler) return;
+  const { bundleForClone } = await import("./cloneBundles.ts");
+  await bundleForClone(folder);
+  writeFileSync(join(folder, ".npmignore"), "/clone\n");
+}
+
+function listSources(): readonly string[] {
+  const patterns = ["{node,scripts,simulator,compose}/**", "package*.json", "tsconfig*.json"];
+  return globSync(patterns, { cwd: root, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => relative(root, resolve(root, parentPath, name)))
+    .toSorted();
 }
 
 function hashSources(): string {
-  const patterns = ["{node,scripts,simulator,compose}/**", "package*.json", "tsconfig*.json"];
-  const files = globSync(patterns, { cwd: root, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => relative(root, resolve(root, parentPath, name)));
   const hasher = createHash("sha256").update(String(hasBundler));
-  for (const file of files.toSorted()) {
+  // The bundles contain the installed packages, which lag behind `package-lock.json` after `git pull`.
+  const installed = globSync("node_modules/.package-lock.json", { cwd: root });
+  for (const file of [...sources, ...installed]) {
     hasher.update(`\0${file}\0`).update(readFileSync(join(root, file)));
   }
   return hasher.digest("hex");
 }
 
-function run(program: string, ...args: readonly string[]): void {
-  execFileSync(process.execPath, ["--no-warnings", program, ...args], {
-    cwd: root,
-    stdio: ["ignore", "ignore", "inherit"],
-  });
+async function run(program: string, ...args: readonly string[]): Promise<void> {
+  await promisify(execFile)(process.execPath, ["--no-warnings", program, ...args], { cwd: root });
 }
 
 /**

@@ -1,15 +1,40 @@
-/** The bundles that `scripts/build/bundled.ts` builds for tests. A bundle starts faster than the program's sources. */
+/**
+ * In a clone, `npm ci` bundles the programs into `dist/`, because loading a thousand modules one by one is half of a start.
+ * The bundles run only while every source file is as it was then. After an edit the sources run, until the next build.
+ */
+import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "./projectRoot.ts";
 
-/** @param program the path of the program's source file, relative to the project's root */
-export const bundleName = (program: string): string =>
-  program.replaceAll("/", "-").replace(/\.ts$/, ".mjs");
+/** The paths in `dist/`. The node is the one that the npm package ships. */
+export const bundles = {
+  "node/src/main.ts": "node/src/main.js",
+  "scripts/program.ts": "clone/program.js",
+  "simulator/src/main.ts": "clone/simulator.js",
+} as const;
 
-/** @returns null unless tests run with bundles */
-export function findBundle(program: string): string | null {
-  const { DSTACK_CLUSTER_BUNDLES: folder } = process.env;
-  if (folder === undefined) return null;
-  const isNode = program === "node/src/main.ts";
-  return isNode ? join(projectRoot, "dist/node/src/main.js") : join(folder, bundleName(program));
+/** In `dist/`. It has a pair of path and stamp for each source file. */
+export const stampsFile = "clone/stamps.json";
+
+/** @returns null if the program's sources must run, as they do in the npm package and in the images */
+export function findBundle(program: keyof typeof bundles, root = projectRoot): string | null {
+  return isBuildCurrent(root) ? join(root, "dist", bundles[program]) : null;
+}
+
+/** Changes whenever the file is saved. To read and hash all sources would take longer than most commands. */
+export function readStamp(file: string): string {
+  const { size, mtimeMs } = statSync(file);
+  return `${size} ${mtimeMs}`;
+}
+
+/** A new file needs no stamp, because it has no effect until another file imports it. */
+function isBuildCurrent(root: string): boolean {
+  try {
+    const text = readFileSync(join(root, "dist", stampsFile), "utf8");
+    const stamps: readonly (readonly [string, string])[] = JSON.parse(text);
+    return stamps.every(([file, stamp]) => readStamp(`${root}/${file}`) === stamp);
+  } catch {
+    // There is no build, or a source file is gone.
+    return false;
+  }
 }

@@ -34,7 +34,7 @@ import type { FaultInjection } from "./control/injectors.ts";
 import type { OnProviderCall } from "./network/providerSet.ts";
 import { type ClusterSettings, planCluster, requireStopped } from "./plan.ts";
 import { startNodesFromCopies } from "./programCopies/nodeCommands.ts";
-import { findPrograms, nodeMain, type Programs } from "./programs.ts";
+import { findPrograms, type Programs } from "./programs.ts";
 import { obtainRootPassword } from "./rootPassword.ts";
 
 export type ClusterOptions = ClusterSettings & {
@@ -101,11 +101,9 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
   const release = lockDataDir(layout);
   try {
     const context = await createContext(options, layout);
-    // The bundles that tests run are not copied.
-    const supervisor =
-      options.copiesProgram && programs.nodeMain === nodeMain
-        ? startNodesFromCopies(context.supervisor, layout.programCopiesDir)
-        : context.supervisor;
+    const supervisor = options.copiesProgram
+      ? startNodesFromCopies(context.supervisor, layout.programCopiesDir, programs.nodeMain)
+      : context.supervisor;
     return { ...context, supervisor, programs, release };
   } catch (error) {
     if (createdFolder !== undefined) await rm(createdFolder, { recursive: true });

@@ -1,10 +1,9 @@
 /** Runs `dstack-cluster` in a process of its own. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { findBundle } from "../../scripts/lib/bundles.ts";
 
 /** The first argument for Node.js. */
-export const program = findBundle("scripts/main.ts") ?? "scripts/main.ts";
+export const program = "scripts/main.ts";
 
 type Environment = Readonly<Record<string, string>>;
 export type CommandResult = {

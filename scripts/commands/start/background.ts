@@ -7,6 +7,7 @@ import { appendFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Layout } from "../../clusterAccess/layout.ts";
 import type { Result } from "../../lib/command.ts";
+import { compileCacheEnvironment } from "../../lib/compileCache.ts";
 import { StartError } from "../../lib/failure.ts";
 
 const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
@@ -31,6 +32,7 @@ export function startInBackground(
 ): Promise<ServingOutput> {
   const child = fork(program, ["start", ...args, "--in-background"], {
     detached: true,
+    env: { ...process.env, ...compileCacheEnvironment },
     stdio: "ignore",
   });
   return new Promise<ServingOutput>((resolve, reject) => {

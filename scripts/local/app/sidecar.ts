@@ -1,7 +1,6 @@
 /** Runs `app --namespace` as one of the cluster's processes, so that it ends with the cluster. */
 import { fileURLToPath } from "node:url";
 import { getSidecarPort, host, requireFreePorts } from "../../clusterAccess/ports.ts";
-import { findBundle } from "../../lib/bundles.ts";
 import { compileCacheEnvironment } from "../../lib/compileCache.ts";
 import { acceptsConnections } from "../agents.ts";
 import type { Sidecar, SidecarRequest } from "../clusterType.ts";
@@ -21,7 +20,7 @@ export async function startSidecar(
   const name = `sidecar${number}`;
   const port = getSidecarPort(context.record().basePort, number);
   await requireFreePorts([{ port, purpose: name }], "stop the process that listens there");
-  const args = [findBundle("scripts/main.ts") ?? main, "app", app, "--namespace"];
+  const args = [main, "app", app, "--namespace"];
   args.push("--port", String(port), "--data-dir", layout.dataDir);
   args.push(...roles.flatMap((role) => ["--role", role]));
   const logFile = layout.log(name);

@@ -1,18 +1,18 @@
 /** Copies a program with the packages that it uses. A copy is named by a hash, and is reused until the program changes. */
 import { createHash } from "node:crypto";
 import {
-  copyFile,
-  link,
-  mkdtemp,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-  symlink,
-  writeFile,
-} from "node:fs/promises";
+  copyFileSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { findPackages, type Package, type Packages } from "./findPackages.ts";
 import { listFiles } from "./listFiles.ts";
@@ -54,19 +54,18 @@ export async function removeOtherCopies(copy: string): Promise<void> {
 }
 
 async function readSources({ root, paths }: Program): Promise<Sources> {
-  const lists = paths.map(async (path) => {
-    if ((await stat(join(root, path))).isFile()) return [path];
-    return (await listFiles(join(root, path))).map((file) => join(path, file));
+  const files = paths.flatMap((path) => {
+    if (statSync(join(root, path)).isFile()) return [path];
+    return listFiles(join(root, path)).map((file) => join(path, file));
   });
-  const files = (await Promise.all(lists)).flat();
-  const read = async (file: string) => [file, await readFile(join(root, file))] as const;
+  const read = (file: string) => [file, readFileSync(join(root, file))] as const;
   return new Map(await mapInBatches(files, read));
 }
 
 /** A copy is not synced to the disk, so a power cut can leave its files empty. */
 async function hasSources(copy: string, sources: Sources): Promise<boolean> {
-  const isIntact = async ([file, content]: readonly [string, Buffer]) =>
-    (await readFile(join(copy, file))).equals(content);
+  const isIntact = ([file, content]: readonly [string, Buffer]) =>
+    readFileSync(join(copy, file)).equals(content);
   const results = await mapInBatches([...sources], isIntact).catch(() => [false]);
   return results.every(Boolean);
 }
@@ -80,7 +79,7 @@ function hashProgram(sources: Sources, { all }: Packages): string {
 
 async function writeSources(sources: Sources, copy: string): Promise<void> {
   await makeParentFolders(copy, [...sources.keys()]);
-  await mapInBatches([...sources], ([file, content]) => writeFile(join(copy, file), content));
+  await mapInBatches([...sources], ([file, content]) => writeFileSync(join(copy, file), content));
 }
 
 /**
@@ -96,7 +95,7 @@ async function copyPackages({ direct, all }: Packages, copy: string): Promise<vo
     await makeParentFolders(modulesDir, Object.keys(dependencies));
     for (const [name, folder] of Object.entries(dependencies)) {
       const path = join(modulesDir, name);
-      await symlink(relative(dirname(path), targets.get(folder) ?? folder), path);
+      symlinkSync(relative(dirname(path), targets.get(folder) ?? folder), path);
     }
   }
 
@@ -110,22 +109,36 @@ async function copyPackages({ direct, all }: Packages, copy: string): Promise<vo
 }
 
 /** A hard link is enough, because package managers replace files, and do not change them. */
-function linkOrCopy(file: string, target: string): Promise<void> {
-  return link(file, target).catch(() => copyFile(file, target));
+function linkOrCopy(file: string, target: string): void {
+  try {
+    linkSync(file, target);
+  } catch {
+    copyFileSync(file, target);
+  }
 }
 
 async function makeParentFolders(root: string, files: readonly string[]): Promise<void> {
-  for (const folder of new Set(files.map(dirname))) await makeFolder(join(root, folder));
+  function make(folder: string): void {
+    if (existsSync(folder)) return;
+    make(dirname(folder));
+    mkdirSync(folder);
+  }
+  await mapInBatches([...new Set(files.map(dirname))], (folder) => make(join(root, folder)));
 }
 
-/** Limits the number of open files. */
+/**
+ * For thousands of small files, asynchronous calls cost several times as much. Between the batches, the process goes on
+ * serving as the cluster's RPC providers.
+ */
 async function mapInBatches<Item, Result>(
   items: readonly Item[],
-  map: (item: Item) => Promise<Result>,
+  map: (item: Item) => Result,
 ): Promise<readonly Result[]> {
   const batchSize = 64;
   const results: Result[] = [];
-  for (let first = 0; first < items.length; first += batchSize)
-    results.push(...(await Promise.all(items.slice(first, first + batchSize).map(map))));
+  for (let first = 0; first < items.length; first += batchSize) {
+    results.push(...items.slice(first, first + batchSize).map(map));
+    await nextTurn();
+  }
   return results;
 }

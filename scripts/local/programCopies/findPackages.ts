@@ -46,9 +46,16 @@ export async function findPackages(
 ): Promise<Packages> {
   const code = [...sources].filter(([file]) => /\.[jt]s$/.test(file));
   const text = Buffer.concat(code.map(([, content]) => content));
-  const isUsed = (name: string) => text.includes(`"${name}"`) || text.includes(`"${name}/`);
   const { dependencies } = await readManifest(root);
-  const direct = await locateAll(root, dependencies.filter(isUsed), [docsPackage]);
+  const mentions = text
+    .toString("latin1")
+    .matchAll(new RegExp(`"(${dependencies.join("|")})["/]`, "g"));
+  const mentioned = new Set(Array.from(mentions, ([, name]) => name));
+  const direct = await locateAll(
+    root,
+    dependencies.filter((name) => mentioned.has(name)),
+    [docsPackage],
+  );
 
   const all: Package[] = [];
   const folders = new Set(Object.values(direct));
@@ -62,7 +69,7 @@ export async function findPackages(
 }
 
 async function readPackage(folder: string): Promise<Package> {
-  const [manifest, files] = await Promise.all([readManifest(folder), listFiles(folder)]);
+  const manifest = await readManifest(folder);
   const { version, optionalDependencies: optional, peerDependenciesMeta: meta } = manifest;
   const peers = manifest.peerDependencies.filter((name) => meta[name]?.optional !== true);
   const required = manifest.dependencies.filter((name) => !optional.includes(name));
@@ -70,7 +77,7 @@ async function readPackage(folder: string): Promise<Package> {
     name: manifest.name,
     folder,
     version,
-    files: files.filter((file) => !unusedPattern.test(file)),
+    files: listFiles(folder).filter((file) => !unusedPattern.test(file)),
     dependencies: await locateAll(folder, required, [...optional, ...peers]),
   };
 }

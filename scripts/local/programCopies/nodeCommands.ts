@@ -5,6 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
+import { findBundle } from "../../lib/bundles.ts";
 import type { Command } from "../../lib/child.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
@@ -13,14 +14,21 @@ import { clockPreload } from "../network/clocks.ts";
 import { nodeMain } from "../programs.ts";
 import { copyProgram, removeOtherCopies } from "./copyProgram.ts";
 
+type Copy = { readonly root: string; readonly main: string; readonly preload: string };
+
 /**
  * @param folder holds the copies. No node may be running from it yet.
+ * @param original the program in the commands that start a node
  * @returns a supervisor that passes all other programs on unchanged
  */
-export function startNodesFromCopies(supervisor: Supervisor, folder: string): Supervisor {
+export function startNodesFromCopies(
+  supervisor: Supervisor,
+  folder: string,
+  original: string,
+): Supervisor {
   // The first copy is made while the chain starts. A failure is reported when the first node needs it.
-  let pending: Promise<string> | null = makeCopy(folder).then(async (copy) => {
-    await removeOtherCopies(copy);
+  let pending: Promise<Copy> | null = makeCopy(folder).then(async (copy) => {
+    await removeOtherCopies(copy.root);
     return copy;
   });
   pending.catch(() => undefined);
@@ -28,7 +36,7 @@ export function startNodesFromCopies(supervisor: Supervisor, folder: string): Su
   return {
     ...supervisor,
     async start(service) {
-      if (service.command.args.at(-1) !== nodeMain) return supervisor.start(service);
+      if (service.command.args.at(-1) !== original) return supervisor.start(service);
       // Nodes that start together share one copy.
       pending ??= makeCopy(folder);
       const copy = await pending.finally(() => {
@@ -50,21 +58,28 @@ export async function prepareCopy(folder: string): Promise<void> {
   if (existsSync(folder)) await makeCopy(folder);
 }
 
-async function makeCopy(folder: string): Promise<string> {
-  const paths = ["package.json", "node", relative(projectRoot, clockPreload)];
+/** A clone's build is copied if it is up to date, and otherwise its sources. */
+async function makeCopy(folder: string): Promise<Copy> {
+  const usesBuild = findBundle("node/src/main.ts") !== null;
+  const toPath = (file: string) =>
+    relative(projectRoot, usesBuild ? file.replace(/\.ts$/, ".js") : file);
+  const [main, preload] = [toPath(nodeMain), toPath(clockPreload)];
+  const program = {
+    root: usesBuild ? join(projectRoot, "dist") : projectRoot,
+    paths: ["package.json", "node", preload],
+  };
   try {
-    return await copyProgram({ root: projectRoot, paths }, folder);
+    const root = await copyProgram(program, folder);
+    return { root, main: join(root, main), preload: join(root, preload) };
   } catch (cause) {
     const reason = describeError(cause);
     throw new StartError(`cannot copy the node's program to ${folder}: ${reason}`, { cause });
   }
 }
 
-function moveToCopy(command: Command, copy: string): Command {
-  const args = command.args.map((arg) =>
-    arg === nodeMain || arg === clockPreload ? join(copy, relative(projectRoot, arg)) : arg,
-  );
+function moveToCopy(command: Command, { root, main, preload }: Copy): Command {
+  const args = command.args.map((arg) => (arg === clockPreload ? preload : arg)).with(-1, main);
   // The cache has an entry for each path, so it is removed together with the copy.
-  const env = { ...command.env, NODE_COMPILE_CACHE: join(copy, "compile-cache") };
+  const env = { ...command.env, NODE_COMPILE_CACHE: join(root, "compile-cache") };
   return { ...command, args, env };
 }

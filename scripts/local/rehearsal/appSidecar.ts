@@ -5,7 +5,6 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { host, requireFreePorts } from "../../clusterAccess/ports.ts";
-import { findBundle } from "../../lib/bundles.ts";
 import { compileCacheEnvironment } from "../../lib/compileCache.ts";
 import { acceptsConnections } from "../agents.ts";
 import type { AppAgent } from "../app/agent.ts";
@@ -36,7 +35,7 @@ export async function startFileSidecar(
   const given = file.command.flatMap(splitOption);
   const args = [...file.command, "--agent", agent.socket, "--port", `${port}`, "--root", root];
   if (given.includes("--strict") && !given.includes("--kms")) args.push("--kms", kms);
-  const program = ["--import", localhostNamesModule, findBundle("scripts/main.ts") ?? main];
+  const program = ["--import", localhostNamesModule, main];
   const child = spawn(process.execPath, [...program, "connect", ...args], {
     // Like its container, it has neither the user's files, such as the record of releases, nor the user's variables.
     cwd: dirname(agent.socket),

@@ -42,7 +42,7 @@ async function bundle(folder: string, module: string, plugins: readonly Plugin[]
     tsconfig: false,
     makeAbsoluteExternalsRelative: true,
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [...plugins, keepModuleUrls(path), omitLazyPackages()],
+    plugins: [...plugins, keepModuleUrls(path), omitLazyPackages(), loadBuiltInsLazily()],
   });
   const { output } = await build.generate({
     dir: dirname(path),
@@ -95,7 +95,7 @@ function omitSharedModules(folder: string): Plugin {
 }
 
 /** Gives each module the `import.meta` of its own file, beside which it finds data files and programs. */
-function keepModuleUrls(bundlePath: string): Plugin {
+export function keepModuleUrls(bundlePath: string): Plugin {
   function handler(code: string, path: string) {
     const fromBundle = `./${relative(dirname(bundlePath), path)}`;
     const changed = code
@@ -106,6 +106,24 @@ function keepModuleUrls(bundlePath: string): Plugin {
   // The bundler's own helpers have no file.
   const filter = { id: /^\//, code: "import.meta" };
   return { name: "keep-module-urls", transform: { filter, handler } };
+}
+
+/**
+ * `import` reads every export of a module of Node.js, and some exports load further modules when they are read. For
+ * `node:http` that is a whole second HTTP client. From a CommonJS module, a bundle reads only the exports that it uses.
+ */
+export function loadBuiltInsLazily(): Plugin {
+  return {
+    name: "load-built-ins-lazily",
+    resolveId: {
+      filter: { id: /^(node:)?http$/ },
+      handler: (_id, _importer, { kind }) => (kind === "require-call" ? null : "virtual:http"),
+    },
+    load: {
+      filter: { id: /^virtual:http$/ },
+      handler: () => 'module.exports = require("node:http");',
+    },
+  };
 }
 
 /** Few nodes use the packages that are imported on first use, such as `pg`, so these stay in `node_modules`. */
@@ -120,12 +138,12 @@ function omitLazyPackages(): Plugin {
 }
 
 /** The bundler does not follow `createRequire`, with which `quoteLibrary.ts` loads dcap-qvl and that library's parser. */
-function includeQuoteLibrary(): Plugin {
+export function includeQuoteLibrary(): Plugin {
   const parserImport = /createRequire\(require\.resolve\("(.+?)"\)\)\("(.+?)"\)/;
   return {
     name: "include-quote-library",
     transform: {
-      filter: { id: /\/quoteLibrary\.js$/ },
+      filter: { id: /\/quoteLibrary\.[jt]s$/ },
       async handler(code, path) {
         const [call = "", library = "", parser = ""] = parserImport.exec(code) ?? [];
         const options = { kind: "require-call" } as const;

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createSelfSignedCertificate } from "../../../../node/src/transport/certificate.ts";
 import { host } from "../../../clusterAccess/ports.ts";
-import { findBundle } from "../../../lib/bundles.ts";
 import type { Command } from "../../../lib/child.ts";
 import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
 import { startAppAgent } from "../../../local/app/agent.ts";
@@ -79,7 +78,7 @@ async function startOurs(
   const app = ["app", appName, "--namespace", "--data-dir", layout.dataDir];
   const createCommand = (port: number) => ({
     program: process.execPath,
-    args: [...sidecarFlags, findBundle("scripts/main.ts") ?? main, ...app, "--port", String(port)],
+    args: [...sidecarFlags, main, ...app, "--port", String(port)],
     env: compileCacheEnvironment,
     logFile: layout.log("sidecar"),
   });
