@@ -3,14 +3,10 @@
  * other programs beside its source, so these bundles are not part of the npm package.
  */
 import { basename, dirname, join } from "node:path";
-import { rolldown } from "rolldown";
+import { type Plugin, rolldown } from "rolldown";
 import { bundles } from "../lib/bundles.ts";
 import { projectRoot } from "../lib/projectRoot.ts";
-import {
-  includeQuoteLibrary,
-  keepModuleUrls,
-  loadBuiltInsLazily,
-} from "../operations/release/bundle.ts";
+import { includeQuoteLibrary, keepModuleUrls } from "../operations/release/bundle.ts";
 
 /** @param folder becomes `dist/` */
 export async function bundleForClone(folder: string): Promise<void> {
@@ -33,4 +29,22 @@ async function bundle(program: string, path: string): Promise<void> {
   });
   await build.write({ dir: dirname(path), entryFileNames: basename(path), comments: false });
   await build.close();
+}
+
+/**
+ * `import` reads every export of a module of Node.js, and some exports load further modules when they are read. For
+ * `node:http` that is a whole second HTTP client. From a CommonJS module, a bundle reads only the exports that it uses.
+ */
+function loadBuiltInsLazily(): Plugin {
+  return {
+    name: "load-built-ins-lazily",
+    resolveId: {
+      filter: { id: /^node:(crypto|http|tls|util)$/ },
+      handler: (id, _importer, { kind }) => (kind === "require-call" ? null : `lazy:${id}`),
+    },
+    load: {
+      filter: { id: /^lazy:/ },
+      handler: (id) => `module.exports = require("${id.slice("lazy:".length)}");`,
+    },
+  };
 }

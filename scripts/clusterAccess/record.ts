@@ -23,6 +23,17 @@ const nodeSchema = z.object({
   leaving: z.boolean(),
 });
 
+const address = z.custom<`0x${string}`>(
+  (text) => typeof text === "string" && text.startsWith("0x"),
+);
+const contractsSchema = z.object({
+  contract: z.string(),
+  receiptVerifier: address,
+  jobBook: address,
+  deploymentBook: address,
+  governance: address,
+});
+
 const formatVersion = 2;
 const recordSchema = z.object({
   format: z.literal(formatVersion),
@@ -48,6 +59,8 @@ const recordSchema = z.object({
   socketDir: z.string(),
   /** `null` until the set-up has deployed the contract. */
   deployment: z.object({ chainId: z.number(), contract: z.string(), appId: z.string() }).nullable(),
+  /** What the last set-up found, because a search hashes the contracts of every release. Absent before 0.6.0. */
+  contracts: contractsSchema.optional(),
   /** The process that started the other processes and supervises them; `null` once all are stopped. */
   supervisor: processSchema.nullable(),
   processes: z.array(processSchema).readonly(),

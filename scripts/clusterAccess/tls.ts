@@ -1,7 +1,7 @@
 /** Opens TLS connections to nodes. This is the only place that checks a pinned key. */
 import { hash, type X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { connect, type SecureContext, type TLSSocket } from "node:tls";
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import { findProxy, getHost, getPort, getServerName } from "../../node/src/lib/proxy.ts";
 import { openTunnel } from "./proxyTunnel.ts";
 
@@ -37,6 +37,9 @@ export type ConnectTlsOptions = TlsOptions & {
   readonly protocol?: string | readonly string[] | null;
 };
 
+/** Without one, Node.js would create a context for each connection. */
+let defaultContext: SecureContext | undefined;
+
 /**
  * Resolves only after the node's key has been checked, so nothing can be sent before that, also through a proxy.
  *
@@ -47,6 +50,7 @@ export async function connectTls(
   url: URL,
   { pin, signal, protocol = "http/1.1", secureContext }: ConnectTlsOptions,
 ): Promise<TLSSocket> {
+  defaultContext ??= createSecureContext();
   const proxy = findProxy(url);
   const socket = connect({
     ...(proxy !== null && { socket: await openTunnel(proxy, url, signal) }),
@@ -55,7 +59,7 @@ export async function connectTls(
     servername: getServerName(url),
     ...(protocol !== null && { ALPNProtocols: [protocol].flat() }),
     rejectUnauthorized: pin === null,
-    secureContext,
+    secureContext: secureContext ?? defaultContext,
   });
   await once(socket, "secureConnect", { signal }).catch((error: unknown) => {
     socket.destroy();

@@ -8,7 +8,7 @@ import {
   localRecoveryRemedy,
 } from "../clusterAccess/awaitedRecovery.ts";
 import { withLocalOptions } from "../clusterAccess/options.ts";
-import { openCluster } from "../lab/faults/open.ts";
+import { observeCluster } from "../lab/faults/open.ts";
 import { describeChain, formatLongProblems, formatStatusTable } from "../lab/faults/table.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
@@ -38,7 +38,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const status = command().parse(args, { from: "user" });
   const { dataDir, compose = null } = status.opts<ParsedOptions>();
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
-  const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
+  const cluster = await observeCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
   setProgress("Querying the nodes and the chain");
   const observed = await cluster.observe();
   // Unlike the commands that wait for a node, this one also fails for lost values, and for a daemon that keeps failing.

@@ -40,7 +40,8 @@ export function createViemActions(rpc: Endpoint): Actions {
 }
 
 async function runAction(rpc: Endpoint, name: keyof Actions, parameters: never): Promise<unknown> {
-  const viem = await import("viem");
+  // With these names, a bundle can leave out the rest of viem.
+  const { BaseError, createClient, custom, publicActions, walletActions } = await import("viem");
   let method: string | null = null;
   const request = (args: { readonly method: string; readonly params?: readonly unknown[] }) => {
     method = args.method;
@@ -51,10 +52,10 @@ async function runAction(rpc: Endpoint, name: keyof Actions, parameters: never):
   // viem tries these two methods in case an endpoint supports them. Excluding them means that every endpoint gets the
   // same requests.
   const methods = { exclude: ["eth_fillTransaction", "wallet_sendTransaction"] };
-  const transport = viem.custom({ request }, { methods, retryCount: 0 });
+  const transport = custom({ request }, { methods, retryCount: 0 });
   // With `ccipRead`, a contract or an endpoint could make this machine fetch any URL.
-  const client = viem.createClient({ transport, ccipRead: false });
-  const actions: Actions = { ...viem.publicActions(client), ...viem.walletActions(client) };
+  const client = createClient({ transport, ccipRead: false });
+  const actions: Actions = { ...publicActions(client), ...walletActions(client) };
   const action: (parameters: never) => Promise<unknown> = actions[name];
   return await action(parameters).catch((error: Error) => {
     const causes = listCauses(error);
@@ -67,7 +68,7 @@ async function runAction(rpc: Endpoint, name: keyof Actions, parameters: never):
     }
     // The arguments or the signer are at fault. viem's long message would repeat the whole transaction.
     const rootCause = causes.at(-1) ?? error;
-    throw rootCause instanceof viem.BaseError
+    throw rootCause instanceof BaseError
       ? new Error(rootCause.shortMessage, { cause: error })
       : rootCause;
   });

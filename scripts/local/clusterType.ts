@@ -1,5 +1,6 @@
 import type { Layout } from "../clusterAccess/layout.ts";
 import type { ClusterRecord } from "../clusterAccess/record.ts";
+import type { Contracts } from "../contracts/contracts.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import type { SourceOptions } from "../operations/backup/openSource.ts";
 import type { RestoreResult } from "../operations/backup/restore.ts";
@@ -31,6 +32,7 @@ export type Cluster = {
   /** Root's first password. `null` unless it was generated for the production shape. */
   readonly rootPassword: string | null;
   readonly deployment: NonNullable<ClusterRecord["deployment"]>;
+  readonly contracts: Contracts;
   /** Positions of the nodes that have not left. */
   positions(): readonly number[];
   /**

@@ -20,14 +20,14 @@ import {
 
 const chainGraceMs = 1_000;
 
-type ClusterParts = Pick<Cluster, "deployment" | "stop"> & {
+type ClusterParts = Pick<Cluster, "deployment" | "contracts" | "stop"> & {
   readonly changes: Changes;
   readonly providers: ProviderSet | null;
 };
 
 export function createClusterHandle(
   context: Context,
-  { deployment, changes, providers, stop }: ClusterParts,
+  { deployment, contracts, changes, providers, stop }: ClusterParts,
 ): Cluster {
   const { supervisor, layout, record } = context;
   const positions = () => nodeNumbers(record()).map(toPosition);
@@ -46,6 +46,7 @@ export function createClusterHandle(
     production: record().production ?? false,
     rootPassword: context.rootPassword,
     deployment,
+    contracts,
     positions,
     async kill(position, signal) {
       const name = nodeName(toNumber(position));

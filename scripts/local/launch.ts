@@ -99,7 +99,7 @@ async function startAll(
   const loadRecovery = () => import("./recovery/steps.ts");
   if (recoverFrom !== undefined) await (await loadRecovery()).declareOrResume(context, recoverFrom);
   await replaceAbandonedMachines(context);
-  const { deployment, nodes } = await provision(context, setUp);
+  const { deployment, contracts, nodes } = await provision(context, setUp);
   const requiredNodes = nodes.filter(mustServe);
   await Promise.all(nodes.map(({ number }) => startNode(context, number)));
   report(
@@ -113,7 +113,7 @@ async function startAll(
   context.supervisor.reportExits();
 
   const changes = createChanges(context);
-  const cluster = createClusterHandle(context, { deployment, changes, providers, stop });
+  const cluster = createClusterHandle(context, { deployment, contracts, changes, providers, stop });
   const { faults } = cluster;
   const control = await openControl(controlSocket(record().socketDir), { changes, faults });
   cleanups.push(control.close, changes.close);

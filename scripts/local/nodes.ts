@@ -3,6 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
 import { getPccsPort } from "../clusterAccess/ports.ts";
+import { createSingleConnection } from "../clusterAccess/request.ts";
 import { StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
 import { agentsService, areAgentsListening } from "./agents.ts";
@@ -90,11 +91,13 @@ export async function waitUntilServing(
   await Promise.all(
     numbers.map(async (number) => {
       const [name, url] = [nodeName(number), nodeUrl(record, number)];
+      // A TLS handshake for each poll would take the processor from the starting nodes.
+      const connection = createSingleConnection();
       const isServing = () =>
         pollUntil(() => {
           supervisor.requireRunning(name);
-          return hasStarted(url);
-        }, timeoutMs);
+          return hasStarted(url, connection.get);
+        }, timeoutMs).finally(connection.close);
       let progress = "";
       while (!(await isServing())) {
         const previousProgress = progress;

@@ -10,6 +10,7 @@ import { blockDelayMs, startTimeoutMs } from "./nodes.ts";
 
 export type Provision = {
   readonly deployment: NonNullable<ClusterRecord["deployment"]>;
+  readonly contracts: Deployment["contracts"];
   readonly nodes: readonly NodeAtStart[];
 };
 
@@ -24,7 +25,14 @@ export type NodeAtStart = RecordedNode & {
  * @throws StartError
  */
 export async function provision(context: Context, setUp: SetUp): Promise<Provision> {
-  const { chainId, contract, appId, deployed, nodes: setUpNodes } = await runSetUp(context, setUp);
+  const {
+    chainId,
+    contract,
+    contracts,
+    appId,
+    deployed,
+    nodes: setUpNodes,
+  } = await runSetUp(context, setUp);
   const deployment = { chainId, contract, appId };
   const nodes = context.record().nodes.map((node, position): NodeAtStart => {
     // The set-up returns the nodes in the same order as the record.
@@ -32,12 +40,12 @@ export async function provision(context: Context, setUp: SetUp): Promise<Provisi
     return { ...node, wallet, before: before?.standing ?? "none" };
   });
   const recorded = nodes.map(({ number, wallet, leaving }) => ({ number, wallet, leaving }));
-  await context.update({ deployment, nodes: recorded });
+  await context.update({ deployment, contracts, nodes: recorded });
   const outcome = deployed
     ? "deployed, with funds and tokens for the members"
     : "found, with its members";
   context.report(`contract   ${contract} ${outcome}`);
-  return { deployment, nodes };
+  return { deployment, contracts, nodes };
 }
 
 async function runSetUp(context: Context, setUp: SetUp): Promise<Deployment> {

@@ -54,9 +54,9 @@ function decodeRevert(data: string, extraErrors: readonly AbiError.AbiError[]): 
 }
 
 const builtIn = [
-  AbiError.from("error Error(string reason)"),
-  AbiError.from("error Panic(uint256 code)"),
-];
+  { type: "error", name: "Error", inputs: [{ type: "string", name: "reason" }] },
+  { type: "error", name: "Panic", inputs: [{ type: "uint256", name: "code" }] },
+] as const;
 
 let errorTable: ReadonlyMap<string, AbiError.AbiError> | null = null;
 

@@ -1,9 +1,6 @@
 /** `app`: runs a program beside the local cluster or a rehearsal, behind a sidecar with a simulated identity of its own. */
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
-import { listRpcUrls } from "../../clusterAccess/addresses.ts";
 import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
-import { host } from "../../clusterAccess/ports.ts";
 import {
   formatCommand,
   formatDataDirOption,
@@ -12,52 +9,26 @@ import {
 } from "../../clusterAccess/runningCluster.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { setProgress, stopProgress, withProgress } from "../../lib/progress.ts";
+import { setProgress, stopProgress } from "../../lib/progress.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printError } from "../../lib/terminal.ts";
-import { type AppAgent, startAppAgent } from "../../local/app/agent.ts";
-import { grantIfUnlocked, grantRoles, inTurn } from "../../local/app/grantRoles.ts";
+import { getAppUser, startAppAgent } from "../../local/app/agent.ts";
+import { grantRoles } from "../../local/app/grantRoles.ts";
 import { runProgram } from "../../local/app/runProgram.ts";
-import { bootAppCvm } from "../../local/rehearsal/appCvm.ts";
-import { readAppFile } from "../../local/rehearsal/appFile.ts";
-import { startFileSidecar } from "../../local/rehearsal/appSidecar.ts";
-import {
-  fetchCluster,
-  findRunningRehearsal,
-  openChain,
-  type RunningRehearsal,
-} from "../../local/rehearsal/running.ts";
-import { createStandingReader } from "../../operations/connect/obstacles.ts";
-import { openSidecar } from "../../operations/connect/sidecar.ts";
-import { createMemberVerifier } from "../../operations/connect/verified.ts";
-import type { VerifyOptions } from "../../operations/verify/options.ts";
-import { localVerifyOptions } from "../shared/verifyOptions.ts";
+import { findRunningRehearsal } from "../../local/rehearsal/running.ts";
 import { type AppOptions, parseAppOptions } from "./cli.ts";
-
-type RunningApp = {
-  readonly agent: AppAgent;
-  /** The sidecar's URL. */
-  readonly url: string;
-  /** Rejects if a sidecar in another process ends. */
-  readonly failure?: Promise<never>;
-};
-
-type Access = {
-  readonly cluster: Partial<VerifyOptions>;
-  /** The options with which the owner's commands reach the contract. */
-  readonly ownerOptions: string;
-  readonly isGranted: boolean;
-};
-
-/** Local nodes read the contract twice a second. */
-const retryMs = 500;
+import type { RunningApp } from "./signIn.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppOptions(args);
   const rehearsal = options.dataDirIsDefault ? findRunningRehearsal() : null;
   const starting =
-    rehearsal === null ? startLocally(options) : startInRehearsal(options, rehearsal);
+    rehearsal === null
+      ? startLocally(options)
+      : import("./inRehearsal.ts").then(({ startInRehearsal }) =>
+          startInRehearsal(options, rehearsal),
+        );
   const { agent, url, failure } = await Promise.race([starting, waitForInterrupt()]);
   stopProgress();
   const { user, appId, socket } = agent;
@@ -91,66 +62,17 @@ async function startLocally(options: AppOptions): Promise<RunningApp> {
   }
   const layout = createLayout(dataDir);
   requireTls(layout);
-  setProgress("Starting the app's guest agent");
-  const agent = await startAppAgent(name);
   setProgress("Granting the app's roles on the chain");
-  await grantRoles(layout, agent.user, roles);
+  // First of all, so that the members read the grant while the agent and the sidecar are loaded.
+  await grantRoles(layout, getAppUser(name), roles);
+  setProgress("Starting the app's guest agent");
+  const [agent, { signIn }] = await Promise.all([startAppAgent(name), import("./signIn.ts")]);
   const url = await signIn(options, agent, {
     cluster: { dataDir },
     ownerOptions: formatDataDirOption(layout),
     isGranted: true,
   });
   return { agent, url };
-}
-
-async function startInRehearsal(
-  options: AppOptions,
-  rehearsal: RunningRehearsal,
-): Promise<RunningApp> {
-  const { compose, roles, port } = options;
-  const { rpc, root, basePort, workspace } = rehearsal;
-  setProgress("Starting the app's CVM");
-  if (compose !== undefined) {
-    const file = readAppFile(compose, rehearsal, process.env);
-    const agent = await bootAppCvm(rehearsal, { ...options, composeFile: file.text });
-    // The sidecar's process prints what it waits for.
-    stopProgress();
-    return { agent, ...(await startFileSidecar(rehearsal, { file, agent, port })) };
-  }
-  const agent = await bootAppCvm(rehearsal, options);
-  const { contract } = await fetchCluster(rehearsal);
-  setProgress("Granting the app's roles on the chain");
-  const missing = await inTurn(workspace, () =>
-    grantIfUnlocked(openChain(rehearsal), { contract, user: agent.user, roles }),
-  );
-  const url = await signIn(options, agent, {
-    cluster: { contract, root, rpc: listRpcUrls({ basePort, production: true }, "clients") },
-    ownerOptions: ` --contract ${contract} --rpc ${rpc} --account operator`,
-    isGranted: missing === null,
-  });
-  return { agent, url };
-}
-
-/** @returns the sidecar's URL */
-async function signIn(
-  { roles, namespace, port }: AppOptions,
-  agent: AppAgent,
-  { cluster, ownerOptions, isGranted }: Access,
-): Promise<string> {
-  const verifyOptions = { ...localVerifyOptions(), ...cluster, quorum: true };
-  const opening = openSidecar({
-    port,
-    agent: agent.socket,
-    verify: createMemberVerifier(verifyOptions),
-    readStanding: createStandingReader(verifyOptions, agent.socket),
-    formatOwnerOptions: () => ownerOptions,
-    report: printError,
-    ...(isGranted && { roles }),
-    namespace,
-    times: { retryMs },
-  });
-  const { server } = await withProgress("Verifying the members and signing in", opening);
-  return `http://${host}:${(server.address() as AddressInfo).port}`;
 }
 
 /** Without a handler, a signal would end the process before it has removed the agent's socket. */

@@ -77,7 +77,7 @@ async function main(settings: z.infer<typeof environmentSchema>): Promise<void> 
 async function waitUntilServing(urls: readonly string[]): Promise<void> {
   let lastLoggedAtMs = performance.now();
   for (;;) {
-    const serving = await Promise.all(urls.map(hasStarted));
+    const serving = await Promise.all(urls.map((url) => hasStarted(url)));
     const pendingUrl = urls.find((_, position) => !serving[position]);
     if (pendingUrl === undefined) return;
     if (performance.now() - lastLoggedAtMs > statusLogIntervalMs) {

@@ -8,7 +8,6 @@ import {
 import { createLayout } from "../../clusterAccess/layout.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { formatDataDirOption, stopCommand } from "../../clusterAccess/runningCluster.ts";
-import { findContracts } from "../../contracts/contracts.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
@@ -17,7 +16,6 @@ import { stopProgress, withProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import type { ClusterOptions } from "../../local/context.ts";
-import { startCluster } from "../../local/launch.ts";
 import { fetchIdentities } from "../../local/members/identities.ts";
 import type { FaultInjectionHandle } from "../../local/network/faultInjection.ts";
 import { connectToForeground, type ServingOutput, startInBackground } from "./background.ts";
@@ -119,7 +117,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     } else report(`warning: ${describeAwaitedRecovery(awaited)}; ${localRecoveryRemedy}`);
     const owner = await readOwner(cluster);
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
-    const contracts = await findContracts(rpc, cluster.deployment.contract);
+    const { contracts } = cluster;
     const identities = await fetchIdentities([firstNodeUrl(cluster)]);
     const details = {
       owner,
@@ -153,6 +151,9 @@ async function startOrRecover(
   options: StartOptions & ClusterOptions,
   signal: AbortSignal,
 ): Promise<Cluster> {
+  // Loaded only here, because the process that waits for `--detach` does not need it.
+  const { startCluster } = await import("../../local/launch.ts");
+  signal.throwIfAborted();
   const { recover: file, identity } = options;
   if (file === undefined) return await startCluster(options, signal);
   const { withSource } = await import("../../operations/backup/openSource.ts");

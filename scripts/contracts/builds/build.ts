@@ -5,8 +5,9 @@
  * The builds of past releases are therefore kept. To find a contract, look for the first build whose address for it has
  * code.
  */
+import { isDeepStrictEqual } from "node:util";
 import { inflateRawSync } from "node:zlib";
-import * as Hex from "ox/Hex";
+import type * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { governedParameters } from "../../../node/src/services/governance/parameters.ts";
 import { deploymentBookBytecode } from "../deploymentBook.bytecode.ts";
@@ -103,7 +104,10 @@ export async function findDeployedBuild(
   rpc: Endpoint,
   getCreation: (build: Build) => Creation,
 ): Promise<Build> {
-  const builds = [...releasedBuilds(), currentBuild];
+  // Most releases did not change these contracts, and each address costs a hash of the whole bytecode.
+  const builds = [...releasedBuilds(), currentBuild].filter(
+    (build, index, all) => !isDeepStrictEqual(build, all[index - 1]),
+  );
   const creations = builds.map(getCreation);
   const missing = await findMissingContracts(rpc, creations);
   return builds.find((_, index) => !missing.includes(creations[index] as Creation)) ?? currentBuild;
@@ -117,8 +121,8 @@ export function releasedBuilds(): readonly Build[] {
 type PackedBuild = Settings & { readonly bytecode: Readonly<Record<Contract, string>> };
 
 function unpack({ bytecode, ...settings }: PackedBuild): Build {
-  const inflateCode = (contract: Contract) =>
-    Hex.fromBytes(inflateRawSync(Buffer.from(bytecode[contract], "base64")));
+  const inflateCode = (contract: Contract): Hex.Hex =>
+    `0x${inflateRawSync(Buffer.from(bytecode[contract], "base64")).toString("hex")}`;
   return {
     ...settings,
     bytecode: {

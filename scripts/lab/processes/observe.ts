@@ -2,26 +2,56 @@
 import { existsSync } from "node:fs";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
-import { guestSocket } from "../../clusterAccess/layout.ts";
+import { guestSocket, type Layout } from "../../clusterAccess/layout.ts";
 import type { ClusterRecord } from "../../clusterAccess/record.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
+import { fetchQuantity } from "../../contracts/outbox.ts";
+import { ChangeError } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
-import { fetchBlockNumber } from "../../local/chain/blocks.ts";
 import type { NodeFaultLabel } from "../../local/control/messages.ts";
+import type { FaultInjector } from "../faultInjector.ts";
 import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
+export type Observer = Pick<FaultInjector, "observe" | "contracts">;
+
 const chainTimeoutMs = 2_000;
+const searchTimeoutMs = 10_000;
+
+export function observeProcesses(
+  layout: Layout,
+  fetchNotes: () => Promise<readonly NodeFaultLabel[]>,
+): Observer {
+  return {
+    async observe() {
+      // A supervisor that is starting or stopping accepts no requests, and has no injected faults to report.
+      const notes = await fetchNotes().catch(() => []);
+      return observe(requireRunningRecord(layout), notes);
+    },
+    async contracts() {
+      const record = requireRunningRecord(layout);
+      if (record.contracts !== undefined) return record.contracts;
+      const { findContracts } = await import("../../contracts/contracts.ts");
+      const rpc = createRpcEndpoint(localRpcUrl(record.basePort), 0, searchTimeoutMs);
+      return findContracts(rpc, requireContract(record));
+    },
+  };
+}
+
+export function requireContract({ deployment }: ClusterRecord): string {
+  if (deployment !== null) return deployment.contract;
+  throw new ChangeError("there is no contract yet: the cluster is starting");
+}
 
 /** @param notes the faults on individual nodes that the supervisor reports */
-export async function observe(
+async function observe(
   record: ClusterRecord,
   notes: readonly NodeFaultLabel[],
 ): Promise<Observation> {
+  const rpc = createRpcEndpoint(localRpcUrl(record.basePort), 0, chainTimeoutMs);
   const [nodes, head] = await Promise.all([
     Promise.all(record.nodes.map(({ number }) => observeNode(describeNode(record, number, notes)))),
-    fetchBlockNumber(createRpcEndpoint(localRpcUrl(record.basePort), 0, chainTimeoutMs)).catch(
-      () => null,
-    ),
+    fetchQuantity(rpc, "eth_blockNumber", []).then(Number, () => null),
   ]);
   return { nodes, head };
 }

@@ -11,7 +11,6 @@ import { makePrivateFolder } from "../../../node/src/lib/folder.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
 import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
-import { findContracts } from "../../contracts/contracts.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { createBlockControls, handOver } from "../../local/chain/blocks.ts";
@@ -27,7 +26,7 @@ import {
   noSavedDiskError,
 } from "../faultInjector.ts";
 import { localAgents, type SupervisorClient } from "./agents.ts";
-import { observe } from "./observe.ts";
+import { observeProcesses, requireContract } from "./observe.ts";
 
 const rpcTimeoutMs = 10_000;
 /** The role that a node reports before it has read its role from the chain. */
@@ -45,18 +44,9 @@ export function openProcesses(
     supervisor.execute({ kind: "node-fault", act, number });
   const clusterCommand = (act: "stop-chain" | "start-chain" | "let-go") => () =>
     supervisor.execute({ kind: "part-fault", act });
-  const getContract = async () => {
-    const { deployment } = requireRunningRecord(layout);
-    if (deployment !== null) return deployment.contract;
-    throw new ChangeError("there is no contract yet: the cluster is starting");
-  };
+  const getContract = async () => requireContract(requireRunningRecord(layout));
   return {
-    async observe() {
-      // A supervisor that is starting or stopping accepts no requests, and has no injected faults to report.
-      const notes = await supervisor.notes().catch(() => []);
-      return observe(requireRunningRecord(layout), notes);
-    },
-    contracts: async () => findContracts(rpc, await getContract()),
+    ...observeProcesses(layout, () => supervisor.notes()),
     nodes: {
       kill: nodeCommand("kill"),
       start: nodeCommand("start"),

@@ -1,12 +1,9 @@
 /** A simulated guest agent for an app of its own. By default it has the local cluster's KMS, machine and OS image. */
-import { randomUUID } from "node:crypto";
+import { hash, randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pino } from "pino";
-import { parseCommandLine } from "../../../simulator/src/cli.ts";
-import { socketPaths, startSimulator } from "../../../simulator/src/simulator.ts";
 
 export type AppAgent = {
   readonly appId: string;
@@ -23,6 +20,12 @@ export async function startAppAgent(
   simulatorArgs: readonly string[] = [],
   appCompose = buildAppCompose(name),
 ): Promise<AppAgent> {
+  // Loaded only now, so that `getAppUser` is quick.
+  const [{ pino }, { parseCommandLine }, { socketPaths, startSimulator }] = await Promise.all([
+    import("pino"),
+    import("../../../simulator/src/cli.ts"),
+    import("../../../simulator/src/simulator.ts"),
+  ]);
   const socketDir = await mkdtemp(join(tmpdir(), "dstack-app-"));
   process.once("exit", () => rmSync(socketDir, { recursive: true, force: true }));
   const instance = randomUUID().slice(0, 8);
@@ -37,6 +40,12 @@ export async function startAppAgent(
   const { identity } = await startSimulator(settings, pino({ level: "silent" }));
   const { appId, composeHash } = identity;
   return { appId, user: `${appId}/${composeHash}`, socket: socketPaths(socketDir, instance).guest };
+}
+
+/** The `user` that `startAppAgent(name)` will have. As on dstack, the app ID is the first 20 bytes of the compose hash. */
+export function getAppUser(name: string): string {
+  const composeHash = hash("sha256", buildAppCompose(name));
+  return `${composeHash.slice(0, 40)}/${composeHash}`;
 }
 
 /** The app ID and the compose hash derive from these bytes. If they change, apps lose their private keys. */

@@ -53,6 +53,8 @@ export async function grantIfUnlocked(
   rpc: Endpoint,
   { contract, user, roles }: Grant,
 ): Promise<{ readonly role: string; readonly owner: Address } | null> {
+  const granted = await readRoles(rpc, contract, user);
+  if (roles.every((role) => granted.includes(role))) return null;
   const viem = createViemActions(rpc);
   const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
   const owner = (await viem.readContract(read)).toLowerCase() as Address;

@@ -6,8 +6,6 @@
  * if the set-up failed, 2 if the configuration is invalid.
  */
 import { z } from "zod";
-import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { findContracts } from "../../contracts/contracts.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { readContractFile, writeContractFile } from "./contractFile.ts";
 import { setUp } from "./setup.ts";
@@ -46,8 +44,7 @@ async function main(): Promise<number> {
     if (deployment.deployed) await writeContractFile(contractFile, deployment.contract);
     const outcome = deployment.deployed ? "deployed" : "found";
     printLine(`contract ${deployment.contract} ${outcome} on chain ${deployment.chainId}`);
-    const rpc = createRpcEndpoint(rpcUrl, 0, timeoutMs);
-    const { jobBook, deploymentBook, governance } = await findContracts(rpc, deployment.contract);
+    const { jobBook, deploymentBook, governance } = deployment.contracts;
     printLine(`job book ${jobBook}`);
     printLine(`deployment book ${deploymentBook}`);
     printLine(`governance ${governance}`);

@@ -12,6 +12,7 @@ import * as Value from "ox/Value";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type AgentAddress, type Candidate, readCandidates } from "../../contracts/candidates.ts";
+import type { Contracts } from "../../contracts/contracts.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { factory, findMissingContracts } from "../../contracts/factory.ts";
 import {
@@ -19,7 +20,7 @@ import {
   developmentGovernanceCreation,
   findDevelopmentContracts,
 } from "../../contracts/governance.ts";
-import { findMissingJobContracts } from "../../contracts/jobBook.ts";
+import { findJobContracts } from "../../contracts/jobBook.ts";
 import {
   type MembershipReader,
   membershipReader,
@@ -43,6 +44,7 @@ export type SetUpRequest = {
 export type Deployment = {
   readonly chainId: number;
   readonly contract: string;
+  readonly contracts: Contracts;
   /** 20 bytes, lower-case hex. */
   readonly appId: string;
   /** In the same order as the agents. */
@@ -105,13 +107,13 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const nodes = await Promise.all(candidates.map((candidate) => readNode(reader, candidate)));
   await grantTokens(rpc, outbox, address, nodes, reader);
   for (const node of nodes) await fund(rpc, outbox, node);
-  for (const { kind, data } of await findMissingJobContracts(rpc, address)) {
+  const [receiptVerifier, jobBook] = await findJobContracts(rpc, address);
+  for (const { kind, data } of await findMissingContracts(rpc, [receiptVerifier, jobBook])) {
     await outbox.send(`deploy the ${kind}`, { to: factory, data });
   }
-  const otherContracts = [
-    await findDevelopmentBook(rpc, address),
-    ...(await findDevelopmentContracts(rpc, address)),
-  ];
+  const deploymentBook = await findDevelopmentBook(rpc, address);
+  const [token, governance] = await findDevelopmentContracts(rpc, address);
+  const otherContracts = [deploymentBook, token, governance];
   for (const { address: target, data } of await findMissingContracts(rpc, otherContracts)) {
     // Set the gas explicitly: an estimate for the governance contract would fail until its token's deployment is mined.
     await outbox.send(`deploy ${target}`, { to: factory, data, gas: creationGas });
@@ -120,6 +122,13 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   return {
     chainId: Number(chainId),
     contract: address,
+    contracts: {
+      contract: address,
+      receiptVerifier: receiptVerifier.address,
+      jobBook: jobBook.address,
+      deploymentBook: deploymentBook.address,
+      governance: governance.address,
+    },
     appId: firstCandidate.appId,
     nodes,
     deployed: existingContract === null,

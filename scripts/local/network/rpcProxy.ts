@@ -68,7 +68,9 @@ export async function startRpcProxy(options: {
     if (mode.kind === "away" || mode.kind === "hangs") return;
     // The upstream may be a provider that hangs, so its call must end when the caller gives up.
     const abandoned = new AbortController();
-    response.once("close", () => abandoned.abort());
+    response.once("close", () => {
+      if (!response.writableEnded) abandoned.abort();
+    });
     const built = await buildResponse(body, mode, abandoned.signal);
     if (built === null) return;
     const send = () =>

@@ -42,7 +42,7 @@ async function bundle(folder: string, module: string, plugins: readonly Plugin[]
     tsconfig: false,
     makeAbsoluteExternalsRelative: true,
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [...plugins, keepModuleUrls(path), omitLazyPackages(), loadBuiltInsLazily()],
+    plugins: [...plugins, keepModuleUrls(path), omitLazyPackages()],
   });
   const { output } = await build.generate({
     dir: dirname(path),
@@ -106,24 +106,6 @@ export function keepModuleUrls(bundlePath: string): Plugin {
   // The bundler's own helpers have no file.
   const filter = { id: /^\//, code: "import.meta" };
   return { name: "keep-module-urls", transform: { filter, handler } };
-}
-
-/**
- * `import` reads every export of a module of Node.js, and some exports load further modules when they are read. For
- * `node:http` that is a whole second HTTP client. From a CommonJS module, a bundle reads only the exports that it uses.
- */
-export function loadBuiltInsLazily(): Plugin {
-  return {
-    name: "load-built-ins-lazily",
-    resolveId: {
-      filter: { id: /^(node:)?http$/ },
-      handler: (_id, _importer, { kind }) => (kind === "require-call" ? null : "virtual:http"),
-    },
-    load: {
-      filter: { id: /^virtual:http$/ },
-      handler: () => 'module.exports = require("node:http");',
-    },
-  };
 }
 
 /** Few nodes use the packages that are imported on first use, such as `pg`, so these stay in `node_modules`. */

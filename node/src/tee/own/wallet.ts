@@ -9,6 +9,9 @@ import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
+// The default window of 8 bits saves 0.2 ms for each signature, but its table costs 50 ms more at each start.
+secp256k1.Point.BASE.precompute(6);
+
 /** A recovery takes milliseconds, and members' key proofs share signatures, which are checked again and again. */
 const recoveredKeys = new Map<string, Uint8Array>();
 const recoveredKeysMax = 256;
