@@ -16,12 +16,13 @@ const backoffFraction = 0.01;
 export async function pollUntil(
   condition: () => boolean | Promise<boolean>,
   timeoutMs: number,
+  intervalMs = pollIntervalMs,
 ): Promise<boolean> {
   const startedMs = performance.now();
   while (!(await condition())) {
     const elapsedMs = performance.now() - startedMs;
     if (elapsedMs > timeoutMs) return false;
-    await delay(Math.max(pollIntervalMs, elapsedMs * backoffFraction));
+    await delay(Math.max(intervalMs, elapsedMs * backoffFraction));
   }
   return true;
 }

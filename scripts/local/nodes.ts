@@ -16,6 +16,7 @@ export const agentsName = "simulator";
 export const startTimeoutMs = 60_000;
 /** Set-up transactions, registrations and votes may each wait for a block or two. */
 const blocksMax = 8;
+const healthIntervalMs = 100;
 const reportIntervalMs = 3_000;
 
 /** @throws StartError if the contract is not deployed or the node runs already */
@@ -94,10 +95,14 @@ export async function waitUntilServing(
       // A TLS handshake for each poll would take the processor from the starting nodes.
       const connection = createSingleConnection();
       const isServing = () =>
-        pollUntil(() => {
-          supervisor.requireRunning(name);
-          return hasStarted(url, connection.get);
-        }, timeoutMs).finally(connection.close);
+        pollUntil(
+          () => {
+            supervisor.requireRunning(name);
+            return hasStarted(url, connection.get);
+          },
+          timeoutMs,
+          healthIntervalMs,
+        ).finally(connection.close);
       let progress = "";
       while (!(await isServing())) {
         const previousProgress = progress;

@@ -43,6 +43,8 @@ export type BenchOptions = {
   readonly rpcCalls: number | null;
   /** If set, only anchored calls are measured, with each of these block times in seconds. */
   readonly anchored: readonly number[] | null;
+  /** If set, only the starts of commands and clusters are timed, in this many rounds. */
+  readonly starts: number | null;
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
   /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
@@ -119,6 +121,7 @@ const optionGroups: OptionGroups = {
     "--round-trip",
     "--rpc-calls",
     "--anchored",
+    "--starts",
     "--overload",
     "--scale",
     "--size",
@@ -190,6 +193,7 @@ export function command(): Command {
     roundTripOption(),
     rpcCallsOption(),
     anchoredOption(),
+    startsOption(),
     new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
@@ -279,6 +283,21 @@ function outagesOption(): Option {
     ]);
 }
 
+/** These do not apply to a test that has its own cluster and its own load. */
+const otherLoadOptions = [
+  "failovers",
+  "loads",
+  "connections",
+  "tls",
+  "token",
+  "vsEtcd",
+  "overload",
+  "recovery",
+  "roundTrip",
+  "scale",
+  "seconds",
+];
+
 function rpcCallsOption(): Option {
   return new Option(
     "--rpc-calls [minutes]",
@@ -287,19 +306,7 @@ function rpcCallsOption(): Option {
     .argParser((text) => wholeNumber(text, 1, 1_440))
     .preset("10")
     .default(null)
-    .conflicts([
-      "failovers",
-      "loads",
-      "connections",
-      "tls",
-      "token",
-      "vsEtcd",
-      "overload",
-      "recovery",
-      "roundTrip",
-      "scale",
-      "seconds",
-    ]);
+    .conflicts(otherLoadOptions);
 }
 
 function anchoredOption(): Option {
@@ -310,22 +317,18 @@ function anchoredOption(): Option {
     .argParser(listOf(blockTime))
     .preset("0.2,2")
     .default(null)
-    .conflicts([
-      "failovers",
-      "loads",
-      "connections",
-      "tls",
-      "token",
-      "vsEtcd",
-      "overload",
-      "recovery",
-      "outages",
-      "roundTrip",
-      "rpcCalls",
-      "scale",
-      "seconds",
-      "warmUp",
-    ]);
+    .conflicts([...otherLoadOptions, "outages", "rpcCalls", "warmUp"]);
+}
+
+function startsOption(): Option {
+  return new Option(
+    "--starts [rounds]",
+    "only time `start`, `status`, `app` and a node's restart, this often; needs etcdctl",
+  )
+    .argParser((text) => wholeNumber(text, 1, 100))
+    .preset("5")
+    .default(null)
+    .conflicts([...otherLoadOptions, "outages", "rpcCalls", "warmUp", "anchored", "production"]);
 }
 
 function roundTripOption(): Option {

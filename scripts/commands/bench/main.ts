@@ -40,6 +40,8 @@ import { formatRpcCalls } from "../../lab/bench/rpcCalls/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
 import { formatScale } from "../../lab/bench/scale/report.ts";
 import { runScale } from "../../lab/bench/scale/run.ts";
+import { measureStarts } from "../../lab/bench/starts/measure.ts";
+import { tabulateStarts } from "../../lab/bench/starts/report.ts";
 import type { BenchSystem } from "../../lab/bench/subject.ts";
 import {
   type Measurement,
@@ -89,6 +91,7 @@ async function runBenchmark(options: BenchOptions): Promise<Result> {
       return await runRoundTrips(setup, options.roundTrip, interrupted);
     if (options.rpcCalls !== null) return await runRpcCalls(setup, options.rpcCalls, interrupted);
     if (options.anchored !== null) return await runAnchored(setup, options.anchored, interrupted);
+    if (options.starts !== null) return await runStarts(setup, options.starts, interrupted);
     if (options.outages !== null) return await runRecovery(setup, systems, interrupted);
     return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
@@ -298,6 +301,11 @@ async function runAnchored(
 ): Promise<Result> {
   const rows = await measureAnchored({ blockTimes, dataDir: setup.dataDir, signal });
   return saveResults({ anchored: rows }, setup, columns(tabulateAnchored(rows)).join("\n"));
+}
+
+async function runStarts(setup: BenchSetup, rounds: number, signal: AbortSignal): Promise<Result> {
+  const rows = await measureStarts(rounds, { dataDir: setup.dataDir, signal });
+  return saveResults({ starts: rows }, setup, columns(tabulateStarts(rows)).join("\n"));
 }
 
 async function runScaleTests(

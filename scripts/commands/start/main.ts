@@ -100,13 +100,18 @@ type RunContext = StopRequests & {
 async function run(options: StartOptions, context: RunContext): Promise<boolean> {
   const { stopRequested, stopSignal, stopListening, stopHint, onServing } = context;
   const report = (line: string) => context.log(`${elapsed()} ${line}`);
-  const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket } = process.env;
+  const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket, CHECKPOINT_MS } = process.env;
+  // `app` and `verify` need a checkpoint, and would wait five seconds for the first.
+  const nodeEnvironment = { CHECKPOINT_MS: CHECKPOINT_MS || "1000" };
   let faultInjection: FaultInjectionHandle | null = null;
   let runningCluster: Cluster | null = null;
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
-    const cluster = await startOrRecover({ ...clusterOptions, copiesProgram: true }, stopSignal);
+    const cluster = await startOrRecover(
+      { ...clusterOptions, nodeEnvironment, copiesProgram: true },
+      stopSignal,
+    );
     runningCluster = cluster;
     const awaited = await fetchAwaitedRecovery([firstNodeUrl(cluster)]);
     if (awaited === null) {

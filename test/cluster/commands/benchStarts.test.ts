@@ -1,0 +1,16 @@
+import { rmSync } from "node:fs";
+import { expect, test } from "vitest";
+import { runCliJson } from "../../support/commandLine.ts";
+
+test("--starts times each of the README's commands", async () => {
+  type Report = { readonly file: string; readonly starts: unknown };
+  const { file, starts } = await runCliJson<Report>(["bench", "--starts", "1"]);
+  rmSync(file);
+  const commands = ["start,", "start --production", "status", "app", "app", "fault restart"];
+  expect(starts).toEqual(
+    commands.map((command) => ({
+      what: expect.stringMatching(`^${command}`),
+      milliseconds: [expect.any(Number)],
+    })),
+  );
+});
