@@ -8,6 +8,15 @@ import { bundles } from "../lib/bundles.ts";
 import { projectRoot } from "../lib/projectRoot.ts";
 import { includeQuoteLibrary, keepModuleUrls } from "../operations/release/bundle.ts";
 
+/**
+ * Each of these modules forms one chunk with what it imports. Most commands need what `status` does, which would
+ * otherwise be spread over seventy chunks.
+ */
+const groups = [
+  { name: "command", test: /\/scripts\/lib\/command\.ts$/, priority: 1 },
+  { name: "common", test: /\/scripts\/commands\/status\.ts$/ },
+];
+
 /** @param folder becomes `dist/` */
 export async function bundleForClone(folder: string): Promise<void> {
   // Bundled together, the programs would load their common code from many small chunks.
@@ -27,7 +36,12 @@ async function bundle(program: string, path: string): Promise<void> {
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     plugins: [includeQuoteLibrary(), keepModuleUrls(path), loadBuiltInsLazily()],
   });
-  await build.write({ dir: dirname(path), entryFileNames: basename(path), comments: false });
+  await build.write({
+    dir: dirname(path),
+    entryFileNames: basename(path),
+    comments: false,
+    codeSplitting: { groups },
+  });
   await build.close();
 }
 

@@ -1,8 +1,11 @@
+import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { runCliJson } from "../../support/commandLine.ts";
 
-test("--starts times each of the README's commands", async () => {
+const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
+
+test.skipIf(!hasEtcdctl)("--starts times each of the README's commands", async () => {
   type Report = { readonly file: string; readonly starts: unknown };
   const { file, starts } = await runCliJson<Report>(["bench", "--starts", "1"]);
   rmSync(file);
