@@ -2,9 +2,9 @@
  * Prints the summary of a CI run: how long its steps and slowest tests took, which steps failed, and as the last line
  * `N passed, N failed`.
  *
- * The argument is the folder that `.ci/run` fills. In it, `output` holds everything that the steps printed, `steps` has
- * one line per step, and `tests` holds Vitest's JSON reports. The exit code is 0 if tests ran, all passed, and none
- * was skipped without a reason in skips.ts.
+ * The arguments are the folder that `.ci/run` fills, and the seconds that the run took. In the folder, `output` holds
+ * everything that the steps printed, `steps` has one line per step, and `tests` holds Vitest's JSON reports. The exit code
+ * is 0 if tests ran, all passed, and none was skipped without a reason in skips.ts.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,11 +13,11 @@ import { checkSkips, listAllowedSkips } from "./skips.ts";
 import { countForgeSkips, countTests } from "./tally.ts";
 import { describeSteps, parseSteps, slowestTests } from "./times.ts";
 
-const [folder] = process.argv.slice(2);
+const [folder, runSeconds] = process.argv.slice(2);
 if (folder === undefined) throw new Error("expected the folder with the output of the checks");
 
 const steps = parseSteps(readFileSync(join(folder, "steps"), "utf8"));
-console.log(describeSteps(steps));
+console.log(describeSteps(steps, Number(runSeconds)));
 const results = parseReports(readReports(join(folder, "tests")));
 const slowest = slowestTests(results, 20);
 if (slowest.length > 0) console.log(["", "The slowest tests:", ...slowest].join("\n"));

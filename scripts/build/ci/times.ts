@@ -25,9 +25,10 @@ export function parseSteps(lines: string): readonly Step[] {
     });
 }
 
-export function describeSteps(steps: readonly Step[]): string {
+/** @param runSeconds the time of the whole run, in which steps may overlap */
+export function describeSteps(steps: readonly Step[], runSeconds: number): string {
   const total = {
-    seconds: sum(steps.map(({ seconds }) => seconds)),
+    seconds: runSeconds,
     coreSeconds: sum(steps.map(({ coreSeconds }) => coreSeconds)),
     command: "together",
   };

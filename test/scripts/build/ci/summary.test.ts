@@ -57,12 +57,12 @@ test("a check in which no test ran fails", async () => {
 });
 
 test("the summary shows each step's times and their total", () => {
-  expect(describeSteps(parseSteps(`${passedStep}\n${failedStep}\n`))).toBe(
+  expect(describeSteps(parseSteps(`${passedStep}\n${failedStep}\n`), 290)).toBe(
     [
       "     time    cores",
       "     62 s    101 s  npm ci",
       "    240 s    400 s  npm test",
-      "    302 s    501 s  together",
+      "    290 s    501 s  together",
     ].join("\n"),
   );
 });
