@@ -2,6 +2,7 @@
  * Bundles the command line and the simulator for a clone (`lib/bundles.ts`). Each module still finds its data files and
  * other programs beside its source, so these bundles are not part of the npm package.
  */
+import { cpSync, globSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
 import { bundles } from "../lib/bundles.ts";
@@ -17,11 +18,25 @@ const groups = [
   { name: "common", test: /\/scripts\/commands\/status\.ts$/ },
 ];
 
+/** Those of four builds or more. */
+const earlierChunksMax = 2_000;
+
 /** @param folder becomes `dist/` */
 export async function bundleForClone(folder: string): Promise<void> {
   // Bundled together, the programs would load their common code from many small chunks.
   for (const program of ["scripts/program.ts", "simulator/src/main.ts"] as const)
     await bundle(program, join(folder, bundles[program]));
+  keepEarlierChunks(folder);
+}
+
+/** A command that is still running, such as `deploy` or `work`, may yet load a chunk of its own build. */
+function keepEarlierChunks(folder: string): void {
+  const earlier = join(projectRoot, "dist");
+  const chunks = globSync("clone/*-*.js", { cwd: earlier })
+    .map((file) => ({ file, builtMs: statSync(join(earlier, file)).mtimeMs }))
+    .toSorted((a, b) => b.builtMs - a.builtMs);
+  for (const { file } of chunks.slice(0, earlierChunksMax))
+    cpSync(join(earlier, file), join(folder, file), { force: false, preserveTimestamps: true });
 }
 
 async function bundle(program: string, path: string): Promise<void> {
@@ -40,6 +55,9 @@ async function bundle(program: string, path: string): Promise<void> {
     dir: dirname(path),
     entryFileNames: basename(path),
     comments: false,
+    // For the reports of `deploy`.
+    sourcemap: true,
+    sourcemapExcludeSources: true,
     codeSplitting: { groups },
   });
   await build.close();

@@ -12,6 +12,7 @@ import { chmod, cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
+import { readTextIfExists } from "../../node/src/lib/textFile.ts";
 import { readStamp, stampsFile } from "../lib/bundles.ts";
 import { vendorPackages } from "./vendor.ts";
 
@@ -36,12 +37,13 @@ const hasBundler = existsSync(join(root, "node_modules/rolldown"));
 
 const sources = listSources();
 // Read first, so that a file that is saved during the build counts as changed.
-const stamps = sources.map((file) => [file, readStamp(join(root, file))]);
+const stamps = JSON.stringify(sources.map((file) => [file, readStamp(join(root, file))]));
 // Skip the build if the sources are unchanged: npm triggers two when it installs from git.
 const hash = hashSources();
-const hashPath = join(output, hashFile);
-if (!existsSync(hashPath) || readFileSync(hashPath, "utf8") !== hash) await replaceOutput();
-if (hasBundler) await writeDurably(join(output, stampsFile), JSON.stringify(stamps));
+if (readTextIfExists(join(output, hashFile)) !== hash) await replaceOutput();
+// A clone that is up to date may be read-only.
+if (hasBundler && readTextIfExists(join(output, stampsFile)) !== stamps)
+  await writeDurably(join(output, stampsFile), stamps);
 
 /** Builds in a temporary folder, because programs may be reading the old output, and then swaps the new output in. */
 async function replaceOutput(): Promise<void> {
@@ -61,7 +63,8 @@ async function buildInto(folder: string): Promise<void> {
   const parts = [writePrograms(folder), writeTypes(folder), writeCloneBundles(folder)];
   await Promise.allSettled(parts);
   await Promise.all(parts);
-  writeFileSync(join(folder, hashFile), hash);
+  // After an edit during the build, it is unknown which text was built.
+  if (hashSources() === hash) writeFileSync(join(folder, hashFile), hash);
   await chmod(folder, 0o755);
 }
 

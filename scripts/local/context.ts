@@ -102,7 +102,7 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
   try {
     const context = await createContext(options, layout);
     const supervisor = options.copiesProgram
-      ? startNodesFromCopies(context.supervisor, layout.programCopiesDir, programs.nodeMain)
+      ? startNodesFromCopies(context.supervisor, layout.programCopiesDir)
       : context.supervisor;
     return { ...context, supervisor, programs, release };
   } catch (error) {

@@ -22,14 +22,20 @@ export const nodeMain = fileURLToPath(new URL("../../node/src/main.ts", import.m
  * @throws StartError that says what is missing and how to get it
  */
 export async function findPrograms(anvilOverride: string | undefined): Promise<Programs> {
+  for (const program of [simulatorMain, nodeMain]) requireReadable(program);
   return {
     anvil:
       anvilOverride === undefined
         ? await findOrFetchFoundryProgram("anvil")
         : requireExecutable(anvilOverride, "ANVIL"),
     node: process.execPath,
-    simulatorMain: findBundle("simulator/src/main.ts") ?? requireReadable(simulatorMain),
-    nodeMain: findBundle("node/src/main.ts") ?? requireReadable(nodeMain),
+    // Looked up at each use, because the clone may change while a cluster runs.
+    get simulatorMain() {
+      return findBundle("simulator/src/main.ts") ?? simulatorMain;
+    },
+    get nodeMain() {
+      return findBundle("node/src/main.ts") ?? nodeMain;
+    },
   };
 }
 
@@ -42,10 +48,9 @@ function requireExecutable(path: string, source: string): string {
   }
 }
 
-function requireReadable(path: string): string {
+function requireReadable(path: string): void {
   try {
     accessSync(path, constants.R_OK);
-    return path;
   } catch {
     throw new StartError(`${path} is missing: is this a complete checkout of the project?`);
   }

@@ -5,7 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
-import { findBundle } from "../../lib/bundles.ts";
+import { bundles, findBundle } from "../../lib/bundles.ts";
 import type { Command } from "../../lib/child.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
@@ -16,16 +16,13 @@ import { copyProgram, removeOtherCopies } from "./copyProgram.ts";
 
 type Copy = { readonly root: string; readonly main: string; readonly preload: string };
 
+const nodePrograms = [nodeMain, join(projectRoot, "dist", bundles["node/src/main.ts"])];
+
 /**
  * @param folder holds the copies. No node may be running from it yet.
- * @param original the program in the commands that start a node
  * @returns a supervisor that passes all other programs on unchanged
  */
-export function startNodesFromCopies(
-  supervisor: Supervisor,
-  folder: string,
-  original: string,
-): Supervisor {
+export function startNodesFromCopies(supervisor: Supervisor, folder: string): Supervisor {
   // The first copy is made while the chain starts. A failure is reported when the first node needs it.
   let pending: Promise<Copy> | null = makeCopy(folder).then(async (copy) => {
     await removeOtherCopies(copy.root);
@@ -36,7 +33,8 @@ export function startNodesFromCopies(
   return {
     ...supervisor,
     async start(service) {
-      if (service.command.args.at(-1) !== original) return supervisor.start(service);
+      if (!nodePrograms.includes(service.command.args.at(-1) ?? ""))
+        return supervisor.start(service);
       // Nodes that start together share one copy.
       pending ??= makeCopy(folder);
       const copy = await pending.finally(() => {

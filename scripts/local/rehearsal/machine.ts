@@ -53,7 +53,7 @@ export async function createMachine(
   const { name, number, scratch, basePort, contract, device } = options;
   const { http, peer } = getNodePorts(basePort, number);
   const [url, agent, disk] = [`https://${host}:${http}`, `${name}-agent`, join(scratch, name)];
-  const { nodeMain, simulatorMain } = processes.programs;
+  const { programs } = processes;
   await makeFolder(join(disk, "keys"));
 
   // These replace the ports, volumes and mounts that a container would have.
@@ -80,7 +80,7 @@ export async function createMachine(
     const file = join(disk, "app-compose.json");
     await writeFile(file, appCompose);
     await processes.start(agent, [
-      ...[simulatorMain, "--socket-dir", scratch, "--instance", name, "--device", device],
+      ...[programs.simulatorMain, "--socket-dir", scratch, "--instance", name, "--device", device],
       ...["--app-id", contract, "--app-compose", file, "--os-image-hash", osImageHash.slice(2)],
       ...["--root-epoch", `${rootEpoch}`],
     ]);
@@ -96,7 +96,7 @@ export async function createMachine(
     const health = HEALTH_FILE ? { HEALTH_FILE: join(disk, "health") } : {};
     // A real node tells the boots of its CVM apart by the kernel's boot id, which never changes here.
     const env = { ...environment, ...ownVariables, ...health, HOSTNAME: randomUUID() };
-    await processes.start(name, ["--import", localhostNamesModule, nodeMain], {
+    await processes.start(name, ["--import", localhostNamesModule, programs.nodeMain], {
       env,
       restartsOnFailure: true,
     });
@@ -115,7 +115,7 @@ export async function createMachine(
     addresses: { ENDPOINT: url, PEER_ENDPOINT: `${host}:${peer}` },
     async runInstead({ environment }) {
       await processes.stop(name);
-      return await processes.run([nodeMain], { ...environment, ...ownVariables });
+      return await processes.run([programs.nodeMain], { ...environment, ...ownVariables });
     },
     waitUntilHealthy: () => processes.waitFor(name, async () => (await checkHealth(url)).problem),
     deleteDisk: () => rm(disk, { recursive: true, force: true }),

@@ -6,6 +6,7 @@ import { schema } from "../../../node/src/config/schema.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readTextIfExists, splitLines } from "../../../node/src/lib/textFile.ts";
+import { withSourceLines } from "../../../node/src/telemetry/sourceLines.ts";
 import { describeError } from "../../lib/failure.ts";
 import { type Bytes32, fileNames } from "../deploy/deployment.ts";
 import { publicNames } from "../provision/bootRecords.ts";
@@ -115,11 +116,18 @@ function describeCauses(error: unknown, countMax: number): readonly object[] {
   if (error === undefined || countMax === 0) return [];
   const { name, code, status, cause, stack } = Object(error);
   // Only the files' names, because their folders may name the user.
-  const at = String(stack).match(/[\w.-]{1,80}\.[jt]s:\d+(?=:\d+\)?$)/gm) ?? undefined;
+  const at =
+    translateStack(String(stack)).match(/[\w.-]{1,80}\.[jt]s:\d+(?=:\d+\)?$)/gm) ?? undefined;
   return [
     { message: describeError(error), name, code, status, at },
     ...describeCauses(cause, countMax - 1),
   ];
+}
+
+/** A clone runs from several bundles. */
+function translateStack(stack: string): string {
+  const bundles = [...new Set(stack.match(/file:\S+\.js/g))];
+  return bundles.reduce((text, url) => withSourceLines(text, url, performance.timeOrigin), stack);
 }
 
 function describePlan({ plan, offeredHashes }: Recorder): RecordedPlan | null {
