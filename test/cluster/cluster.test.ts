@@ -59,7 +59,9 @@ test("a follower that was stopped for 10 s catches up", async () => {
   await cluster.kill(follower, "SIGSTOP");
   const load = startLoad(others, 4);
   // In real time, because this scenario is about a process that is stopped for so long.
-  await sleep(10_000);
+  const stopped = sleep(10_000);
+  await waitForAcks(load, 2_000);
+  await load.slowDuring(stopped);
   await cluster.kill(follower, "SIGCONT");
   await expectCount(load, before);
   await waitForCatchUp(follower);

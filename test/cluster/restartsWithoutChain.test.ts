@@ -1,7 +1,7 @@
 /** Real members restart while the chain is stopped (protocol.md, section 14). */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
 import { type Counter, getJson, increment, startLoad } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
@@ -58,7 +58,7 @@ test("all members are killed and restarted one after another while the chain is 
     await cluster.kill(victim, "SIGKILL");
     await waitForWrites();
     await cluster.restart(victim);
-    await cluster.waitUntilServing(patienceMs);
+    await load.slowDuring(cluster.waitUntilServing(patienceMs));
     await waitForWrites();
   }
   for (const position of positions) {
@@ -70,7 +70,7 @@ test("all members are killed and restarted one after another while the chain is 
     expect(await health(position)).toMatchObject({ ok: true, storedView: expect.anything() });
   }
 
-  await cluster.startChain();
+  await load.slowDuring(cluster.startChain());
   async function isRecordedEverywhere(): Promise<boolean> {
     const statuses = await Promise.all(positions.map(status));
     return statuses.every(
@@ -78,7 +78,7 @@ test("all members are killed and restarted one after another while the chain is 
         !chain.stored && leader?.recorded && leader.mandate === mandate,
     );
   }
-  await expect.poll(isRecordedEverywhere).toBe(true);
+  await load.slowDuring(vi.waitUntil(isRecordedEverywhere, { timeout: patienceMs, interval: 200 }));
   const { acknowledged } = await load.stop();
   expect(new Set(acknowledged.map(({ value }) => value)).size).toBe(acknowledged.length);
   for (const position of positions) {

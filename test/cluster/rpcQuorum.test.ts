@@ -151,7 +151,7 @@ test("a node with two lying RPC endpoints out of three misleads no other member,
     expect((await fetchStatus(position)).leader?.slot).not.toBe(slot);
   }
   await tamper([0, 1], (_, forward) => forward());
-  await cluster.waitUntilServing(60_000);
+  await load.slowDuring(cluster.waitUntilServing(60_000));
   const { acknowledged } = await load.stop();
   await expect.poll(valueAt, patience).toBe(start.value + acknowledged.length);
 });
@@ -173,7 +173,7 @@ test("a node whose only RPC endpoint lies misleads no other member, and commits 
     .poll(async () => (await fetchStatus(own)).term, patience)
     .toBeGreaterThan(start.term);
 
-  await expect(increment(url(own))).rejects.toThrow(/503.*no active leader|503.*leader/s);
+  await expect(load.slowDuring(increment(url(own)))).rejects.toThrow(/503.*no active leader|503.*leader/s);
   const atLie = load.acknowledged();
   await expect.poll(load.acknowledged, patience).toBeGreaterThan(atLie + 20);
   const fooled = await fetchStatus(own);
@@ -182,7 +182,7 @@ test("a node whose only RPC endpoint lies misleads no other member, and commits 
   expect(await hashAt(own, fooled.commitIndex)).toBe(await hashAt(0, fooled.commitIndex));
 
   await tamper([0], (_, forward) => forward());
-  await cluster.waitUntilServing(60_000);
+  await load.slowDuring(cluster.waitUntilServing(60_000));
   const { acknowledged } = await load.stop();
   await expect.poll(valueAt, patience).toBe(start.value + acknowledged.length);
 });

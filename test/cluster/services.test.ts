@@ -2,6 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
@@ -36,13 +37,15 @@ async function send(method: string, path: string, body?: unknown): Promise<Respo
     const response = await fetch(url + path, request).catch(() => null);
     if (response !== null && response.status < 500) return response;
     if (tries === 600) throw new Error(`${method} ${path}: ${await response?.text()}`);
-    await new Promise((done) => setTimeout(done, 50));
+    await delay(50);
   }
 }
 
 test("no request is refused during a rolling update of a service", async () => {
   const refused: string[] = [];
   let [written, isDone] = [0, false];
+  /** The clients run at full speed whenever a member stops, and leave the processor to one that starts. */
+  let isStarting = false;
   async function client(name: string): Promise<void> {
     for (let at = 0; !isDone; at += 1) {
       const put = await send("PUT", `/notes/${name}-${at % 50}`, { text: `${at} words` });
@@ -50,14 +53,18 @@ test("no request is refused during a rolling update of a service", async () => {
       const text = got.ok ? ((await got.json()) as { text: string }).text : "";
       if (put.status !== 204 || text !== `${at} words`) refused.push(`${put.status} ${text} ${at}`);
       written += 1;
+      if (isStarting) await delay(100);
     }
   }
   const clients = ["a", "b", "c"].map(client);
   for (const position of cluster.positions()) {
     loaded.set(position + 1, file("notesLater"));
     await cluster.kill(position, "SIGTERM");
+    isStarting = true;
     await cluster.restart(position);
     await cluster.waitUntilServing(60_000);
+    isStarting = false;
+    await expect.poll(() => written).toBeGreaterThan(written + 30);
   }
   isDone = true;
   await Promise.all(clients);

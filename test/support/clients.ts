@@ -1,5 +1,6 @@
 /** Clients of a running cluster, as a careful user would write them with fetch. */
 import { randomUUID } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
 import { vi } from "vitest";
 import { patienceMs } from "./patience.ts";
 
@@ -50,10 +51,15 @@ export async function increment(
   return (await response.json()) as Incremented;
 }
 
+/** For all clients of a slowed load together. */
+const slowCallEveryMs = 50;
+
 export type Load = {
   /** Stops after the current calls. Each is retried with its key until a node acknowledges it. */
   stop(): Promise<{ readonly acknowledged: readonly Incremented[]; readonly retries: number }>;
   acknowledged(): number;
+  /** Until this ends, the clients pause between calls. At full speed they would take a whole core from a starting node. */
+  slowDuring<Result>(waiting: Promise<Result>): Promise<Result>;
 };
 
 /**
@@ -65,6 +71,7 @@ export function startLoad(urls: readonly string[], clients: number): Load {
   const acknowledged: Incremented[] = [];
   let retries = 0;
   let stopping = false;
+  let isSlow = false;
 
   async function client(position: number): Promise<void> {
     let at = position;
@@ -79,14 +86,21 @@ export function startLoad(urls: readonly string[], clients: number): Load {
         } catch {
           retries += 1;
           at += 1;
-          await new Promise((resolve) => setTimeout(resolve, 20));
+          await delay(20);
         }
       }
+      if (isSlow) await delay(clients * slowCallEveryMs);
     }
   }
   const running = Array.from({ length: clients }, (_, position) => client(position));
   return {
     acknowledged: () => acknowledged.length,
+    slowDuring(waiting) {
+      isSlow = true;
+      return waiting.finally(() => {
+        isSlow = false;
+      });
+    },
     async stop() {
       stopping = true;
       await Promise.all(running);

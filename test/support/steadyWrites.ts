@@ -1,7 +1,11 @@
-/** Increments the counter without a pause while a test does something to the cluster. */
+/** Increments the counter all the time while a test does something to the cluster. */
+import { setTimeout as delay } from "node:timers/promises";
 import { expect } from "vitest";
 import type { createCounterClient } from "../../scripts/lab/soak/load.ts";
 import { patienceMs } from "./patience.ts";
+
+/** Shorter than a change of leader, so a write meets each one. Without it, the writes would take a whole core. */
+const pauseMs = 40;
 
 /** Resolves once ten more writes are acknowledged. */
 type WaitForWrites = () => Promise<void>;
@@ -20,6 +24,7 @@ export async function expectSteadyWrites(
         ({ value }) => values.push(value),
         (error: unknown) => failures.push(error),
       );
+      await delay(pauseMs);
     }
   }
   const writing = write();

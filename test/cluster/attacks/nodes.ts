@@ -1,7 +1,7 @@
 /** Nodes that register, restart or run where they should not. */
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFinished, vi } from "vitest";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { run } from "../../../scripts/lib/child.ts";
 import { isHealthy, replacedExitCode } from "../../../scripts/local/node.ts";
@@ -94,19 +94,19 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
   onTestFinished(() => proxy.behave(original));
   proxy.behave({ kind: "relay", port: peer });
   const cloneUrl = `http://127.0.0.1:${http}`;
-  await expect.poll(() => isHealthy(cloneUrl), patience).toBe(true);
+  await load.slowDuring(vi.waitUntil(() => isHealthy(cloneUrl), patience));
   const fetchBootKey = async (url: string) => (await getJson<Status>(`${url}/status`)).node.bootKey;
   await expect.poll(fetchValidBootKey, patience).toBe(await fetchBootKey(cloneUrl));
-  await expect.poll(() => isHealthy(node.url), patience).toBe(false);
+  await load.slowDuring(vi.waitUntil(async () => !(await isHealthy(node.url)), patience));
   const replaced = () => reports.filter((line) => line.startsWith(`${node.name} was replaced`));
   const known = replaced().length;
   proxy.behave(original);
-  await expect.poll(() => replaced().length, patience).toBeGreaterThan(known);
-  await cluster.waitUntilServing(60_000);
-  await expect.poll(() => isHealthy(cloneUrl), patience).toBe(false);
+  await load.slowDuring(vi.waitUntil(() => replaced().length > known, patience));
+  await load.slowDuring(cluster.waitUntilServing(60_000));
+  await load.slowDuring(vi.waitUntil(async () => !(await isHealthy(cloneUrl)), patience));
 
   proxy.behave({ kind: "relay", port: peer });
-  expect(await clone.exited).toEqual({ code: replacedExitCode, signal: null });
+  expect(await load.slowDuring(clone.exited)).toEqual({ code: replacedExitCode, signal: null });
   proxy.behave(original);
   await cluster.waitUntilServing(60_000);
   expect(await fetchValidBootKey()).toBe(await fetchBootKey(node.url));
