@@ -1,5 +1,5 @@
 /** Upgrades a cluster of 0.5.0 that anchors. That release's launcher starts it, so it has that release's contract. */
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
@@ -8,7 +8,8 @@ import { run as verify } from "../scripts/commands/verify/run.ts";
 import { type Counter, getJson } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
-import { hasCommit, loadLauncher, unpackRelease } from "../support/releasedSources.ts";
+import { type Build, buildRelease, currentBuild, withBuild } from "../support/releasedBuilds.ts";
+import { hasCommit } from "../support/releasedSources.ts";
 import { expectSteadyWrites } from "../support/steadyWrites.ts";
 import { key, send } from "./rollbacks/readers.ts";
 import { callEtcd } from "./standstills/support.ts";
@@ -26,10 +27,10 @@ test("anchors go on while a cluster of 0.5.0 is upgraded under load, but its con
   vi.stubEnv("DSTACK_CLUSTER_BUNDLES", undefined);
   onTestFinished(() => void vi.unstubAllEnvs());
   const folder = temporaryFolder();
-  const released = await unpackRelease(commit, folder);
-  const roots = positions.map(() => released);
+  const released = await buildRelease(commit);
+  const builds = positions.map((): Build => released);
   let rootFile = "";
-  const cluster = await loadLauncher(join(released, "scripts/local/launch.ts"))({
+  const cluster = await released.startCluster({
     dataDir: join(folder, "cluster"),
     nodeCount: 3,
     basePort: await findBasePort(3),
@@ -38,8 +39,7 @@ test("anchors go on while a cluster of 0.5.0 is upgraded under load, but its con
     adaptNode(number, command) {
       const { ATTESTATION_ROOT = "" } = command.env ?? {};
       rootFile = ATTESTATION_ROOT;
-      const main = join(roots[number - 1] ?? "", "node/src/main.ts");
-      return { ...command, args: command.args.with(-1, main) };
+return withBuild(command, builds[number - 1]);
     },
   });
   onTestFinished(() => cluster.stop());
@@ -67,7 +67,7 @@ test("anchors go on while a cluster of 0.5.0 is upgraded under load, but its con
   await expectSteadyWrites(createCounterClient([url], fetch), async (waitForWrites) => {
     for (const position of positions) {
       await waitForWrites();
-      roots[position] = resolve(".");
+      builds[position] = currentBuild;
       await restart([position], "SIGTERM");
     }
   });

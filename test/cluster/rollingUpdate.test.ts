@@ -37,6 +37,7 @@ import {
 import { outgrowLog } from "../support/cluster.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { readManifest } from "../support/manifests.ts";
+import { buildRelease, currentBuild, type Build as Program, withBuild } from "../support/releasedBuilds.ts";
 import { hasCommit, loadLauncher, unpackRelease } from "../support/releasedSources.ts";
 import { type Build, send, tryNewFeatures } from "./newFeatures.ts";
 
@@ -67,15 +68,15 @@ if (!isCoreRun) {
 async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
   context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
   const folder = temporaryFolder();
-  const roots = {
-    [olderRelease]: await unpackRelease(olderRelease, folder),
-    [lastRelease]: await unpackRelease(lastRelease, folder),
-    current: resolve("."),
+  const programs = {
+    [olderRelease]: await buildRelease(olderRelease),
+    [lastRelease]: await buildRelease(lastRelease),
+    current: currentBuild,
   };
   const builds: Build[] = [olderRelease, olderRelease, olderRelease];
-  const adaptNode = createNodeAdapter(roots, builds);
+  const adaptNode = createNodeAdapter(programs, builds);
   const startReleased = loadLauncher(
-    join(roots[olderRelease], "scripts/testbed/cluster/launch.ts"),
+    join(await unpackRelease(olderRelease, folder), "scripts/testbed/cluster/launch.ts"),
   );
   const dataDir = join(folder, "cluster");
   const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3), nodeEnvironment };
@@ -101,10 +102,10 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
     if (disk === "damaged") flipBit(snapshot, 100);
     if (disk === "empty") await emptyFolder(getDataDir(position));
     await cluster.restart(position);
-    await cluster.waitUntilServing(120_000);
+    await increments.slowDuring(cluster.waitUntilServing(120_000));
     await expectProgress();
-    await expectLargeValues(urls[position] ?? "", largePuts.acknowledged());
-    await tryFeatures(cluster, builds);
+    await increments.slowDuring(expectLargeValues(urls[position] ?? "", largePuts.acknowledged()));
+    await increments.slowDuring(tryFeatures(cluster, builds));
   }
   async function expectProgress(): Promise<void> {
     const [incrementsBefore, flagsBefore] = [increments.acknowledged(), flagWrites.acknowledged()];
@@ -175,30 +176,27 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
 test("a cluster with value files is upgraded under load, although its leader's files are damaged", async (context) => {
   context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
   const folder = temporaryFolder();
-  const released = await unpackRelease(filesRelease, folder);
-  const roots = [released, released, released];
+  const released = await buildRelease(filesRelease);
+  const programs: Program[] = [released, released, released];
   const cluster = await startCluster({
     dataDir: join(folder, "cluster"),
     nodeCount: 3,
     basePort: await findBasePort(3),
     nodeEnvironment: { SNAPSHOT_EVERY: "500" },
-    adaptNode: (number, command) => ({
-      ...command,
-      args: command.args.with(-1, resolve(roots[number - 1] ?? "", "node/src/main.ts")),
-    }),
+adaptNode: (number, command) => withBuild(command, programs[number - 1]),
   });
   onTestFinished(() => cluster.stop());
   const urls = cluster.nodes.map(({ url }) => url);
   const getDataDir = (position: number) => cluster.nodes[position]?.dataDir ?? "";
   const [increments, largePuts] = [startLoad(urls, 3), startLargePuts(urls)];
   /** The member stays down until the leader's log has moved past it, so that it needs a snapshot. */
-  async function replace(position: number, root: string): Promise<void> {
-    roots[position] = root;
+  async function replace(position: number, program: Program): Promise<void> {
+    programs[position] = program;
     await cluster.kill(position, "SIGTERM");
     const others = urls.toSpliced(position, 1);
     await Promise.all(others.map(outgrowLog));
     await cluster.restart(position);
-    await cluster.waitUntilServing(120_000);
+    await increments.slowDuring(cluster.waitUntilServing(120_000));
     const metrics = await (await fetch(`${urls[position]}/metrics`)).text();
     expect(metrics).toMatch(/^dstack_cluster_snapshot_fetched_bytes_total [1-9]/m);
     await expectLargeValues(urls[position] ?? "", largePuts.acknowledged());
@@ -210,11 +208,11 @@ test("a cluster with value files is upgraded under load, although its leader's f
   await expect.poll(() => readManifest(getDataDir(leader))?.values.length).toBeGreaterThan(0);
   for (const { name } of readManifest(getDataDir(leader))?.values ?? [])
     truncateSync(join(getDataDir(leader), name), 0);
-  await replace(second, ".");
-  await replace(third, ".");
+  await replace(second, currentBuild);
+  await replace(third, currentBuild);
   // An old member gets the snapshot of a new leader, whose files lack what it had no need to fetch.
   await replace(leader, released);
-  await replace(leader, ".");
+  await replace(leader, currentBuild);
 
   const [putCount, { acknowledged }] = await Promise.all([largePuts.stop(), increments.stop()]);
   for (const url of urls) {
@@ -229,11 +227,11 @@ test("a cluster with value files is upgraded under load, although its leader's f
   }
 }, 600_000);
 
-/** Starts each node from the sources of the build that it has at that time. */
-function createNodeAdapter(roots: Record<Build, string>, builds: readonly Build[]): AdaptNode {
+/** Starts each node from the build that it has at that time. */
+function createNodeAdapter(programs: Record<Build, Program>, builds: readonly Build[]): AdaptNode {
   return (number, command) => {
     const build = builds[number - 1] ?? "current";
-    const args = command.args.with(-1, join(roots[build], "node/src/main.ts"));
+    const { args } = withBuild(command, programs[build]);
     if (build !== "current") return { ...command, args };
     const shop = { SERVICES: shopFile, SHOP_VERSION: number === oldShopNode ? "1" : "2" };
     return { ...command, args, env: { ...command.env, ...shop } };
@@ -344,6 +342,7 @@ function startFlagWrites(members: readonly string[]) {
       const body = { on: version % 2 === 0, version };
       await client.call("PUT /flags/:name", { params: { name: "rolling" }, body });
       version += 1;
+      await delay(50);
     }
   }
   const writing = write();

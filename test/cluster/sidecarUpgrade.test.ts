@@ -4,7 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { hashPassword } from "../../node/src/http/etcd/passwords.ts";
@@ -15,9 +15,11 @@ import { anyKey } from "../../scripts/clusterAccess/tls.ts";
 import { createTransport } from "../../scripts/clusterAccess/transport.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { attemptMs } from "../support/clients.ts";
+import { program } from "../support/commandLine.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
-import { hasCommit, loadLauncher, unpackRelease } from "../support/releasedSources.ts";
+import { type Build, buildRelease, currentBuild, withBuild } from "../support/releasedBuilds.ts";
+import { hasCommit } from "../support/releasedSources.ts";
 import { callEtcd } from "./standstills/support.ts";
 
 const release = { commit: "0082f1d0", version: "0.4.0" };
@@ -37,24 +39,21 @@ test("an app keeps its keys while members of 0.4.0 are upgraded, and gets a name
   vi.stubEnv("DSTACK_CLUSTER_BUNDLES", undefined);
   onTestFinished(() => void vi.unstubAllEnvs());
   const folder = temporaryFolder();
-  const [released, current] = [await unpackRelease(release.commit, folder), resolve(".")];
-  const roots = [released, released, released];
-  const cluster = await loadLauncher(join(released, "scripts/local/launch.ts"))({
+const released = await buildRelease(release.commit);
+const builds: Build[] = [released, released, released];
+  const cluster = await released.startCluster({
     dataDir: join(folder, "cluster"),
     nodeCount: 3,
     basePort: await findBasePort(3),
     tls: true,
     nodeEnvironment: { ROOT_PASSWORD: await hashPassword(password) },
-    adaptNode: (number, command) => ({
-      ...command,
-      args: command.args.with(-1, join(roots[number - 1] ?? "", "node/src/main.ts")),
-    }),
+adaptNode: (number, command) => withBuild(command, builds[number - 1]),
   });
   onTestFinished(() => cluster.stop());
   const [oldSidecar, newSidecar, namespace] = await Promise.all([
-    startSidecar(cluster, released),
-    startSidecar(cluster, current),
-    startSidecar(cluster, current, "--namespace"),
+    startSidecar(cluster, join(released.root, "scripts/main.js")),
+    startSidecar(cluster, program),
+    startSidecar(cluster, program, "--namespace"),
   ]);
   const prefix = `dstack-cluster/.private/apps/${oldSidecar.appId}/`;
   const nearMiss = `/${prefix}token`;
@@ -62,13 +61,13 @@ test("an app keeps its keys while members of 0.4.0 are upgraded, and gets a name
   const load = startPuts(oldSidecar.url, `${prefix}load/`);
 
   async function upgrade(position: number): Promise<void> {
-    roots[position] = current;
+    builds[position] = currentBuild;
     await cluster.kill(position, "SIGTERM");
     await cluster.restart(position);
     await cluster.waitUntilServing(patience.timeout);
     await expect
       .poll(async () => (await fetchStatuses(cluster)).map(({ node }) => node.version), patience)
-      .toEqual(roots.map((root) => (root === current ? manifest.version : release.version)));
+      .toEqual(builds.map((build) => (build === currentBuild ? manifest.version : release.version)));
     await load.waitForProgress();
   }
 
@@ -116,11 +115,11 @@ test("an app keeps its keys while members of 0.4.0 are upgraded, and gets a name
   expect(await readAsRoot(cluster)).toEqual({});
 }, 900_000);
 
-/** Runs `app` from the sources in `root`. All sidecars belong to one app. */
-async function startSidecar({ layout }: Cluster, root: string, ...options: readonly string[]) {
+/** Runs `app` with the command line at `main`. All sidecars belong to one app. */
+async function startSidecar({ layout }: Cluster, main: string, ...options: readonly string[]) {
   const args = ["app", "vault", "--data-dir", layout.dataDir, "--json", ...options];
   args.push("--role", "private", "--role", "slash");
-  const sidecar = spawn(process.execPath, [join(root, "scripts/main.ts"), ...args]);
+  const sidecar = spawn(process.execPath, [main, ...args]);
   let errors = "";
   sidecar.stderr.on("data", (text) => {
     errors += text;
@@ -153,7 +152,7 @@ function startPuts(url: string, prefix: string) {
     for (; !isStopping; count += 1) {
       await putUntilStored(url, `${prefix}${count}`, `value ${count}`);
       acknowledged[count] = `value ${count}`;
-      await delay(20);
+      await delay(50);
     }
   }
   const writing = write();

@@ -1,5 +1,5 @@
 /** Members of 0.4.0 are upgraded one after the other, while an app writes keys and calls a private service. */
-import { cp, readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -9,7 +9,8 @@ import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { hasCommit, unpackRelease } from "../../support/releasedSources.ts";
+import { type Build, buildRelease, currentBuild, withBuild } from "../../support/releasedBuilds.ts";
+import { hasCommit } from "../../support/releasedSources.ts";
 import {
   type App,
   call,
@@ -34,10 +35,10 @@ import {
 } from "./writes.ts";
 
 const release = { commit: "0082f1d0", version: "0.4.0" };
-const servicePath = "test/cluster/programs/locker.ts";
+const servicePath = resolve("test/cluster/programs/locker.ts");
 const quotaBytes = 32 * 1_048_576;
 
-type Program = { readonly root: string; readonly hasService: boolean };
+type Program = { readonly build: Build; readonly service: string };
 
 test("private data of 0.4.0 stay whole, usable and private through an upgrade under load", async (context) => {
   context.skip(
@@ -59,7 +60,7 @@ test("private data of 0.4.0 stay whole, usable and private through an upgrade un
   const load = startLoad(app, acknowledged);
   for (const position of cluster.positions()) {
     expect(await fetchRelease(cluster, position)).toBe(release.version);
-    await restartAs(position, { root: resolve("."), hasService: true });
+    await restartAs(position, { build: currentBuild, service: servicePath });
     expect(await fetchRelease(cluster, position)).toBe(manifest.version);
     // The upgraded member follows first, and then leads.
     await load.waitForProgress();
@@ -76,7 +77,7 @@ test("private data of 0.4.0 stay whole, usable and private through an upgrade un
   for (const position of cluster.positions().toReversed())
     await expectPrivateData(cluster, position, acknowledged);
 
-  await restartAs(0, { root: resolve("."), hasService: false });
+  await restartAs(0, { build: currentBuild, service: "" });
   await expectProtectionWithoutService(cluster, join(folder, "upgraded.backup"));
   await expectPrivateData(cluster, 1, acknowledged);
 }, 1_200_000);
@@ -97,11 +98,11 @@ async function expectProtectionWithoutService(cluster: Cluster, file: string): P
 
 /** The release's own launcher has no production shape, so today's starts its nodes. */
 async function startReleased(folder: string) {
-  // The release would otherwise run today's bundles.
-  vi.stubEnv("DSTACK_CLUSTER_BUNDLES", undefined);
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const released = { root: await unpackRelease(release.commit, folder), hasService: true };
-  await cp(servicePath, join(released.root, servicePath));
+  const build = await buildRelease(release.commit);
+  const released = { build, service: join(folder, "locker.mts") };
+  const source = await readFile(servicePath, "utf8");
+  const framework = JSON.stringify(join(build.root, "node/src/framework/service.js"));
+  await writeFile(released.service, source.replace(/"\S+\/service\.ts"/, framework));
   const programs = new Map<number, Program>();
   const cluster = await startCluster({
     dataDir: join(folder, "cluster"),
@@ -110,12 +111,8 @@ async function startReleased(folder: string) {
     production: true,
     nodeEnvironment: { STORE_MEMORY_QUOTA: String(quotaBytes), SNAPSHOT_EVERY: "300" },
     adaptNode(number, command) {
-      const { root, hasService } = programs.get(number - 1) ?? released;
-      return {
-        ...command,
-        args: command.args.with(-1, join(root, "node/src/main.ts")),
-        env: { ...command.env, SERVICES: hasService ? join(root, servicePath) : "" },
-      };
+const { build, service } = programs.get(number - 1) ?? released;
+return { ...withBuild(command, build), env: { ...command.env, SERVICES: service } };
     },
   });
   onTestFinished(() => cluster.stop());
@@ -137,7 +134,7 @@ function startLoad(app: App, acknowledged: Acknowledged) {
     while (!isStopping) {
       await putKey(app, acknowledged, { bytes: 20 });
       await callLocker(app, acknowledged, "items", 20);
-      await delay(100);
+      await delay(200);
     }
   });
   const settled = Promise.allSettled([writing]);
