@@ -16,6 +16,7 @@ import { openJobs } from "../../scripts/operations/jobs/open.ts";
 import { settleJob } from "../../scripts/operations/jobs/settleJob.ts";
 import { rpc } from "../support/anvil.ts";
 import { leaderPosition } from "../support/cluster.ts";
+import { useFastClock } from "../support/fastClock.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { base64, type Client, createClient } from "./backup/client.ts";
 import {
@@ -37,6 +38,8 @@ type Range = {
   readonly kvs?: readonly { readonly value: string }[];
 };
 
+const clock = useFastClock();
+const untilLeasesEnd = { skippedMsMax: 24_000, stepMs: 400 };
 const loadKeys = { key: base64("load/"), range_end: base64("load0") };
 const increment = ["POST /increment", { by: 5 }, { "idempotency-key": "only-once" }] as const;
 
@@ -44,6 +47,9 @@ async function start(dataDir: string, recipient: string) {
   const nodeEnvironment = {
     SERVICES: resolve("test/support/services/courier.ts"),
     BACKUP_RECIPIENTS: recipient,
+    CHECKPOINT_MS: "500",
+    // A second is short on the fast clock.
+    SUSPECT_AFTER_MS: "10000",
   };
   const basePort = await findBasePort(3);
   const cluster = await startCluster({ dataDir, nodeCount: 3, basePort, nodeEnvironment });
@@ -108,9 +114,9 @@ async function loseCluster(folder: string, recipient: string, receiverUrl: strin
   const token = await client.signIn("root", passwords.root);
   const incremented = await client.call(...increment);
   // Once the workers' leases have ended, nothing changes by itself.
-  await expect
-    .poll(() => client.call("GET /api/v1/workers/stats/overview"), { interval: 500 })
-    .toMatchObject({ workers: 2, active: 0 });
+await clock.hurry(cluster, untilLeasesEnd, async () => { await expect
+    .poll(() => client.call("GET /api/v1/workers/stats/overview"), { interval: 250 })
+    .toMatchObject({ workers: 2, active: 0 }); });
   const responses = await readResponses(client, cid);
 
   await cluster.kill((await leaderPosition(cluster)) === 2 ? 1 : 2, "SIGKILL");
@@ -183,7 +189,7 @@ test("a backup that was taken under load brings everything back, on new machines
   expect(await client.call("GET /api/v1/governance/stats")).toMatchObject({ stakers: 0 });
   await stakeAndPropose(cluster, client);
 
-  await expect.poll(() => client.etcd("kv/range", loadKeys)).not.toHaveProperty("kvs");
+  await clock.hurry(cluster, untilLeasesEnd, async () => { await expect.poll(() => client.etcd("kv/range", loadKeys)).not.toHaveProperty("kvs"); });
   expect(await client.call("GET /parcels")).toEqual(doneOnce);
   expect(receiver.delivered).toEqual([old.effect]);
 });

@@ -3,10 +3,12 @@ import { resolve } from "node:path";
 import { expect, test, vi } from "vitest";
 import { createRequester, toPut } from "../node/startup/wiring/request.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
+import { useFastClock } from "../support/fastClock.ts";
 import { patienceMs } from "../support/patience.ts";
 import { listFilesWith } from "../support/searchFiles.ts";
 
 const mark = "Zq7-erased-mark";
+const clock = useFastClock();
 const cluster = useCluster({
   production: true,
   nodeEnvironment: {
@@ -14,7 +16,7 @@ const cluster = useCluster({
     SNAPSHOT_EVERY: "100",
   },
 });
-const untilPurged = { timeout: 300_000, interval: 2_000 };
+const patience = { timeout: 150_000, interval: 250 };
 
 async function connectApp(number: number, app: string) {
   const request = createRequester((await cluster.startSidecar({ number, app, roles: [] })).url);
@@ -36,6 +38,13 @@ function search(position: number): readonly string[] {
   return listFilesWith(cluster.nodes[position]?.dataDir ?? "", mark);
 }
 
+/** It takes two purges, of a minute each: the stored responses are erased while the first one waits. */
+function expectPurged(positions: readonly number[]): Promise<void> {
+  return clock.hurry(cluster, { skippedMsMax: 150_000, stepMs: 1_500 }, async () => {
+    await expect.poll(() => positions.flatMap(search), patience).toEqual([]);
+  });
+}
+
 test("erased secrets leave all disks, also after an election and at a member that was down", {
   timeout: 900_000,
 }, async () => {
@@ -47,7 +56,7 @@ test("erased secrets leave all disks, also after an election and at a member tha
   for (let count = 0; count < 100; count += 1) await other("/v3/kv/put", toPut("k", "new"));
   for (const position of cluster.positions()) {
     const files = [/\.index$/, /\.segment$/].map((name) => expect.stringMatching(name));
-    await expect.poll(() => search(position), untilPurged).toEqual(expect.arrayContaining(files));
+    await expect.poll(() => search(position), patience).toEqual(expect.arrayContaining(files));
   }
 
   const down = await leaderPosition(cluster);
@@ -59,11 +68,12 @@ test("erased secrets leave all disks, also after an election and at a member tha
     text: mark,
   });
   const running = cluster.positions().filter((position) => position !== down);
-  await expect.poll(() => running.flatMap(search), untilPurged).toEqual([]);
+  await expectPurged(running);
 
   expect(search(down)).not.toEqual([]);
   await cluster.restart(down);
-  await expect.poll(() => cluster.positions().flatMap(search), untilPurged).toEqual([]);
+  await cluster.waitUntilServing(patienceMs);
+  await expectPurged(cluster.positions());
   await cluster.waitUntilServing(patienceMs);
   const key = btoa("k");
   expect(await signer("/v3/kv/range", { key })).toMatchObject({ kvs: [toPut("k", "replaced")] });

@@ -36,11 +36,11 @@ type Job = { readonly id: string; readonly status: string };
 type Claimed = { readonly fence: number };
 type State = "assigned" | "preparing" | "running" | "submitted";
 
-const patience = { timeout: 90_000, interval: 500 };
+const patience = { timeout: 90_000, interval: 200 };
 const capabilities = { cpu: 16, memoryMb: 16_384, docker: false, wasm: true, network: false };
 /** Seconds until deadlines: one that passes here, and one that does not. */
 const [soon, late] = [200, 3_600];
-const cluster = useCluster();
+const cluster = useCluster({ nodeEnvironment: { CHECKPOINT_MS: "500" } });
 
 test("doctor reports the local cluster healthy", async () => {
   const checks = ["local cluster", "contract", "timelock", "private grants"];

@@ -12,6 +12,7 @@ import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { attemptMs, getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { runCli } from "../support/commandLine.ts";
+import { useFastClock } from "../support/fastClock.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
 import { freePort, type RunningProcess, startProcess } from "../support/processes.ts";
@@ -21,6 +22,7 @@ const hasPrograms = ["minio", "age", "curl"].every(
 );
 const credentials = { accessKeyId: "operator", secretAccessKey: "a/secret+key" };
 const login = `${credentials.accessKeyId}:${credentials.secretAccessKey}`;
+const clock = useFastClock();
 const { signal } = new AbortController();
 
 async function run(program: string, ...args: readonly string[]): Promise<Buffer> {
@@ -50,12 +52,15 @@ function upload(key: string, bytes: Uint8Array, change: Partial<S3Options> = {})
 
 /** @returns the path of the last backup, once it differs from `previous` */
 function waitForBackup(cluster: Cluster, previous = ""): Promise<string> {
-  return vi.waitFor(async () => {
+  async function fetchNewPath(): Promise<string> {
     const { backup } = await getJson<NodeStatus>(`${cluster.nodes[0]?.url}/status`, attemptMs);
     const path = backup.last?.location?.replace("s3://", "") ?? previous;
     expect(path, backup.failure ?? "").not.toBe(previous);
     return path;
-  }, patienceMs);
+  }
+  // A new leader waits ten seconds before its first backup.
+  const pace = { skippedMsMax: 8_000, stepMs: 400 };
+  return clock.hurry(cluster, pace, () => vi.waitFor(fetchNewPath, patienceMs));
 }
 
 describe.skipIf(!hasPrograms)("with MinIO", () => {
@@ -92,6 +97,8 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
       BACKUP_SCHEDULE: "0 0 29 2 *",
       BACKUP_KEEP: "1",
       CHECKPOINT_MS: "100",
+      // A second is short on the fast clock.
+      SUSPECT_AFTER_MS: "10000",
     };
     return { nodeEnvironment };
   });

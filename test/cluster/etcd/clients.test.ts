@@ -5,9 +5,11 @@ import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { afterAll, expect, test } from "vitest";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
+import { useFastClock } from "../../support/fastClock.ts";
 import { patienceMs } from "../../support/patience.ts";
 
 const patience = { timeout: patienceMs, interval: 50 };
+const clock = useFastClock();
 const cluster = useCluster();
 const clients: Etcd3[] = [];
 
@@ -169,7 +171,9 @@ test("a lease does not expire while the members are paused", async () => {
     Promise.all(cluster.nodes.map((_, position) => cluster.kill(position, signal)));
   await post(await leaderPosition(cluster), "lease/grant", lease);
   await signalAll("SIGSTOP");
-  await delay(lease.TTL * 1_000);
+  await clock.skip(cluster, lease.TTL * 1_000);
+  // The members' short timers are overdue too when they wake.
+  await delay(1_000);
   await signalAll("SIGCONT");
   const readTtl = async () => (await post<{ TTL?: string }>(0, "lease/timetolive", lease))?.TTL;
   await expect.poll(async () => Number(await readTtl()), patience).toBeGreaterThan(0);

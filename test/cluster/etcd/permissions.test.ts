@@ -7,7 +7,7 @@ import { useCluster } from "../../support/cluster.ts";
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 const secret = "correct horse battery staple";
 const ROOT_PASSWORD = await hashPassword("of the measured text");
-const cluster = useCluster({ nodeEnvironment: { ROOT_PASSWORD } });
+const cluster = useCluster({ nodeEnvironment: { ROOT_PASSWORD, CHECKPOINT_MS: "500" } });
 const urlAt = (position: number) => cluster.nodes[position]?.url ?? "";
 
 async function call(path: string, body: object, token = "", position = 0) {
