@@ -1,7 +1,7 @@
 /** A cluster of real processes. Members join and leave while clients use it. */
 
 import * as AbiFunction from "ox/AbiFunction";
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
@@ -19,7 +19,7 @@ import {
   leaderSeenBy,
   startLoad,
 } from "../support/clients.ts";
-import { temporaryFolder } from "../support/folders.ts";
+import { sharedFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
 
 type Status = {
@@ -31,7 +31,6 @@ type Status = {
 };
 type Row = { readonly endpoint: string; readonly role: string; readonly slot: number };
 
-const basePort = await findBasePort(3);
 const patience = { timeout: 60_000 };
 /** A node can leave once the others' logs have a later entry. Without writes, this is the next mark. */
 const nodeEnvironment = { CHECKPOINT_MS: "200" };
@@ -39,14 +38,24 @@ const nodeEnvironment = { CHECKPOINT_MS: "200" };
 const statusAt = (url: string) => getJson<Status>(`${url}/status`);
 const counterAt = (url: string) => getJson<Counter>(`${url}/counter?consistency=linearizable`);
 
-/** Starts a cluster. It is stopped when the test ends, if not before. */
-async function start(
-  dataDir: string,
-  options: Omit<ClusterOptions, "dataDir"> = {},
-): Promise<Cluster> {
-  const cluster = await startCluster({ dataDir, basePort, ...options });
-  onTestFinished(() => cluster.stop());
-  return cluster;
+type Options = Omit<ClusterOptions, "dataDir">;
+
+/** A cluster for the tests of one `describe`. Each test goes on from the state that the one before has left. */
+function useRestartableCluster(first: Options) {
+  const dataDir = sharedFolder();
+  let running: Cluster | undefined;
+  beforeAll(async () => {
+    running = await startCluster({ dataDir, basePort: await findBasePort(5), ...first });
+  });
+  afterAll(() => running?.stop());
+  return {
+    getCluster: () => running ?? expect.unreachable(),
+    async restart(options: Options = {}): Promise<Cluster> {
+      await running?.stop();
+      running = await startCluster({ dataDir, ...options });
+      return running;
+    },
+  };
 }
 
 function getUrl({ nodes }: Cluster, position: number): string {
@@ -109,12 +118,11 @@ async function expectNothingLost(load: Load, cluster: Cluster): Promise<number> 
   return acknowledged.length;
 }
 
-async function expectRestartWithMembers(
-  dataDir: string,
+async function expectMembersAndValue(
+  again: Cluster,
   positions: readonly number[],
   value: number,
 ): Promise<void> {
-  const again = await start(dataDir);
   expect(again.positions()).toEqual(positions);
   await expectSameMembers(again);
   for (const [before, url] of getUrls(again).entries()) {
@@ -122,16 +130,18 @@ async function expectRestartWithMembers(
   }
 }
 
+describe("with the default settings", () => {
+const { getCluster, restart } = useRestartableCluster({ nodeCount: 3 });
+
 test("a cluster under load grows to five, drops two members including the leader, and loses nothing", async () => {
-  const dataDir = temporaryFolder();
-  const cluster = await start(dataDir, { nodeCount: 3 });
+  const cluster = getCluster();
   // Clients also try nodes that have left. Those do not answer.
   const urls = [...getUrls(cluster)];
   const load = startLoad(urls, 6);
 
   for (const expected of [3, 4]) {
     await waitForAcks(load, 50);
-    const position = await cluster.join();
+    const position = await load.slowDuring(cluster.join());
     expect(position).toBe(expected);
     expect((await statusAt(getUrl(cluster, position))).role).toMatch(/^(follower|leader)$/);
     urls.push(getUrl(cluster, position));
@@ -151,15 +161,39 @@ test("a cluster under load grows to five, drops two members including the leader
   await expectSameMembers(cluster);
 
   const value = await expectNothingLost(load, cluster);
-  await cluster.stop();
-  await expectRestartWithMembers(dataDir, remaining, value);
+  await expectMembersAndValue(await restart(), remaining, value);
 });
 
+test("a start does not wait for a node whose token was revoked, and can forget it", async () => {
+  const cluster = getCluster();
+  const [first = 0, second = 0, revoked = 0] = cluster.positions();
+  const { value } = await counterAt(getUrl(cluster, first));
+  await revokeToken(cluster, revoked);
+  await expect.poll(async () => (await statusAt(getUrl(cluster, first))).members, patience).toBe(2);
+  const load = startLoad(getUrls(cluster), 1);
+  await waitForAcks(load, 1);
+  const { acknowledged } = await load.stop();
+
+  const lines: string[] = [];
+  const again = await restart({ report: (line) => lines.push(line) });
+  expect(lines.join("\n")).toMatch(new RegExp(`node${revoked + 1} +revoked by the owner, .*leave ${revoked + 1} --forget`));
+  expect((await increment(getUrl(again, first))).value).toBe(value + acknowledged.length + 1);
+  await expect(again.leave(revoked)).rejects.toThrow(
+    "(its state on the contract: revoked); --forget stops",
+  );
+
+  await again.leave(revoked, { forget: true });
+  expect(again.positions()).toEqual([first, second]);
+  expect(again.nodes[revoked]?.pid()).toBeNull();
+});
+
+});
+
+describe("with REMOVE_AFTER_MS", () => {
+const { getCluster, restart } = useRestartableCluster({ nodeCount: 3, nodeEnvironment: { REMOVE_AFTER_MS: "10000" } });
+
 test("a member that is down for too long is removed, and rejoins as a new member", async () => {
-  const cluster = await start(temporaryFolder(), {
-    nodeCount: 3,
-    nodeEnvironment: { REMOVE_AFTER_MS: "10000" },
-  });
+  const cluster = getCluster();
   const slots = async () => {
     const rows = await getJson<readonly Row[]>(`${getUrl(cluster, 0)}/members`);
     return rows.filter(({ role }) => role !== "pending").map(({ slot }) => slot);
@@ -181,9 +215,27 @@ test("a member that is down for too long is removed, and rejoins as a new member
   expect((await increment(getUrl(cluster, 2))).value).toBe(3);
 });
 
+test("stopping the cluster during a leave does not harm the other members", async () => {
+  const cluster = getCluster();
+  const { value } = await counterAt(getUrl(cluster, 0));
+  const leaving = cluster.leave(2).catch(() => undefined);
+  await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
+  await cluster.stop();
+  await leaving;
+
+  const again = await restart({ nodeEnvironment });
+  await expect.poll(() => again.positions(), patience).toEqual([0, 1]);
+  await expectSameMembers(again);
+  expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
+});
+
+});
+
+describe("while a member is down", () => {
+const { getCluster, restart } = useRestartableCluster({ nodeCount: 3, nodeEnvironment });
+
 test("a leave waits until the remaining members have a quorum", async () => {
-  const dataDir = temporaryFolder();
-  const cluster = await start(dataDir, { nodeCount: 3, nodeEnvironment });
+  const cluster = getCluster();
   await cluster.kill(1, "SIGKILL");
   const lines: string[] = [];
   const onLine = (line: string) => lines.push(line);
@@ -200,12 +252,31 @@ test("a leave waits until the remaining members have a quorum", async () => {
   expect(cluster.positions()).toEqual([0, 1]);
   await expectSameMembers(cluster);
   // Nothing was written since, but their logs must still contain the removal.
-  await cluster.stop();
-  await expectRestartWithMembers(dataDir, [0, 1], 1);
+  await expectMembersAndValue(await restart({ nodeEnvironment }), [0, 1], 1);
 });
 
+test("an unfinished leave resumes at the next start", async () => {
+  const cluster = getCluster();
+  const { value } = await increment(getUrl(cluster, 1));
+  await cluster.kill(1, "SIGKILL");
+  await expect(cluster.leave(0, { timeoutMs: 1_000 })).rejects.toThrow("has not left after 1 s");
+
+  const again = await restart({ nodeEnvironment });
+
+  await expect.poll(() => again.positions(), patience).toEqual([1]);
+  expect(again.nodes[0]?.pid()).toBeNull();
+  await expectSameMembers(again);
+  expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
+  await expect(again.leave(1)).rejects.toThrow("node2 is the last remaining member");
+});
+
+});
+
+describe("with one member", () => {
+const { getCluster } = useRestartableCluster({ nodeCount: 1, nodeEnvironment });
+
 test("a node that exits before joining returns its membership token, and the next node gets a token of its own", async () => {
-  const cluster = await start(temporaryFolder(), { nodeCount: 1, nodeEnvironment });
+  const cluster = getCluster();
   const onLine = (line: string) => {
     if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
   };
@@ -219,56 +290,5 @@ test("a node that exits before joining returns its membership token, and the nex
   expect(await reader.spareTokens(await reader.owner(), 3)).toEqual([2n]);
 });
 
-test("an unfinished leave resumes at the next start", async () => {
-  const dataDir = temporaryFolder();
-  const cluster = await start(dataDir, { nodeCount: 2, nodeEnvironment });
-  await increment(getUrl(cluster, 1));
-  await cluster.kill(1, "SIGKILL");
-  await expect(cluster.leave(0, { timeoutMs: 1_000 })).rejects.toThrow("has not left after 1 s");
-  await cluster.stop();
-
-  const again = await start(dataDir, { nodeEnvironment });
-
-  await expect.poll(() => again.positions(), patience).toEqual([1]);
-  expect(again.nodes[0]?.pid()).toBeNull();
-  await expectSameMembers(again);
-  expect((await increment(getUrl(again, 1))).value).toBe(2);
-  await expect(again.leave(1)).rejects.toThrow("node2 is the last remaining member");
 });
 
-test("stopping the cluster during a leave does not harm the other members", async () => {
-  const dataDir = temporaryFolder();
-  const cluster = await start(dataDir, { nodeCount: 3 });
-  const leaving = cluster.leave(2).catch(() => undefined);
-  await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
-  await cluster.stop();
-  await leaving;
-
-  const again = await start(dataDir);
-  await expect.poll(() => again.positions(), patience).toEqual([0, 1]);
-  await expectSameMembers(again);
-  expect((await increment(getUrl(again, 1))).value).toBe(1);
-});
-
-test("a start does not wait for a node whose token was revoked, and can forget it", async () => {
-  const dataDir = temporaryFolder();
-  const cluster = await start(dataDir, { nodeCount: 3 });
-  await revokeToken(cluster, 2);
-  await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
-  const load = startLoad(getUrls(cluster), 1);
-  await waitForAcks(load, 1);
-  const { acknowledged } = await load.stop();
-  await cluster.stop();
-
-  const lines: string[] = [];
-  const again = await start(dataDir, { report: (line) => lines.push(line) });
-  expect(lines.join("\n")).toMatch(/node3 +revoked by the owner, .*leave 3 --forget/);
-  expect((await increment(getUrl(again, 0))).value).toBe(acknowledged.length + 1);
-  await expect(again.leave(2)).rejects.toThrow(
-    "(its state on the contract: revoked); --forget stops",
-  );
-
-  await again.leave(2, { forget: true });
-  expect(again.positions()).toEqual([0, 1]);
-  expect(again.nodes[2]?.pid()).toBeNull();
-});

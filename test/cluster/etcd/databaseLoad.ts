@@ -8,7 +8,7 @@ import { createDatabases, type Databases, type Members, type Programs } from "./
 
 const patience = { timeout: 90_000, interval: 200 };
 /** Above the ports of nodes, their links and clones, and below the chain's. */
-const databasePorts = 450;
+const databasePorts = 460;
 
 /** @param basePort the cluster's */
 export async function startDatabases(
@@ -52,7 +52,7 @@ export function startLoad({ all }: Databases) {
         // After each failure the other database is tried.
         await all[failures % all.length]?.ask(`insert into orders values (${number})`);
         acknowledged.push(number);
-        await pause(10);
+        await pause(25);
       } catch {
         failures += 1;
         await pause(50);

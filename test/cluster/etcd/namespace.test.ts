@@ -1,11 +1,15 @@
 /** Real clients behind `app --namespace`, in the production shape. */
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { createClient } from "../../../node/client/index.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { timePut } from "../../../scripts/lab/bench/anchored/put.ts";
 import { call } from "../../../scripts/lab/bench/gateway.ts";
 import { useCluster } from "../../support/cluster.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -61,6 +65,50 @@ test("the metadata `anchored` of a gRPC client is confirmed for each key call, a
     unknownLease: "NOT_FOUND 0",
     grant: "INVALID_ARGUMENT None",
   });
+});
+
+function callAnchored(method: "put" | "range" | "txn", body: object): Promise<unknown> {
+  const store = createClient({ members: [url], timeoutMs: patienceMs }).service();
+  return store.call(`POST /v3/kv/${method}`, { body, anchored: 0 });
+}
+
+test("the client gets a confirmation for a failed compare and for an error", async () => {
+  const key = btoa("missing");
+  const compare = [{ key, target: "VALUE", value: key }];
+  expect(await callAnchored("txn", { compare })).not.toHaveProperty("succeeded", true);
+  await expect(callAnchored("put", { key, lease: 7 })).rejects.toMatchObject({
+    name: "RefusedError",
+    code: "grpc.5",
+  });
+});
+
+test("a call that is held to the member's limit keeps its connection, and delays no other", async () => {
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const session = connectHttp2(url);
+  onTestFinished(() => session.destroy());
+  await rpc.call("evm_setAutomine", [false]);
+  const key = btoa("json");
+  const held = [timePut(session, "grpc", { anchored: "0" }), callAnchored("put", { key })];
+  const outcomes = Promise.allSettled(held);
+
+  async function callPlainly(): Promise<string> {
+    const store = createClient({ members: [url] }).service();
+    await expect
+      .poll(() => store.call("POST /v3/kv/range", { body: { key } }))
+      .toHaveProperty("kvs");
+    await timePut(session, "plain");
+    return "plain";
+  }
+  expect(await Promise.race([...held, callPlainly()])).toBe("plain");
+  expect(await outcomes).toMatchObject([
+    { reason: { message: expect.stringContaining("no anchor has confirmed") } },
+    { reason: { name: "UnconfirmedError", code: "grpc.4", outcome: "indefinite" } },
+  ]);
+
+  await rpc.call("evm_setAutomine", [true]);
+  await rpc.call("evm_mine", []);
+  await timePut(session, "grpc", { anchored: "0" });
+  expect(await callAnchored("range", { key })).toMatchObject({ kvs: [{ version: "1" }] });
 });
 
 /** One connection through the sidecar, and the position of the member that it leads to. */

@@ -9,10 +9,18 @@ import { leaderPosition, setProvider } from "../../../support/cluster.ts";
 
 export const patience = { timeout: 240_000, interval: 250 };
 
+/** A program that keeps writing behind its sidecars. */
+export type Program = {
+  /** Resolves once it has stored more data. */
+  expectProgress(): Promise<void>;
+  /** Stops the writes, and checks what was stored. */
+  finish(): Promise<void>;
+};
+
 /** Two replicas of one app. */
-export async function startSidecars(cluster: Cluster, app: string) {
+export async function startSidecars(cluster: Cluster, app: string, firstNumber: number) {
   const start = (number: number) => cluster.startSidecar({ number, app, roles: [] });
-  return [await start(1), await start(2)] as const;
+  return [await start(firstNumber), await start(firstNumber + 1)] as const;
 }
 
 /**
@@ -41,8 +49,8 @@ export async function injectFaults(
   }
 }
 
-/** Root sees that the app has keys, but finds none of them, under any prefix. */
-export async function expectHiddenFromRoot(cluster: Cluster): Promise<void> {
+/** Root sees that each app has keys, but finds none of them, under any prefix. */
+export async function expectHiddenFromRoot(cluster: Cluster, appCount = 1): Promise<void> {
   async function call(path: string, body?: object, authorization = "") {
     const method = body === undefined ? "GET" : "POST";
     const options = { method, headers: { authorization }, rejectUnauthorized: false };
@@ -60,7 +68,7 @@ export async function expectHiddenFromRoot(cluster: Cluster): Promise<void> {
   const { owners } = (await call("/@cluster/private", undefined, token)) as {
     owners: { prefix: string; keys: number }[];
   };
-  expect(owners).toHaveLength(1);
+  expect(owners).toHaveLength(appCount);
   for (const { prefix, keys } of owners) {
     expect(keys).toBeGreaterThan(0);
     const denied = { error: "etcdserver: permission denied" };
@@ -75,7 +83,7 @@ export function startWriter(write: (number: number) => Promise<boolean>) {
   const running = (async () => {
     for (let number = 1; !isStopping; number += 1) {
       if (await write(number).catch(() => false)) acknowledged.push(number);
-      await pause(100);
+      await pause(200);
     }
   })();
   return {

@@ -1,9 +1,8 @@
 /** Kubernetes' API server behind a sidecar, with its default prefix. */
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { useCluster } from "../../../support/cluster.ts";
+import { expect, onTestFinished } from "vitest";
+import type { Cluster } from "../../../../scripts/local/clusterType.ts";
 import {
   callApi,
-  isInstalled,
   kill,
   list,
   prepareControlPlane,
@@ -11,7 +10,7 @@ import {
   startApiServer,
   stopControlPlane,
 } from "../controlPlane.ts";
-import { expectHiddenFromRoot, injectFaults, patience, startWriter } from "./sidecars.ts";
+import { type Program, patience, startWriter } from "./sidecars.ts";
 
 const secretsPath = "/api/v1/namespaces/default/secrets";
 
@@ -20,15 +19,10 @@ async function listSecrets(query = ""): Promise<readonly number[]> {
   return items.map((item) => Number(atob((item as { data: { number: string } }).data.number)));
 }
 
-describe.runIf(isInstalled)("Kubernetes' API server", () => {
-  const cluster = useCluster({ production: true });
-  afterAll(stopControlPlane);
-
-  test("the API server keeps its Secrets through the store's faults, and compacts without an error", {
-    timeout: 900_000,
-  }, async () => {
+export async function startKubernetes(cluster: Cluster): Promise<Program> {
     const sidecar = await cluster.startSidecar({ number: 1, app: "kubernetes", roles: [] });
     prepareControlPlane(cluster);
+onTestFinished(stopControlPlane);
     // The default is five minutes.
     await startApiServer([sidecar.url], "--etcd-compaction-interval=5s", "--vmodule=compact=4");
     const writer = startWriter(async (number) => {
@@ -39,7 +33,9 @@ describe.runIf(isInstalled)("Kubernetes' API server", () => {
       return (await callApi(secretsPath, secret)).status === 201;
     });
     onTestFinished(async () => void (await writer.stop()));
-    await injectFaults(cluster, writer.expectProgress);
+
+/** The API server has all Secrets, also after a restart, and has compacted without an error. */
+async function finish(): Promise<void> {
     const allAcknowledged = expect.arrayContaining([...(await writer.stop())]);
 
     // Only the cache answers for this version, and a watch has filled it.
@@ -48,6 +44,6 @@ describe.runIf(isInstalled)("Kubernetes' API server", () => {
     await kill("kube-apiserver");
     await startApiServer([sidecar.url]);
     expect(await listSecrets()).toEqual(allAcknowledged);
-    await expectHiddenFromRoot(cluster);
-  });
-});
+}
+return { expectProgress: writer.expectProgress, finish };
+}

@@ -1,20 +1,16 @@
 /** Two Patroni databases behind sidecars, with Patroni's default namespace, and its default of following the member list. */
-import { describe, expect, test } from "vitest";
-import { useCluster } from "../../../support/cluster.ts";
+import { expect } from "vitest";
+import type { Cluster } from "../../../../scripts/local/clusterType.ts";
 import { startDatabases, startLoad, waitUntilReplicated } from "../databaseLoad.ts";
 import { findPrograms } from "../databases.ts";
-import { expectHiddenFromRoot, injectFaults, patience, startSidecars } from "./sidecars.ts";
+import { type Program, patience, startSidecars } from "./sidecars.ts";
 
 const programs = findPrograms();
+export const hasPatroni = typeof programs !== "string";
 
-describe.skipIf(typeof programs === "string")("Patroni", () => {
-  const cluster = useCluster({ production: true });
-
-  test("Patroni keeps one primary and all rows through the store's faults, and then fails over", {
-    timeout: 900_000,
-  }, async () => {
+export async function startPatroni(cluster: Cluster): Promise<Program> {
     if (typeof programs === "string") return expect.unreachable(programs);
-    const sidecars = await startSidecars(cluster, "patroni");
+    const sidecars = await startSidecars(cluster, "patroni", 2);
     const basePort = Number(new URL(cluster.nodes[0]?.url ?? "").port);
     const databases = await startDatabases(programs, basePort, (position) => ({
       hosts: [new URL(sidecars[position]?.url ?? "").host],
@@ -25,7 +21,9 @@ describe.skipIf(typeof programs === "string")("Patroni", () => {
     await waitUntilReplicated(databases);
     await query("create table orders (number int primary key)");
     const load = startLoad(databases);
-    await injectFaults(cluster, load.more);
+
+/** The standby takes over with all rows, and there were never two primaries. */
+async function finish(): Promise<void> {
 
     await waitUntilReplicated(databases);
     const [primary, standby] = (await all[0]?.isPrimary()) ? all : all.toReversed();
@@ -36,6 +34,6 @@ describe.skipIf(typeof programs === "string")("Patroni", () => {
     const stored = new Set((await query("select number from orders")).split("\n").map(Number));
     expect(acknowledged.filter((number) => !stored.has(number))).toEqual([]);
     expect(twoPrimaries).toBe(0);
-    await expectHiddenFromRoot(cluster);
-  });
-});
+}
+return { expectProgress: load.more, finish };
+}

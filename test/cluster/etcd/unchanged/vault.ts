@@ -1,25 +1,19 @@
 /** Two Vault servers behind sidecars, with Vault's default path, and its default of syncing the member list. */
-import { describe, expect, onTestFinished, test } from "vitest";
-import { useCluster } from "../../../support/cluster.ts";
-import { hasVault, startVault } from "../../../support/vault.ts";
+import { expect, onTestFinished } from "vitest";
+import type { Cluster } from "../../../../scripts/local/clusterType.ts";
+import { startVault } from "../../../support/vault.ts";
 import {
-  expectHiddenFromRoot,
-  injectFaults,
+  type Program,
   patience,
   startSidecars,
   startWriter,
 } from "./sidecars.ts";
 
 /** Above the ports of nodes, their links and clones, and below the chain's. */
-const vaultPortOffset = 450;
+const vaultPortOffset = 470;
 
-describe.runIf(hasVault)("Vault", () => {
-  const cluster = useCluster({ production: true });
-
-  test("Vault keeps its secrets through the store's faults, and its standby takes over", {
-    timeout: 900_000,
-  }, async () => {
-    const sidecars = await startSidecars(cluster, "vault");
+export async function startVaults(cluster: Cluster): Promise<Program> {
+    const sidecars = await startSidecars(cluster, "vault", 4);
     const port = Number(new URL(cluster.nodes[0]?.url ?? "").port) + vaultPortOffset;
     const servers = [startVault(sidecars[0], port), startVault(sidecars[1], port + 2)] as const;
     const [first, second] = servers;
@@ -40,7 +34,9 @@ describe.runIf(hasVault)("Vault", () => {
       async (number) => (await second.call(`secret/${number}`, { number }, token)).ok,
     );
     onTestFinished(async () => void (await writer.stop()));
-    await injectFaults(cluster, writer.expectProgress);
+
+/** The standby takes over with all secrets. */
+async function finish(): Promise<void> {
     const acknowledged = await writer.stop();
 
     const [active, standby] = (await first.readHealth()) === 200 ? servers : [second, first];
@@ -50,6 +46,6 @@ describe.runIf(hasVault)("Vault", () => {
       const response = await standby.call(`secret/${number}`, undefined, token);
       expect(await response.json()).toMatchObject({ data: { number } });
     }
-    await expectHiddenFromRoot(cluster);
-  });
-});
+}
+return { expectProgress: writer.expectProgress, finish };
+}
