@@ -26,6 +26,8 @@ export const patience = { timeout: 3 * patienceMs, interval: 250 };
 const appName = "locker";
 /** The tests have started the members themselves, so root does not verify their keys. */
 const members = createTransport({ pin: anyKey });
+/** By the member's process. Checking a password is expensive on purpose. */
+const rootTokens = new Map<number | null, string>();
 let startingAgent: Promise<AppAgent> | undefined;
 
 /**
@@ -58,10 +60,19 @@ export async function callAsRoot<Result>(
   path: string,
   body?: object,
 ): Promise<Result> {
-  const url = nodes[position]?.url;
+  const { url, pid } = nodes[position] ?? expect.unreachable();
+  const send = (authorization: string) => call<Result>(`${url}${path}`, body, { authorization });
+  const known = rootTokens.get(pid());
+  try {
+    if (known !== undefined) return await send(known);
+  } catch (error) {
+    // A restore ends all tokens.
+    if ((error as Error).cause !== 401) throw error;
+  }
   const credentials = { name: "root", password: rootPassword };
   const { token } = await call<{ token: string }>(`${url}/v3/auth/authenticate`, credentials);
-  return call(`${url}${path}`, body, { authorization: token });
+  rootTokens.set(pid(), token);
+  return send(token);
 }
 
 export function runAsRoot({ layout, rootPassword }: Cluster, ...args: readonly string[]) {
