@@ -23,9 +23,6 @@ test("anchors go on while a cluster of 0.5.0 is upgraded under load, but its con
     !hasCommit(commit),
     "needs the release's commit, which a clone with all history has",
   );
-  // The release would otherwise run today's bundles.
-  vi.stubEnv("DSTACK_CLUSTER_BUNDLES", undefined);
-  onTestFinished(() => void vi.unstubAllEnvs());
   const folder = temporaryFolder();
   const released = await buildRelease(commit);
   const builds = positions.map((): Build => released);
@@ -39,7 +36,7 @@ test("anchors go on while a cluster of 0.5.0 is upgraded under load, but its con
     adaptNode(number, command) {
       const { ATTESTATION_ROOT = "" } = command.env ?? {};
       rootFile = ATTESTATION_ROOT;
-return withBuild(command, builds[number - 1]);
+      return withBuild(command, builds[number - 1]);
     },
   });
   onTestFinished(() => cluster.stop());

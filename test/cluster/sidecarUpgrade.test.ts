@@ -35,19 +35,16 @@ test("an app keeps its keys while members of 0.4.0 are upgraded, and gets a name
     !hasCommit(release.commit),
     "needs the release's commit, which a clone with all history has",
   );
-  // The release would otherwise run today's bundles.
-  vi.stubEnv("DSTACK_CLUSTER_BUNDLES", undefined);
-  onTestFinished(() => void vi.unstubAllEnvs());
   const folder = temporaryFolder();
-const released = await buildRelease(release.commit);
-const builds: Build[] = [released, released, released];
+  const released = await buildRelease(release.commit);
+  const builds: Build[] = [released, released, released];
   const cluster = await released.startCluster({
     dataDir: join(folder, "cluster"),
     nodeCount: 3,
     basePort: await findBasePort(3),
     tls: true,
-    nodeEnvironment: { ROOT_PASSWORD: await hashPassword(password) },
-adaptNode: (number, command) => withBuild(command, builds[number - 1]),
+    nodeEnvironment: { ROOT_PASSWORD: await hashPassword(password), CHECKPOINT_MS: "1000" },
+    adaptNode: (number, command) => withBuild(command, builds[number - 1]),
   });
   onTestFinished(() => cluster.stop());
   const [oldSidecar, newSidecar, namespace] = await Promise.all([
@@ -67,7 +64,9 @@ adaptNode: (number, command) => withBuild(command, builds[number - 1]),
     await cluster.waitUntilServing(patience.timeout);
     await expect
       .poll(async () => (await fetchStatuses(cluster)).map(({ node }) => node.version), patience)
-      .toEqual(builds.map((build) => (build === currentBuild ? manifest.version : release.version)));
+      .toEqual(
+        builds.map((build) => (build === currentBuild ? manifest.version : release.version)),
+      );
     await load.waitForProgress();
   }
 

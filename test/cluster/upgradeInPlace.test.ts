@@ -77,7 +77,6 @@ async function start(root: string, options: readonly string[]) {
   const env = {
     ...process.env,
     DSTACK_CLUSTER_DATA_DIR: dataDir,
-    DSTACK_CLUSTER_BUNDLES: undefined,
   };
   const node = join(temporaryFolder(), "node");
   await installNode(node);

@@ -33,7 +33,17 @@ export function useCluster(
     dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
     const requested = typeof options === "function" ? await options(dataDir) : options;
     const { nodeCount = 3, basePort = await findBasePort(Math.max(nodeCount, 3)) } = requested;
-    running = await startCluster({ dataDir, nodeCount, basePort, ...requested });
+    const { tls, production, adaptNode = (_, command) => command } = requested;
+    // Sidecars and `verify` wait for the first checkpoint. `start` shortens this period too.
+    const defaults = tls || production ? { CHECKPOINT_MS: "1000" } : {};
+    running = await startCluster({
+      dataDir,
+      nodeCount,
+      basePort,
+      ...requested,
+      adaptNode: (number, command) =>
+        adaptNode(number, { ...command, env: { ...defaults, ...command.env } }),
+    });
   });
   afterAll(async () => {
     await running?.stop();

@@ -16,7 +16,11 @@ import { patienceMs } from "../../support/patience.ts";
 import { findPython } from "../../support/python.ts";
 import { expectHiddenFromRoot } from "./unchanged/sidecars.ts";
 
-const cluster = useCluster({ production: true, nodeEnvironment: { ANCHOR_EVERY_MS: "3600000" } });
+// With the default period of checkpoints, anchored calls have to ask for their own.
+const cluster = useCluster({
+  production: true,
+  nodeEnvironment: { ANCHOR_EVERY_MS: "3600000", CHECKPOINT_MS: "5000" },
+});
 let url = "";
 
 beforeAll(async () => {

@@ -19,6 +19,7 @@ async function start(dataDir: string, quota: string): Promise<Cluster> {
     nodeEnvironment: {
       SERVICES: resolve("test/cluster/programs/locker.ts"),
       STORE_MEMORY_QUOTA: quota,
+      CHECKPOINT_MS: "1000",
     },
   });
   onTestFinished(() => cluster.stop());

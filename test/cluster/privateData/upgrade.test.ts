@@ -109,10 +109,14 @@ async function startReleased(folder: string) {
     nodeCount: 3,
     basePort: await findBasePort(3),
     production: true,
-    nodeEnvironment: { STORE_MEMORY_QUOTA: String(quotaBytes), SNAPSHOT_EVERY: "300" },
+    nodeEnvironment: {
+      STORE_MEMORY_QUOTA: String(quotaBytes),
+      SNAPSHOT_EVERY: "300",
+      CHECKPOINT_MS: "1000",
+    },
     adaptNode(number, command) {
-const { build, service } = programs.get(number - 1) ?? released;
-return { ...withBuild(command, build), env: { ...command.env, SERVICES: service } };
+      const { build, service } = programs.get(number - 1) ?? released;
+      return { ...withBuild(command, build), env: { ...command.env, SERVICES: service } };
     },
   });
   onTestFinished(() => cluster.stop());
