@@ -95,7 +95,8 @@ async function revokeToken(cluster: Cluster, position: number): Promise<void> {
   const rpc = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const { nodes = [] } = readRecord(layout.record) ?? {};
   const { contract } = deployment;
-  const { tokenId } = await membershipReader(rpc, contract).node(nodes[position]?.wallet ?? "");
+  const wallet = nodes.find(({ number }) => number === position + 1)?.wallet;
+  const { tokenId } = await membershipReader(rpc, contract).node(wallet ?? "");
   const outbox = await openOutbox(rpc);
   const data = AbiFunction.encodeData(AbiFunction.fromAbi(membershipAbi, "revoke"), [tokenId]);
   await outbox.send("revoke a token", { to: contract, data });
@@ -131,164 +132,166 @@ async function expectMembersAndValue(
 }
 
 describe("with the default settings", () => {
-const { getCluster, restart } = useRestartableCluster({ nodeCount: 3 });
+  const { getCluster, restart } = useRestartableCluster({ nodeCount: 3 });
 
-test("a cluster under load grows to five, drops two members including the leader, and loses nothing", async () => {
-  const cluster = getCluster();
-  // Clients also try nodes that have left. Those do not answer.
-  const urls = [...getUrls(cluster)];
-  const load = startLoad(urls, 6);
+  test("a cluster under load grows to five, drops two members including the leader, and loses nothing", async () => {
+    const cluster = getCluster();
+    // Clients also try nodes that have left. Those do not answer.
+    const urls = [...getUrls(cluster)];
+    const load = startLoad(urls, 6);
 
-  for (const expected of [3, 4]) {
+    for (const expected of [3, 4]) {
+      await waitForAcks(load, 50);
+      const position = await load.slowDuring(cluster.join());
+      expect(position).toBe(expected);
+      expect((await statusAt(getUrl(cluster, position))).role).toMatch(/^(follower|leader)$/);
+      urls.push(getUrl(cluster, position));
+    }
+    await expectSameMembers(cluster);
+
+    const leader = await leaderPosition(cluster);
+    const other = [1, 2].find((position) => position !== leader) ?? 1;
+    for (const position of [leader, other]) {
+      await waitForAcks(load, 50);
+      await cluster.leave(position);
+      expect(cluster.nodes[position]?.pid()).toBeNull();
+    }
     await waitForAcks(load, 50);
-    const position = await load.slowDuring(cluster.join());
-    expect(position).toBe(expected);
-    expect((await statusAt(getUrl(cluster, position))).role).toMatch(/^(follower|leader)$/);
-    urls.push(getUrl(cluster, position));
-  }
-  await expectSameMembers(cluster);
+    const remaining = [0, 1, 2, 3, 4].filter((at) => at !== leader && at !== other);
+    expect(cluster.positions()).toEqual(remaining);
+    await expectSameMembers(cluster);
 
-  const leader = await leaderPosition(cluster);
-  const other = [1, 2].find((position) => position !== leader) ?? 1;
-  for (const position of [leader, other]) {
-    await waitForAcks(load, 50);
-    await cluster.leave(position);
-    expect(cluster.nodes[position]?.pid()).toBeNull();
-  }
-  await waitForAcks(load, 50);
-  const remaining = [0, 1, 2, 3, 4].filter((at) => at !== leader && at !== other);
-  expect(cluster.positions()).toEqual(remaining);
-  await expectSameMembers(cluster);
+    const value = await expectNothingLost(load, cluster);
+    await expectMembersAndValue(await restart(), remaining, value);
+  });
 
-  const value = await expectNothingLost(load, cluster);
-  await expectMembersAndValue(await restart(), remaining, value);
-});
+  test("a start does not wait for a node whose token was revoked, and can forget it", async () => {
+    const cluster = getCluster();
+    const [first = 0, second = 0, revoked = 0] = cluster.positions();
+    const { value } = await counterAt(getUrl(cluster, first));
+    await revokeToken(cluster, revoked);
+    await expect
+      .poll(async () => (await statusAt(getUrl(cluster, first))).members, patience)
+      .toBe(2);
+    const load = startLoad(getUrls(cluster), 1);
+    await waitForAcks(load, 1);
+    const { acknowledged } = await load.stop();
 
-test("a start does not wait for a node whose token was revoked, and can forget it", async () => {
-  const cluster = getCluster();
-  const [first = 0, second = 0, revoked = 0] = cluster.positions();
-  const { value } = await counterAt(getUrl(cluster, first));
-  await revokeToken(cluster, revoked);
-  await expect.poll(async () => (await statusAt(getUrl(cluster, first))).members, patience).toBe(2);
-  const load = startLoad(getUrls(cluster), 1);
-  await waitForAcks(load, 1);
-  const { acknowledged } = await load.stop();
+    const lines: string[] = [];
+    const again = await restart({ report: (line) => lines.push(line) });
+    expect(lines.join("\n")).toMatch(
+      new RegExp(`node${revoked + 1} +revoked by the owner, .*leave ${revoked + 1} --forget`),
+    );
+    expect((await increment(getUrl(again, first))).value).toBe(value + acknowledged.length + 1);
+    await expect(again.leave(revoked)).rejects.toThrow(
+      "(its state on the contract: revoked); --forget stops",
+    );
 
-  const lines: string[] = [];
-  const again = await restart({ report: (line) => lines.push(line) });
-  expect(lines.join("\n")).toMatch(new RegExp(`node${revoked + 1} +revoked by the owner, .*leave ${revoked + 1} --forget`));
-  expect((await increment(getUrl(again, first))).value).toBe(value + acknowledged.length + 1);
-  await expect(again.leave(revoked)).rejects.toThrow(
-    "(its state on the contract: revoked); --forget stops",
-  );
-
-  await again.leave(revoked, { forget: true });
-  expect(again.positions()).toEqual([first, second]);
-  expect(again.nodes[revoked]?.pid()).toBeNull();
-});
-
+    await again.leave(revoked, { forget: true });
+    expect(again.positions()).toEqual([first, second]);
+    expect(again.nodes[revoked]?.pid()).toBeNull();
+  });
 });
 
 describe("with REMOVE_AFTER_MS", () => {
-const { getCluster, restart } = useRestartableCluster({ nodeCount: 3, nodeEnvironment: { REMOVE_AFTER_MS: "10000" } });
+  const { getCluster, restart } = useRestartableCluster({
+    nodeCount: 3,
+    nodeEnvironment: { REMOVE_AFTER_MS: "10000" },
+  });
 
-test("a member that is down for too long is removed, and rejoins as a new member", async () => {
-  const cluster = getCluster();
-  const slots = async () => {
-    const rows = await getJson<readonly Row[]>(`${getUrl(cluster, 0)}/members`);
-    return rows.filter(({ role }) => role !== "pending").map(({ slot }) => slot);
-  };
-  const before = await slots();
-  await increment(getUrl(cluster, 2));
-  await cluster.kill(2, "SIGKILL");
-  await expect.poll(async () => (await slots()).length, patience).toBe(2);
-  expect((await increment(getUrl(cluster, 0))).value).toBe(2);
-  await expect(cluster.leave(2)).rejects.toThrow(
-    "node3 is not a member (its state on the contract: left)",
-  );
+  test("a member that is down for too long is removed, and rejoins as a new member", async () => {
+    const cluster = getCluster();
+    const slots = async () => {
+      const rows = await getJson<readonly Row[]>(`${getUrl(cluster, 0)}/members`);
+      return rows.filter(({ role }) => role !== "pending").map(({ slot }) => slot);
+    };
+    const before = await slots();
+    await increment(getUrl(cluster, 2));
+    await cluster.kill(2, "SIGKILL");
+    await expect.poll(async () => (await slots()).length, patience).toBe(2);
+    expect((await increment(getUrl(cluster, 0))).value).toBe(2);
+    await expect(cluster.leave(2)).rejects.toThrow(
+      "node3 is not a member (its state on the contract: left)",
+    );
 
-  await cluster.restart(2);
-  await cluster.waitUntilServing(60_000);
-  await expectSameMembers(cluster);
-  // A freed slot stays unused for long, so a new slot shows that the node registered again.
-  expect((await slots()).filter((slot) => !before.includes(slot))).toHaveLength(1);
-  expect((await increment(getUrl(cluster, 2))).value).toBe(3);
-});
+    await cluster.restart(2);
+    await cluster.waitUntilServing(60_000);
+    await expectSameMembers(cluster);
+    // A freed slot stays unused for long, so a new slot shows that the node registered again.
+    expect((await slots()).filter((slot) => !before.includes(slot))).toHaveLength(1);
+    expect((await increment(getUrl(cluster, 2))).value).toBe(3);
+  });
 
-test("stopping the cluster during a leave does not harm the other members", async () => {
-  const cluster = getCluster();
-  const { value } = await counterAt(getUrl(cluster, 0));
-  const leaving = cluster.leave(2).catch(() => undefined);
-  await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
-  await cluster.stop();
-  await leaving;
+  test("stopping the cluster during a leave does not harm the other members", async () => {
+    const cluster = getCluster();
+    const { value } = await counterAt(getUrl(cluster, 0));
+    const leaving = cluster.leave(2).catch(() => undefined);
+    await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
+    await cluster.stop();
+    await leaving;
 
-  const again = await restart({ nodeEnvironment });
-  await expect.poll(() => again.positions(), patience).toEqual([0, 1]);
-  await expectSameMembers(again);
-  expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
-});
-
+    const again = await restart({ nodeEnvironment });
+    await expect.poll(() => again.positions(), patience).toEqual([0, 1]);
+    await expectSameMembers(again);
+    expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
+  });
 });
 
 describe("while a member is down", () => {
-const { getCluster, restart } = useRestartableCluster({ nodeCount: 3, nodeEnvironment });
+  const { getCluster, restart } = useRestartableCluster({ nodeCount: 3, nodeEnvironment });
 
-test("a leave waits until the remaining members have a quorum", async () => {
-  const cluster = getCluster();
-  await cluster.kill(1, "SIGKILL");
-  const lines: string[] = [];
-  const onLine = (line: string) => lines.push(line);
+  test("a leave waits until the remaining members have a quorum", async () => {
+    const cluster = getCluster();
+    await cluster.kill(1, "SIGKILL");
+    const lines: string[] = [];
+    const onLine = (line: string) => lines.push(line);
 
-  const tooEarly = cluster.leave(2, { onProgress: onLine, timeoutMs: 3_000 });
+    const tooEarly = cluster.leave(2, { onProgress: onLine, timeoutMs: 3_000 });
 
-  await expect(tooEarly).rejects.toThrow(/a quorum without it is live, 2 of 2; not live: node2/);
-  await expect(tooEarly).rejects.toThrow("the request remains on the chain");
-  expect(lines.join("\n")).toContain("departing: removal requested on the chain");
-  expect((await increment(getUrl(cluster, 2))).value).toBe(1);
+    await expect(tooEarly).rejects.toThrow(/a quorum without it is live, 2 of 2; not live: node2/);
+    await expect(tooEarly).rejects.toThrow("the request remains on the chain");
+    expect(lines.join("\n")).toContain("departing: removal requested on the chain");
+    expect((await increment(getUrl(cluster, 2))).value).toBe(1);
 
-  await cluster.restart(1);
-  await cluster.leave(2);
-  expect(cluster.positions()).toEqual([0, 1]);
-  await expectSameMembers(cluster);
-  // Nothing was written since, but their logs must still contain the removal.
-  await expectMembersAndValue(await restart({ nodeEnvironment }), [0, 1], 1);
-});
+    await cluster.restart(1);
+    await cluster.leave(2);
+    expect(cluster.positions()).toEqual([0, 1]);
+    await expectSameMembers(cluster);
+    // Nothing was written since, but their logs must still contain the removal.
+    await expectMembersAndValue(await restart({ nodeEnvironment }), [0, 1], 1);
+  });
 
-test("an unfinished leave resumes at the next start", async () => {
-  const cluster = getCluster();
-  const { value } = await increment(getUrl(cluster, 1));
-  await cluster.kill(1, "SIGKILL");
-  await expect(cluster.leave(0, { timeoutMs: 1_000 })).rejects.toThrow("has not left after 1 s");
+  test("an unfinished leave resumes at the next start", async () => {
+    const cluster = getCluster();
+    const { value } = await increment(getUrl(cluster, 1));
+    await cluster.kill(1, "SIGKILL");
+    await expect(cluster.leave(0, { timeoutMs: 1_000 })).rejects.toThrow("has not left after 1 s");
 
-  const again = await restart({ nodeEnvironment });
+    const again = await restart({ nodeEnvironment });
 
-  await expect.poll(() => again.positions(), patience).toEqual([1]);
-  expect(again.nodes[0]?.pid()).toBeNull();
-  await expectSameMembers(again);
-  expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
-  await expect(again.leave(1)).rejects.toThrow("node2 is the last remaining member");
-});
-
+    await expect.poll(() => again.positions(), patience).toEqual([1]);
+    expect(again.nodes[0]?.pid()).toBeNull();
+    await expectSameMembers(again);
+    expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
+    await expect(again.leave(1)).rejects.toThrow("node2 is the last remaining member");
+  });
 });
 
 describe("with one member", () => {
-const { getCluster } = useRestartableCluster({ nodeCount: 1, nodeEnvironment });
+  const { getCluster } = useRestartableCluster({ nodeCount: 1, nodeEnvironment });
 
-test("a node that exits before joining returns its membership token, and the next node gets a token of its own", async () => {
-  const cluster = getCluster();
-  const onLine = (line: string) => {
-    if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
-  };
-  await expect(cluster.join({ onProgress: onLine })).rejects.toThrow("node2");
-  expect(cluster.positions()).toEqual([0]);
+  test("a node that exits before joining returns its membership token, and the next node gets a token of its own", async () => {
+    const cluster = getCluster();
+    const onLine = (line: string) => {
+      if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
+    };
+    await expect(cluster.join({ onProgress: onLine })).rejects.toThrow("node2");
+    expect(cluster.positions()).toEqual([0]);
 
-  expect(await cluster.join()).toBe(2);
-  const { rpcUrl, deployment } = cluster;
-  const reader = membershipReader(createRpcEndpoint(rpcUrl, 0, patienceMs), deployment.contract);
-  expect(await reader.tokenCount()).toBe(3n);
-  expect(await reader.spareTokens(await reader.owner(), 3)).toEqual([2n]);
+    expect(await cluster.join()).toBe(2);
+    const { rpcUrl, deployment } = cluster;
+    const reader = membershipReader(createRpcEndpoint(rpcUrl, 0, patienceMs), deployment.contract);
+    expect(await reader.tokenCount()).toBe(3n);
+    expect(await reader.spareTokens(await reader.owner(), 3)).toEqual([2n]);
+  });
 });
-
-});
-
