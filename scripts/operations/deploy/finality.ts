@@ -89,12 +89,17 @@ export async function awaitFinality(
   const latestView = await readKmsView(rpc, app, "latest");
   const targetBlock = await createViemActions(rpc).getBlock();
   let lastText = "";
-  for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.max)) {
+  let comparedBlock: bigint | null = null;
+  for (;;) {
     let obstacle: string;
     try {
       const finalizedBlock = await createViemActions(rpc).getBlock({ blockTag: "finalized" });
-      const view = await readKmsView(rpc, app, "finalized").catch(() => undefined);
-      if (finalizedBlock.number >= targetBlock.number || view === latestView) break;
+      if (finalizedBlock.number >= targetBlock.number) break;
+      if (finalizedBlock.number !== comparedBlock) {
+        const view = await readKmsView(rpc, app, "finalized").catch(() => undefined);
+        if (view === latestView) break;
+        if (view !== undefined) comparedBlock = finalizedBlock.number;
+      }
       obstacle = `the final block is ${finalizedBlock.number}, expected ${targetBlock.number}`;
       const timeLeft = formatTimeLeft(Number(targetBlock.timestamp - finalizedBlock.timestamp));
       if (timeLeft !== lastText) log(`Waiting for finality, which the KMS requires: ${timeLeft}.`);
@@ -104,9 +109,10 @@ export async function awaitFinality(
       if (lastText === "") log(`Waiting for finality, which the KMS requires: ${obstacle}.`);
       lastText ||= obstacle;
     }
-    if (performance.now() - startMs >= timeoutMs) return `the changes are not final: ${obstacle}`;
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs >= timeoutMs) return `the changes are not final: ${obstacle}`;
     setProgress("Waiting for finality");
-    await pause(waitMs);
+    await pause(Math.min(Math.max(pollMs.first, waitedMs / 5), pollMs.max));
   }
   log(`The changes are final, after ${formatDuration((performance.now() - startMs) / 1_000)}.`);
   return null;

@@ -41,6 +41,8 @@ export type Rollout = App &
   };
 
 type Placed = Hosting["members"];
+type MemberSource = Omit<Rollout, "appCompose" | "owner" | "kmsRoot">;
+type LocatedMember = Omit<Member, "isOutdated">;
 
 /** A provider may go on reporting a CVM as stopped for this long after it was started. */
 const startMsMax = 20_000;
@@ -64,9 +66,25 @@ export type Member = {
 
 /** The members that have a CVM. @throws HopelessError if the provider no longer has one of these CVMs */
 export async function listMembers(
-  rollout: Omit<Rollout, "appCompose" | "owner" | "kmsRoot">,
+  rollout: MemberSource,
   placed: Placed,
 ): Promise<readonly Member[]> {
+  const located = await locateMembers(rollout, placed);
+  return await Promise.all(located.map((member) => compareMember(rollout, member)));
+}
+
+/** This may ask the member, and compute the slow fingerprint of its secrets. */
+async function compareMember(rollout: MemberSource, member: LocatedMember): Promise<Member> {
+  const { name, variables, url, isRetired, hasOtherFile } = member;
+  const isOutdated =
+    !isRetired && (hasOtherFile || !(await hasBootedWith(rollout, name, variables, url)));
+  return { ...member, isOutdated };
+}
+
+async function locateMembers(
+  rollout: MemberSource,
+  placed: Placed,
+): Promise<readonly LocatedMember[]> {
   const { provider, contract, composeHash, machines } = rollout;
   const names = rollout.members.filter((name) => (placed[name]?.cvm ?? null) !== null);
   const cvms = names.length === 0 ? [] : await provider.listCvms(contract);
@@ -86,9 +104,7 @@ export async function listMembers(
         cvm.instanceId === null ? null : buildMemberUrl(variables, contract, cvm.instanceId);
       const isRetired = rollout.retiredHashes?.includes(cvm.composeHash) ?? false;
       const hasOtherFile = !isRetired && cvm.composeHash !== composeHash;
-      const isOutdated =
-        !isRetired && (hasOtherFile || !(await hasBootedWith(rollout, name, variables, url)));
-      return { name, cvm, variables, url, isRetired, hasOtherFile, isOutdated };
+      return { name, cvm, variables, url, isRetired, hasOtherFile };
     }),
   );
 }
@@ -363,15 +379,16 @@ async function awaitMember(
   const advise = () => adviseOnSilence(rollout, last?.state.bootKey ? [] : [name]);
   await waitUntilSolved({ subject: name, advise }, async () => {
     last = undefined;
-    const members = await listMembers(rollout, placed);
+    const members = await locateMembers(rollout, placed);
     for (const {
       url,
       cvm: { id, instanceId },
     } of members)
       if (url !== null && instanceId !== null)
         await recordAddress(rollout.dir, id, { url, instanceId });
-    const member = members.find((one) => one.name === name);
-    if (member === undefined) return "it has no CVM";
+    const located = members.find((one) => one.name === name);
+    if (located === undefined) return "it has no CVM";
+    const member = await compareMember(rollout, located);
     const { cvm } = member;
     const cvmProblem = findCvmProblem(rollout, member, sinceMs);
     if (cvmProblem !== null) return cvmProblem;
