@@ -1,7 +1,8 @@
 /** Lists what a deployment leaves to its hosts, or to anyone. This file does no I/O. */
-import { parse } from "yaml";
+
 import { z } from "zod";
 import { parseAppCompose } from "../release/composeHash.ts";
+import { parseMeasuredCompose } from "../release/measuredCompose.ts";
 import { findProductionImageName, productionImages } from "../release/osImages.ts";
 import { listManualHashes } from "../release/phalaFile.ts";
 import { findProviderForm } from "../release/providerFile.ts";
@@ -78,7 +79,7 @@ function findUncheckedHashes({
 /** The file of an earlier release lacks some of these variables, and nothing is reported for those. */
 function findUnsafeSettings({ text }: AppCompose): readonly string[] {
   const { docker_compose_file, public_logs } = parseAppCompose(Buffer.from(text));
-  const { services } = composeSchema.parse(parse(String(docker_compose_file)));
+  const { services } = composeSchema.parse(parseMeasuredCompose(String(docker_compose_file)));
   const node = Object.entries(services).find(([name]) => /^node(?:-[0-9a-f]{16})?$/.test(name));
   const { ROOT_PASSWORD, TLS, ANCHOR_EVERY_MS, BACKUP_RECIPIENTS } = Object(node?.[1].environment);
   const checks: readonly (readonly [isMissing: boolean, warning: string])[] = [

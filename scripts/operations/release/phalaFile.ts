@@ -5,10 +5,11 @@
  * It follows the service as of November 2026: Phala-Network/phala-cloud 155f024b, js/src/utils/get_compose_hash.ts, and
  * Phala-Network/phala-docs b0f7a383, phala-cloud/networking/gateway-port-policy.mdx.
  */
-import { parse } from "yaml";
+
 import { z } from "zod";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
 import { type PortPolicy, portPolicySchema, proxiedPorts } from "./gatewaySettings.ts";
+import { parseMeasuredCompose } from "./measuredCompose.ts";
 import { toProviderFile } from "./providerFile.ts";
 
 /** Phala Cloud reads a CVM's state there, and adds this port to a policy that lacks it. */
@@ -60,7 +61,9 @@ export function listManualHashes(appCompose: string, kmsCaKey: string): readonly
 function choosePortPolicy(fields: Readonly<Record<string, unknown>>): PortPolicy {
   const { port_policy: own, docker_compose_file: composeFile } = fields;
   if (own !== undefined) return portPolicySchema.parse(own);
-  const [node, ...others] = Object.values(composeSchema.parse(parse(String(composeFile))).services);
+  const [node, ...others] = Object.values(
+    composeSchema.parse(parseMeasuredCompose(String(composeFile))).services,
+  );
   const { DOCKER_SOCKET = "", FRONT_PORTS = "" } = Object(node?.environment);
   const ports = [...proxiedPorts, guestAgentPort].toSorted((a, b) => a - b);
   return {

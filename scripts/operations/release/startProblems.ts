@@ -2,7 +2,7 @@
  * Runs a node's checks on the environment that a rendered app-compose.json gives it, including the template's defaults
  * and the container's ports. `findValueProblems` sees only the operator's values, and also decides what `verify` accepts.
  */
-import { parse } from "yaml";
+
 import { z } from "zod";
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
 import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
@@ -16,6 +16,7 @@ import {
 } from "../../../node/src/services/catalog.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { hasPort } from "./furtherServices.ts";
+import { parseMeasuredCompose } from "./measuredCompose.ts";
 import { isCoreVersion, type Release } from "./records.ts";
 
 type Variables = Readonly<Record<string, string>>;
@@ -81,7 +82,7 @@ export function findHostProblems(appCompose: string, host: Variables): readonly 
 /** The node's measured variables after Compose's interpolation, and the ports that the whole file publishes. */
 export function readMeasuredNode(appCompose: string) {
   const { docker_compose_file } = parseAppCompose(Buffer.from(appCompose));
-  const { services } = composeSchema.parse(parse(String(docker_compose_file)));
+  const { services } = composeSchema.parse(parseMeasuredCompose(String(docker_compose_file)));
   const [, service] =
     Object.entries(services).find(([name]) => /^node(?:-[0-9a-f]{16})?$/.test(name)) ?? [];
   const { environment, mem_limit } = nodeSchema.parse(service);
