@@ -3,11 +3,14 @@
  * end by themselves. A test of signals, or of what a process leaves behind, needs commandLine.ts.
  */
 import { vi } from "vitest";
-import { run } from "../../scripts/program.ts";
+import { findBundle } from "../../scripts/lib/bundles.ts";
 import type { CommandResult } from "./commandLine.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
+const { run }: typeof import("../../scripts/program.ts") = await import(
+  findBundle("scripts/program.ts") ?? "../../scripts/program.ts"
+);
 let previous: Promise<unknown> = Promise.resolve();
 
 /** Like `tryCli`. Commands share the process's output and environment, so each waits for the one before. */
