@@ -6,13 +6,15 @@
  * The outages last days, on a clock that skips time (clock/clock.ts).
  *
  * The steps run in order, on one cluster, and use the guides' own ports. Each begins with the steps that it needs, so it
- * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`.
+ * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`. `.ci/run` takes only the core steps. If GUIDES_LOG
+ * names a file, that gets each command and its output, with their times.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { requireFreePorts } from "../../../scripts/clusterAccess/ports.ts";
+import { isCoreRun } from "../../levels/levels.ts";
 import { sharedFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { freePort } from "../../support/processes.ts";
@@ -35,14 +37,16 @@ import { followSqliteGuide } from "./tickets.ts";
 /** A version of the app, in its simulated CVM. */
 type Cvm = Awaited<ReturnType<typeof bootApp>>;
 
-const hasPrograms = ["age-keygen", "curl", "etcdctl", "jq", "minio", "prometheus"].every(
+const furtherPrograms = isCoreRun ? [] : ["age-keygen", "minio", "prometheus"];
+const hasPrograms = ["curl", "etcdctl", "jq", ...furtherPrograms].every(
   (program) => spawnSync(program, ["--help"]).error === undefined,
 );
 /** A step that runs alone also needs time for those before it. */
 const stepMsMax = 1_800_000;
-const slowly = { timeout: 3 * patienceMs, interval: 2_000 };
+const slowly = { timeout: 3 * patienceMs, interval: 1_000 };
 const realFiles = ["backup-key.txt", "deployment.json", "root-password"];
 const asOwner = '--contract "$CONTRACT" --rpc "$ETH_RPC_URL" --account operator';
+const connectBlock = findBlock("dstack", "dstack-cluster connect");
 
 const clone = sharedFolder();
 const reader = createReader(clone);
@@ -51,7 +55,7 @@ let rehearsal: Terminal;
 let app: { readonly cvm: Cvm; readonly shop: Shop } | null = null;
 
 /** Declares a test. @returns a function that takes this step, unless that has happened */
-function step(title: string, take: () => Promise<void>): () => Promise<void> {
+function coreStep(title: string, take: () => Promise<void>): () => Promise<void> {
   let taken: Promise<void> | undefined;
   function takeOnce(): Promise<void> {
     taken ??= take();
@@ -63,6 +67,11 @@ function step(title: string, take: () => Promise<void>): () => Promise<void> {
     await app?.shop.expectUndisturbed();
   });
   return takeOnce;
+}
+
+/** Like `coreStep`, for a step that `.ci/run` leaves to `--all`. */
+function step(title: string, take: () => Promise<void>): () => Promise<void> {
+  return isCoreRun ? take : coreStep(title, take);
 }
 
 async function bootApp(options = "") {
@@ -96,16 +105,15 @@ async function stopApp() {
   return running;
 }
 
-/** Every further `connect` would verify the members after each hop of the clock, so the operator's are stopped. */
+/** Every further `connect` would verify the members after each hop of the clock, so the operator's is stopped. */
 async function play(act: (scene: Scene) => Promise<void>): Promise<void> {
   await startApp();
   if (app === null) throw new Error("no app is running");
   const scene = await openScene(clone, reader, app);
-  await reader.withoutServers(async () => {
-    // The certificate may be 20 minutes old, so the first hop must be a short one.
-    await scene.passHours(0.5);
-    await act(scene).finally(scene.heal);
-  });
+  await reader.stopServer(connectBlock);
+  // The certificate may be 20 minutes old, so the first hop must be a short one.
+  await scene.passHours(0.5);
+  await act(scene).finally(scene.heal);
 }
 
 /** For a step in which the app loses its watch and its lock. Its sidecar keeps running. */
@@ -174,7 +182,7 @@ afterAll(async () => {
   }
 });
 
-const deploy = step("dstack.md deploys three members on two machines", async () => {
+const deploy = coreStep("dstack.md deploys three members on two machines", async () => {
   expect(await follow("dstack")).toContain("2 for 3 members");
   expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3"]);
   expect(await readColor()).toBe("blue");
@@ -184,6 +192,7 @@ step("monitoring.md has Prometheus scrape every member, and evaluate the alerts"
   await follow("monitoring");
   await expect.poll(() => paste("monitoring", "v1/targets"), slowly).toMatch(/^(?:up \S+\n?){3}$/);
   await expect.poll(() => paste("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
+  await Promise.all(["prometheus", "--metrics"].map(reader.stopServer));
 });
 
 // Before the app starts, because only a standby can restore a backup with private state.
@@ -197,14 +206,17 @@ step("the reference restores a backup under a new contract", async () => {
   await run(`rm today.backup && ${listCvms} | xargs -n 1 sh deployment/delete-cvm.sh`);
 });
 
-const handOver = step("timelock.md makes the cluster pass the strict check", async () => {
+const handOver = coreStep("timelock.md makes the cluster pass the strict check", async () => {
   await deploy();
   await expect(verifyStrictly()).rejects.toThrow("can allow any code without delay");
+  // The year waits for a dozen delays.
+  expect(await run('echo "$DELAY"')).toBe("10s");
+  variables.set("DELAY", "3s");
   await expectCalls(1, () => follow("timelock", 1));
   expect(await verifyStrictly()).toContain("TimelockController");
 });
 
-const startApp = step("sidecar.md gives the app its first key", async () => {
+const startApp = coreStep("sidecar.md gives the app its first key", async () => {
   await handOver();
   // The app has its own account with the providers, which can fail by itself.
   const ownUrls = (await run('echo "$RPC_URLS"')).split(",").map((url) => new URL(url).origin);
@@ -254,7 +266,7 @@ step("the alarm fails until an operation is acknowledged or cancelled", async ()
   expect(await runAlarm()).not.toContain(id);
 });
 
-step("replace-a-member.md replaces node2, whose host is dead, without a delay", async () => {
+coreStep("replace-a-member.md replaces node2, whose host is dead, without a delay", async () => {
   await startApp();
   const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
   const former = await readWallet("node2");
@@ -277,7 +289,7 @@ step("replace-a-member.md replaces node2, whose host is dead, without a delay", 
   expect(await readColor()).toBe("blue");
 });
 
-step("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
+coreStep("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
   await startApp();
   const before = await readComposeHash();
   const output = await expectCalls(2, () => follow("upgrade"));
@@ -345,12 +357,12 @@ step("one operation clears all obstacles that another app's sidecar names", asyn
 });
 
 step("deploy warns that it changes no CVM only if --phala is left out", async () => {
-  const prune = "npx dstack-cluster deploy --account operator --prune 2>&1";
+  const prune = "command npx dstack-cluster deploy --account operator --prune 2>&1";
   expect(await run(prune)).toContain("updates no CVM: add --phala");
   expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
 });
 
-step("outage: the members lack two providers for 70 hours, and a follower restarts", () =>
+coreStep("outage: the members lack two providers for 70 hours, and a follower restarts", () =>
   play(loseMembersProviders),
 );
 
@@ -381,6 +393,7 @@ step("revocation: a removed version loses its access within an hour", async () =
 
 step("recover.md needs one delay after all hosts died and the image was delisted", async () => {
   await backUp();
+  await reader.startServer(connectBlock);
   const before = await readComposeHash();
   // A recovery ends the app's watch and lease. Its sidecar keeps running.
   const { cvm } = await stopApp();
@@ -423,7 +436,9 @@ step("the real deployment and the real keystore stay as they were", async () => 
   await expect(run("cd ../.. && npx dstack-cluster doctor")).rejects.toThrow(
     "has left its workspace",
   );
-  await run(`npx cast wallet import operator --private-key ${"12".repeat(32)} --unsafe-password x`);
+  await run(
+    `command npx cast wallet import operator --private-key ${"12".repeat(32)} --unsafe-password x`,
+  );
   expect(existsSync(join(clone, ".foundry/keystores"))).toBe(false);
   const folder = join(clone, "deployment");
   const names = readdirSync(folder).filter((name) => !name.startsWith("rehearsal"));

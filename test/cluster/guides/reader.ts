@@ -10,6 +10,9 @@ const multisigCall =
   /To be sent by the timelock's multisig:.*?^ +to +(?<to>0x\w+).*?^ +data +(?<data>0x\w+)/ms;
 /** No guide needs more for one command. */
 const roundsMax = 2;
+/** npx takes longer than most commands, only to find them in this folder. `command npx` is the real one. */
+const quickNpx =
+  'npx() { if [ -x "node_modules/.bin/$1" ]; then "node_modules/.bin/$@"; else command npx "$@"; fi; }';
 
 export type Reader = ReturnType<typeof createReader>;
 
@@ -22,15 +25,15 @@ export function createReader(clone: string) {
   /** The data of each call that the multisig has sent. */
   const multisigCalls: string[] = [];
 
-  function openOutside(commands: string): Terminal {
-    const terminal = openTerminal(clone, commands);
+  function openOutside(commands: string, setup?: string): Terminal {
+    const terminal = openTerminal(clone, commands, setup);
     terminals.push(terminal);
     return terminal;
   }
 
   function open(commands: string): Terminal {
     const assignments = [...variables].map(([name, value]) => `${name}=${value}`);
-    return openOutside([enterBlock, ...assignments, commands].join("\n"));
+    return openOutside(commands, [enterBlock, quickNpx, ...assignments].join("\n"));
   }
 
   async function startRehearsal(): Promise<Terminal> {
@@ -67,10 +70,10 @@ export function createReader(clone: string) {
   }
 
   async function waitForDelay(): Promise<void> {
-    const readSeconds = async () => Number(await run("node_modules/.bin/cast block -f timestamp"));
+    const readSeconds = async () => Number(await run("npx cast block -f timestamp"));
     const readySeconds = (await readSeconds()) + Number.parseInt(await run('echo "$DELAY"'), 10);
     await expect
-      .poll(readSeconds, { timeout: patienceMs, interval: 1_000 })
+      .poll(readSeconds, { timeout: patienceMs, interval: 500 })
       .toBeGreaterThanOrEqual(readySeconds);
   }
 
@@ -81,40 +84,31 @@ export function createReader(clone: string) {
       expect(await run(`echo "$${name}"`), name).not.toBe("");
     const outputs: string[] = [];
     for (const block of pasted.slice(0, blockCount)) {
-      if (block === enterBlock || servers.has(block)) continue;
+      if (block === enterBlock) continue;
       if (block.endsWith("# runs until Ctrl-C")) await startServer(block);
       else outputs.push(await run(block));
     }
     return outputs.join("\n");
   }
 
+  /** Does nothing if the block is running. */
   async function startServer(block: string): Promise<void> {
+    if (servers.has(block)) return;
     const server = open(block);
     servers.set(block, server);
     await server.waitFor(/Press Ctrl-C to stop|ready to receive web requests/);
   }
 
-  /** Ends the block with this text for good. */
+  /** Ends the block with this text, if it is running. */
   async function stopServer(text: string): Promise<void> {
-    const block = [...servers.keys()].find((each) => each.includes(text)) ?? expect.unreachable();
+    const block = [...servers.keys()].find((each) => each.includes(text)) ?? "";
     await servers.get(block)?.pressCtrlC();
     servers.delete(block);
   }
 
-  /** Stops the operator's `connect` and Prometheus meanwhile. */
-  async function withoutServers(act: () => Promise<void>): Promise<void> {
-    const running = [...servers].filter(([block]) => block !== startBlock);
-    await Promise.all(running.map(([, server]) => server.pressCtrlC()));
-    try {
-      await act();
-    } finally {
-      for (const [block] of running) await startServer(block);
-    }
-  }
-
   return {
     stopServer,
-    withoutServers,
+    startServer,
     variables,
     multisigCalls,
     startRehearsal,

@@ -1,5 +1,5 @@
 /**
- * Lets a sidecar catch up with a hop, and records when it has. A sidecar logs no routine work, so this file recognises three of
+ * Lets a sidecar catch up with a hop, and records when it has. A sidecar logs no routine work, so this file recognises four of
  * its functions by their names. If one is renamed, the test waits in vain, or for half a minute after each hop.
  */
 import { subscribe } from "node:diagnostics_channel";
@@ -36,6 +36,7 @@ export function probeSidecar(folder: string, readSkippedMs: () => number): void 
   Object.assign(promises, {
     setTimeout(...args: Parameters<typeof pause>) {
       if (isCalledBy("keepChecking")) record("checked");
+      if (isCalledBy("keepRenewing")) return pause(2 * pollMs, undefined, { ref: false });
       return isCalledBy("keepSignedIn") ? pauseUnlessBehind(args[0]) : pause(...args);
     },
   });

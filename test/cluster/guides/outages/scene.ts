@@ -34,18 +34,20 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
 
   /** Waits until the sidecar has verified the members, and each member has tried to read the chain. */
   async function hop(minutes: number): Promise<void> {
+    const logLength = cvm.terminal.output().length;
     // A member would take a write in flight for one that has timed out.
     await shop.betweenWrites(() => clock.hop(minutes));
     await expect.poll(() => clock.listEvents(url)).toContain("verified");
-    // For a moment, followers have not heard from the leader for a whole hop. Two such checks in a row would end connections.
-    await expect
-      .poll(() => clock.listEvents(url).filter((event) => event === "checked").length)
-      .toBeGreaterThan(1);
+    const countChecks = () => clock.listEvents(url).filter((event) => event === "checked").length;
+    await expect.poll(countChecks).toBeGreaterThan(0);
     for (const member of members) {
       await expect
         .poll(async () => (await member.readStatus()).chain, { interval: 250 })
         .toSatisfy(({ problem, ageMs }) => problem !== undefined || ageMs < minutes * 60_000);
     }
+    // For a moment, followers have not heard from the leader for a whole hop. Two such checks in a row would end connections.
+    if (cvm.terminal.output().includes("is excluded", logLength))
+      await expect.poll(countChecks).toBeGreaterThan(countChecks());
   }
 
   /** After each hop, the app's connection must move to a new certificate, and the app must write. */
