@@ -6,11 +6,30 @@ root=$(CDPATH= cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 wait_seconds_max=120
 undo=""   # The command that heals the current fault.
 client="" # The client's process id.
+reporter="" # That of `report_silence`.
 # What to print before running `undo`.
 undo_message=""
 
-say() { printf '[%3d s] %s\n' "$SECONDS" "$*"; }
+say() {
+  printf '[%3d s] %s\n' "$SECONDS" "$*"
+  echo "$SECONDS" >"$work/said"
+  set_progress "${*%%.*}"
+}
 fail() { echo "FAILED: $*" >&2; exit 1; }
+
+# Names the current step, for `report_silence`.
+set_progress() { echo "$1" >"$work/progress"; }
+
+# Runs in the background, and prints the current step whenever the script has been silent for a few seconds.
+report_silence() {
+  local said step reported=0
+  while sleep 1 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
+    read -r said <"$work/said" && read -r step <"$work/progress" || continue
+    [ $((SECONDS - said)) -ge 4 ] && [ $((SECONDS - reported)) -ge 5 ] || continue
+    printf '[%3d s] %s ...\n' "$SECONDS" "$step" >&2
+    reported=$SECONDS
+  done
+}
 
 # Runs a command, and shows its output only if it fails.
 quietly() {
@@ -22,7 +41,9 @@ quietly() {
 wait_until() {
   local description=$1 deadline=$((SECONDS + wait_seconds_max))
   shift
+  set_progress "Waiting for $description"
   until "$@"; do
+    [ ! -s "$work/refusal" ] || fail "$(cat "$work/refusal")"
     [ "$SECONDS" -lt "$deadline" ] || fail "waited $wait_seconds_max s for $description."
     sleep 0.2
   done
@@ -31,7 +52,7 @@ wait_until() {
 # --- The two kinds of cluster. Each sets `members` to one line "NAME URL" per member, or fails if it is not running.
 
 use_npm_start() {
-  cli() { "$root/scripts/dstack-cluster.js" "$@" --data-dir "${DSTACK_CLUSTER_DATA_DIR:-$root/.cluster}"; }
+  cli() { DSTACK_CLUSTER_PROGRESS=off "$root/scripts/dstack-cluster.js" "$@" --data-dir "${DSTACK_CLUSTER_DATA_DIR:-$root/.cluster}"; }
   fault() { cli fault --no-wait "$@"; }
   # `status` exits with 1 if a member is unhealthy, and still lists all of them.
   members=$({ cli status --json 2>/dev/null || true; } |
@@ -47,8 +68,7 @@ use_npm_start() {
   disconnect_node() {
     local output
     output=$(fault partition "$1" 2>&1) && return
-    [[ $output == *"start --faults"* ]] || fail "$output"
-    say "Links can be cut only after \`npm start -- --faults\`. Freezing $1 instead, which also makes it unreachable for the others."
+    say "Freezing $1 instead, which also makes it unreachable. Its links cannot be cut: ${output#error: }"
     quietly fault pause "$1"
   }
 }
@@ -78,11 +98,33 @@ use_compose() {
 
 # request NODE PATH [CURL OPTION...]: prints the response; fails unless its status is 2xx.
 request() {
-  local url
+  local node=$1 path=$2 url response status
   url=$(awk -v name="$1" '$1 == name { print $2 }' <<<"$members")$2
   shift 2
   # --insecure is for `npm start -- --tls`, whose certificates are self-signed.
-  curl --silent --fail --insecure --noproxy '*' --max-time 3 "$@" "$url"
+  response=$(curl --silent --insecure --noproxy '*' --max-time 3 --write-out '%{http_code}' "$@" "$url") || return 1
+  status=${response: -3}
+  case $status in
+    2??) printf '%s' "${response%???}"; return ;;
+    408 | 421 | 429) ;;
+    # A retry would be refused too. This may be a subshell, so `wait_until` ends the script.
+    4??) [ -e "$work/refusal" ] ||
+      echo "$node refuses ${path%%\?*} with status $status. $(advise "$status" "${response%???}")" >"$work/refusal" ;;
+  esac
+  return 1
+}
+
+# advise STATUS RESPONSE
+advise() {
+  case $1 in
+    401 | 403)
+      echo "Permissions are on, as after \`start --production\`, and this script does not sign in."
+      echo "  To cause a fault in this cluster:         npx dstack-cluster fault kill leader"
+      echo "  To check writes under faults, in another: npx dstack-cluster chaos --production"
+      ;;
+    404) echo "This script needs the service \`counter\`. Restart the cluster without SERVICES_ON and SERVICES_OFF." ;;
+    *) echo "To find the cause, run \`npx dstack-cluster doctor\`. The response was: $2" ;;
+  esac
 }
 
 is_healthy() { request "$1" /health >/dev/null; }
@@ -141,7 +183,7 @@ run_client() {
 }
 
 start_client() {
-  wait_until "GET /counter to succeed (permissions must be off)" read_counter "${nodes%% *}"
+  wait_until "the counter's value" read_counter "${nodes%% *}"
   first_value=$value
   say "The counter is $first_value. A client now increments it in a loop."
   : >"$work/acknowledged"
@@ -197,6 +239,7 @@ clean_up() {
     $undo </dev/null &
     wait $! 2>/dev/null
   fi
+  [ -z "$reporter" ] || kill "$reporter" 2>/dev/null
   rm -rf "$work"
   exit $((status != 0))
 }
@@ -204,6 +247,14 @@ clean_up() {
 work=$(mktemp -d)
 trap clean_up EXIT
 trap 'fail interrupted.' INT TERM HUP PIPE
+
+echo 0 >"$work/said"
+set_progress "Looking for the cluster"
+if [ "${DSTACK_CLUSTER_PROGRESS:-}" != off ]; then
+  report_silence &
+  reporter=$!
+  disown
+fi
 
 command -v curl >/dev/null || fail "curl is not installed."
 if [ -n "${DSTACK_CLUSTER_DATA_DIR:-}" ]; then

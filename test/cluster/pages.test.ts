@@ -53,6 +53,10 @@ test.skipIf(!hasEtcdctl)("the README's app stores a secret, and root is denied",
   // Only root may list the roles, so the denial above is not for a lack of that role.
   await expect(run(getAsRoot.replace(/get --prefix \S+/, "role list"))).resolves.toBeDefined();
   expect((await run(put.replace("put secret 42", "get secret"))).stdout).toBe("secret\n42\n");
+  await expect(run("scripts/failures/kill-leader.sh")).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("refuses /counter with status 401. Permissions are on"),
+  });
 });
 
 /** The block of shell commands that contains this text. */

@@ -42,7 +42,7 @@ test.each(failureScripts)("the failure script %s passes, and heals the cluster",
 });
 
 test("a failure script fails if an acknowledged increment is missing", async () => {
-  const dropsThird = 'case "$*" in *"Idempotency-Key: "*"-3 "*) exit 0 ;; esac';
+  const dropsThird = 'case "$*" in *"Idempotency-Key: "*"-3 "*) printf 200; exit ;; esac';
   const { code, output } = await runFailureScript("isolate-leader", withCurl(dropsThird));
   expect(output).toMatch(
     /FAILED: node1 reads \d+, expected \d+: an acknowledged increment was lost/,
@@ -50,21 +50,38 @@ test("a failure script fails if an acknowledged increment is missing", async () 
   expect(code).toBe(1);
 });
 
-test("an interrupted script heals its fault, and exits with 1", async () => {
+test("a script reports its wait; if interrupted, it heals its fault, and exits with 1", async () => {
   // The script finds no leader after the first, so it is still waiting when the signal comes.
   const hidesSuccessor = `case "$*" in */status)
     [ -e "$0.seen" ] && exit 7
-    "$curl" "$@" | grep '"role":"leader"' && touch "$0.seen"
+    "$curl" "$@" | grep -A 1 '"role":"leader"' && touch "$0.seen"
     exit ;;
   esac`;
-  const running = launchFailureScript("kill-leader", withCurl(hidesSuccessor));
+  const running = launchFailureScript("kill-leader", {
+    ...withCurl(hidesSuccessor),
+    DSTACK_CLUSTER_PROGRESS: "",
+  });
   await waitForOutput(running, "Killing the leader");
   const status = async () => (await runScript("status", ["--data-dir", dataDir])).output;
   await expect.poll(status, { timeout: 60_000 }).toMatch(/ down /);
+  await expect.poll(running.output).toMatch(/Killing the leader.*Waiting for a leader \.{3}/s);
   running.process.kill("SIGINT");
   expect(await running.exited).toBe(1);
-  expect(running.output()).toMatch(/FAILED: interrupted\.\n.*Restarting node\d\.\n$/);
+  const withoutProgress = running.output().replaceAll(/.* \.{3}\n/g, "");
+  expect(withoutProgress).toMatch(/FAILED: interrupted\.\n.*Restarting node\d\.\n$/);
   expect(await status()).not.toMatch(/ down /);
+});
+
+test.each([
+  ["/counter", 401, "Permissions are on"],
+  ["/counter", 404, "This script needs the service `counter`"],
+  ["/increment", 409, "To find the cause"],
+])("a failure script stops before its fault if %s returns %i", async (path, status, advice) => {
+  const refuses = `case "$*" in *${path}*) printf '{}${status}'; exit ;; esac`;
+  const { code, output } = await runFailureScript("kill-leader", withCurl(refuses));
+  expect(output).toContain(`FAILED: node1 refuses ${path} with status ${status}. ${advice}`);
+  expect(output).not.toContain("Killing");
+  expect(code).toBe(1);
 });
 
 test("a failure script explains how to start a cluster if none is running", async () => {
