@@ -60,8 +60,8 @@ import { type Failovers, type Figures, formatReport, type MemberUsage } from "./
 const outputDir = resolve(".bench");
 const logDir = join(outputDir, `logs-${process.pid}`);
 /** How long to wait after the start before a member counts as idle. */
-const settleMs = 5_000;
-const idleMs = 5_000;
+const settleMsMax = 5_000;
+const idleMsMax = 5_000;
 
 type BenchSetup = {
   readonly options: BenchOptions;
@@ -129,6 +129,11 @@ async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
   return saveResults(figures, setup, formatReport(figures, options));
 }
 
+/** A run with a short warm-up does not aim for steady figures, so it waits less too. */
+function settle({ warmUp: seconds }: BenchOptions): Promise<void> {
+  return delay(Math.min(settleMsMax, 1_000 * seconds));
+}
+
 async function withToken(system: BenchSystem): Promise<BenchSystem> {
   return { ...system, token: await enablePermissions(system.urls[0] ?? "") };
 }
@@ -137,7 +142,8 @@ async function measureAll(
   systems: readonly BenchSystem[],
   options: BenchOptions,
 ): Promise<Figures> {
-  await delay(settleMs);
+  await settle(options);
+  const idleMs = Math.min(idleMsMax, 1_000 * options.seconds);
   const initialUsages = systems.map(readUsages);
   await delay(idleMs);
   const idleUsages = systems.map(readUsages);
@@ -204,7 +210,7 @@ async function measureFailovers(
 async function runOverload(system: BenchSystem | undefined, setup: BenchSetup): Promise<Result> {
   const { seconds, warmUp, overload: times } = setup.options;
   if (system === undefined || times === null) throw new Error("there is nothing to overload");
-  await delay(settleMs);
+  await settle(setup.options);
   const figures = await measureOverload(system, { seconds, warmUp, times });
   return saveResults({ overload: figures }, setup, formatOverload(figures));
 }
@@ -240,7 +246,7 @@ async function measureLeaderFailures(
   setup: BenchSetup,
 ): Promise<RecoveryFigures> {
   await startSystems(setup, systems);
-  await delay(settleMs);
+  await settle(setup.options);
   await warmUp(systems, setup.options.warmUp);
   const measured = await measureRecoveries(systems, times, printError);
   const conditions = setup.options.chains;
