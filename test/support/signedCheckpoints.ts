@@ -33,9 +33,12 @@ export const cluster = {
 export const genesis = hash("be".repeat(32));
 export const recoverCheckpointSigner = createCheckpointSignerRecoverer(cluster);
 
+const wallets: Wallet[] = [];
+
 /** The wallet of the member in this slot. */
 export function walletForSlot(slot: number): Wallet {
-  return createWallet(Buffer.from(sha256(Buffer.from(`wallet ${slot}`)), "hex"));
+  wallets[slot] ??= createWallet(Buffer.from(sha256(Buffer.from(`wallet ${slot}`)), "hex"));
+  return wallets[slot];
 }
 
 export function rosterForSlots(slots: readonly number[]): Roster {
