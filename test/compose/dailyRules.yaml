@@ -1,4 +1,4 @@
-# Like rules.yaml, for histories of several days. They would take minutes at its evaluation interval.
+# Like rules.yaml, for histories of hours or days. They would take minutes at its evaluation interval.
 rule_files: [../../compose/monitoring/rules.yaml]
 evaluation_interval: 30m
 tests:
@@ -56,3 +56,17 @@ tests:
               summary: Old backups could not be deleted
               description: Look at `backup.pruneFailure` in each member's /status for the cause.
       - { eval_time: 2h, alertname: BackupsNotPruned, exp_alerts: [] }
+  - interval: 1m
+    input_series:
+      - series: dstack_cluster_wallet_balance_coins{job="c", instance="node1"}
+        values: 5000-1x420
+      - series: dstack_cluster_wallet_balance_coins{job="c", instance="node2"}
+        values: 50000-1x420
+    alert_rule_test:
+      - eval_time: 7h
+        alertname: WalletDraining
+        exp_alerts:
+          - exp_labels: { severity: warning, job: c, instance: node1 }
+            exp_annotations:
+              summary: The wallet of node1 will be empty within a week
+              description: Send funds to `node.wallet` in its /status. If apps' anchors spend too much, lower APP_ANCHORS_PER_DAY.

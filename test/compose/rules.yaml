@@ -392,17 +392,3 @@ tests:
               summary: "Time left at node2 (collateral, model): 2d 23h 55m 0s"
               description: Then apps or members are refused. `dstack-cluster doctor` names the endpoints to repair, or the machines to update.
       - { eval_time: 10m, alertname: ServiceEndsSoon, exp_alerts: [] }
-  - interval: 1m
-    input_series:
-      - series: dstack_cluster_wallet_balance_coins{job="c", instance="node1"}
-        values: 5000-1x420
-      - series: dstack_cluster_wallet_balance_coins{job="c", instance="node2"}
-        values: 50000-1x420
-    alert_rule_test:
-      - eval_time: 7h
-        alertname: WalletDraining
-        exp_alerts:
-          - exp_labels: { severity: warning, job: c, instance: node1 }
-            exp_annotations:
-              summary: The wallet of node1 will be empty within a week
-              description: Send funds to `node.wallet` in its /status. If apps' anchors spend too much, lower APP_ANCHORS_PER_DAY.
