@@ -1,23 +1,30 @@
 import { describe, expect, test } from "vitest";
+import { describeRounds } from "./explorer/describeSchedule.ts";
+import { explore } from "./explorer/explore.ts";
 import { createExplorers } from "./explorer/explorers.ts";
 import { fingerprintCluster } from "./explorer/fingerprint.ts";
 import { boundsOf } from "./explorer/option.ts";
 import { begin, schedules } from "./explorer/schedules.ts";
 
-const explore = createExplorers();
-
-describe.concurrent("no ordering of a few more events breaks an invariant in this scenario", () => {
+// These share the test's process. In a new one, V8 would optimize the core again, which takes longer than most of them.
+describe("no ordering of a few more events breaks an invariant in this scenario", () => {
   test.each(Object.entries(schedules))(
     "no order of further events breaks an invariant in the scenario: %s",
-    async (_name, schedule) => {
-      const { isBroken, isComplete, lines } = await explore({ schedule });
-      expect(isBroken, lines.join("\n")).toBe(false);
-      expect(isComplete).toBe(true);
+    (_name, schedule) => {
+      const round = explore(begin(schedule), boundsOf(schedule.bounds));
+      expect(round.violation, describeRounds(schedule, [round]).join("\n")).toBeNull();
+      expect(round.isComplete).toBe(true);
     },
   );
 });
 
+test("the explorer's process reports a complete search that breaks nothing", async () => {
+  const result = await createExplorers()({ schedule: { moves: [], bounds: { writes: 1 } } });
+  expect(result).toMatchObject({ isBroken: false, isComplete: true });
+});
+
 describe.concurrent("the explorer finds a violation when this rule is removed", () => {
+  const exploreApart = createExplorers();
   test.each([
     ["a log counts only if it began on the contract", "a log was made up"],
     ["only promises count whose log began on the contract", "a log was made up"],
@@ -51,7 +58,8 @@ describe.concurrent("the explorer finds a violation when this rule is removed", 
     ["reads confirm leadership", "a deposed leader is suspended"],
   ])("the explorer finds a violation without the rule: %s", async (without, name) => {
     const schedule = schedules[name] ?? expect.fail(`there is no schedule "${name}"`);
-    const { lines } = await explore({ schedule, without });
+    const { isBroken, lines } = await exploreApart({ schedule, without });
+    expect(isBroken).toBe(true);
     expect(lines.at(-2)).toMatch(/^=> /);
   });
 });

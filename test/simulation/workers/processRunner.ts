@@ -11,6 +11,7 @@ export const processCount = Math.min(availableParallelism(), 2);
 /** Searches make many short-lived objects, and keep all processors busy: further threads would only add work. */
 export const searchFlags = [
   "--single-threaded-gc",
+  "--initial-old-space-size=256",
   "--min-semi-space-size=32",
   "--max-semi-space-size=32",
 ];
