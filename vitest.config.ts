@@ -6,10 +6,24 @@ import { eventsVariable } from "./scripts/build/steps/events.ts";
 import { createStepReporter } from "./scripts/build/steps/vitestReporter.ts";
 import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
 import { coreFiles, slowUnitFiles } from "./test/levels/levels.ts";
+import { searchFlags } from "./test/simulation/workers/processRunner.ts";
 import { patienceMs } from "./test/support/patience.ts";
 
 /** On two cores, Vitest would use only one by default. */
 const maxWorkers = Math.max(2, availableParallelism() - 1);
+/** Slow unit tests often wait for a chain, a disk or a timer, and leave their core to a further worker meanwhile. */
+const waitingWorkers = maxWorkers + 1;
+
+/**
+ * A worker holds much code, and runs most of it briefly. By default, a quarter of its time goes to marking that code
+ * for the garbage collector and to optimizing it.
+ */
+const workerFlags = [
+  "--initial-old-space-size=512",
+  "--min-semi-space-size=16",
+  "--single-threaded-gc",
+  "--invocation-count-for-turbofan=30000",
+];
 
 /** `.ci/run` names a folder for the times of all tests. */
 const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns, FUZZ_SEED: fuzzSeed } = process.env;
@@ -22,23 +36,27 @@ delete process.env[eventsVariable];
 const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
 const unitSetup = ["test/support/seed.ts", "test/support/printToConsole.ts"];
 /** The same code gives the same result each time. `.ci/run --all` and the fuzz tests try new inputs. */
-const unitEnvironment = { FUZZ_SEED: fuzzSeed || "1" };
-/** A test file with one of these cannot share modules with others. */
+const unitEnvironment = { ...compileCacheEnvironment, FUZZ_SEED: fuzzSeed || "1" };
+/** A test file with one of these replaces modules or their exports, for which Vite must rewrite the sources. */
+const signsOfMocks = [/vi\.(mock|resetModules)\(/, /useDeployBed\(/];
+/** A test file with one of these cannot share modules with others either. */
 const signsOfOwnModules = [
-  /vi\.(mock|resetModules)\(/,
   // Whatever an earlier file left running would set its timers on the fake clock, and be run for hours of it.
   /advanceTimersByTimeAsync|runAllTimersAsync/,
-  // The bed of `deploy` replaces functions in other modules.
-  /useDeployBed\(/,
   // It runs other files' tests once more.
   /^import "\S+\.test\.ts"/m,
   // The handlers of contracts' events, and the services that are off, are known for a whole process.
   /onEvents\(|unprocessed|keepEventsFor|loadServices/,
 ];
-const isolated = globSync(unitTests).filter((path) => {
-  const source = readFileSync(path, "utf8");
-  return signsOfOwnModules.some((sign) => sign.test(source));
-});
+const unitSources = globSync(unitTests).map((path) => ({ path, text: readFileSync(path, "utf8") }));
+const mocking = findUnitFiles(signsOfMocks);
+const isolated = findUnitFiles([...signsOfMocks, ...signsOfOwnModules]);
+
+function findUnitFiles(signs: readonly RegExp[]): string[] {
+  return unitSources
+    .filter(({ text }) => signs.some((sign) => sign.test(text)))
+    .map(({ path }) => path);
+}
 
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
@@ -53,8 +71,18 @@ const ownProcess = {
 const sharedProcess = {
   ...native,
   isolate: false,
+  execArgv: workerFlags,
   env: unitEnvironment,
   setupFiles: [...unitSetup, "test/support/leaveNothing.ts"],
+};
+
+const isolatedUnit = {
+  // Between the others they would end the workers that those share.
+  sequence: { groupOrder: 2 },
+  maxWorkers: waitingWorkers,
+  execArgv: workerFlags,
+  env: unitEnvironment,
+  setupFiles: unitSetup,
 };
 
 // Commands under test must not find a Compose cluster that a developer runs from this folder.
@@ -64,7 +92,7 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|fault|image|members|package|postgres|privateExamples|projects|registry|rollingUpdate)\.test\.ts$/;
+  /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|image|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
 
 const isolationTest = "test/containers/deployments/isolation.test.ts";
 
@@ -113,18 +141,20 @@ export default defineConfig({
         ...sharedProcess,
         exclude: [...isolated, ...slowUnitFiles],
       }),
-      define("unit-slow", slowUnitFiles, 300_000, { ...sharedProcess, exclude: isolated }),
-      // Between the others they would end the workers that those share.
-      define("unit-isolated", isolated, 300_000, {
+      define("unit-slow", slowUnitFiles, 300_000, {
+        ...sharedProcess,
+        exclude: isolated,
+        maxWorkers: waitingWorkers,
         sequence: { groupOrder: 1 },
-        env: unitEnvironment,
-        setupFiles: unitSetup,
       }),
+      define("unit-mocking", mocking, 300_000, isolatedUnit),
+      define("unit-isolated", isolated, 300_000, { ...isolatedUnit, ...native, exclude: mocking }),
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), ownProcess),
       // Under `test:rest` it runs beside the clusters, which have the processor first.
       ...defineLevels("simulation", 3_600_000, {
         ...ownProcess,
-        // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
+        execArgv: searchFlags,
+        // As many as `processRunner.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
       // Four at once are no faster on two cores, and starve leaders until they are replaced.
@@ -134,7 +164,7 @@ export default defineConfig({
       // Afterwards: whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
       define("containers-alone", [isolationTest], 600_000, {
         ...ownProcess,
-        sequence: { groupOrder: 2 },
+        sequence: { groupOrder: 3 },
       }),
     ],
   },
