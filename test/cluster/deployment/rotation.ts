@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import { generateIdentity, identityToRecipient } from "age-encryption";
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, vi } from "vitest";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { derivePublicKey } from "../../../node/src/services/hpke.ts";
 import { sealEnv } from "../../../node/src/services/sealedEnv.ts";
@@ -17,8 +17,9 @@ import {
 import { writeSecrets } from "../../../scripts/operations/connect/secrets.ts";
 import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
-import { tryCli, withoutWarnings } from "../../support/commandLine.ts";
+import { withoutWarnings } from "../../support/commandLine.ts";
 import { sharedFolder } from "../../support/folders.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 import { deployKms, type Kms } from "../../support/kms.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { type Simulator, startSimulator } from "../../support/simulator.ts";
@@ -39,7 +40,7 @@ let operator: string;
 /** The values before the rotation. */
 let before: { readonly secret: string; readonly password: string; readonly wallet: string };
 
-export const run = (...args: readonly string[]) => tryCli(args, { ETH_RPC_URL: anvil.url });
+export const run = (...args: readonly string[]) => tryInProcess(args, { ETH_RPC_URL: anvil.url });
 
 function tryDeploy(...args: readonly string[]) {
   const paths = ["--dir", deployment, "--record", join(folder, "releases.json")];
@@ -117,6 +118,7 @@ export function useRotatedCluster(epochOption: "--root-epoch" | "--app-epoch"): 
         `ROOT_PASSWORD=${await hashPassword("sesame")}`,
         "SNAPSHOT_EVERY=100",
         "CHAIN_POLL_MS=500",
+        "CHECKPOINT_MS=500",
       ],
       `SERVICES=${resolve("test/support/services/keeper.ts")}`,
     );
@@ -175,7 +177,7 @@ async function findAccess(): Promise<readonly string[]> {
 }
 
 async function backUp(name: string): Promise<void> {
-  const result = await tryCli(
+  const result = await tryInProcess(
     ["backup", join(folder, name), "--user", "root", ...(await findAccess())],
     { ETCDCTL_PASSWORD: "sesame" },
   );
@@ -197,7 +199,12 @@ export async function expectRecovery(): Promise<void> {
   );
   await deploy("--recover", ...toFile("after"), ...members);
   await expectAtAll("/health", { condition: "restoring" });
-  const restored = await run("restore", ...toFile("after"), ...(await findAccess()));
+  const trust = ["--rpc", anvil.url, "--root", machines.attestationRoot];
+  const [, url = "", pin = ""] = await vi.waitFor(async () => {
+    const { stdout } = await run("verify", contract, ...trust);
+    return /restore .* --url '(\S+)' --pin '(\S+)'/.exec(stdout) ?? expect.fail(stdout);
+  }, patience);
+  const restored = await run("restore", ...toFile("after"), "--url", url, "--pin", pin);
   expect(restored.code, restored.stderr).toBe(0);
   await expectAtAll("/keeper/secrets/env", { secret, former: [] });
   await pay(3);

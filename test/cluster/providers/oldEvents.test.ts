@@ -5,33 +5,24 @@ import { expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
-import { readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
 import { planRoleChange } from "../../../scripts/operations/deploy/workloadRoles.ts";
-import { tryCli } from "../../support/commandLine.ts";
+import { expectExit } from "../../support/expectExit.ts";
 import { blocksOutOfReach, startFreeProvider } from "../../support/freeProvider.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { createOperator } from "./operator.ts";
+import { createOwner, timelockOptions } from "./owner.ts";
 
-const multisig = "0x3c44cdddb6a900fa2b585dd299e03d12fa4293bc";
+const described = "OpenZeppelin's TimelockController with a delay of 1 s";
 const [hiddenHash, newImage] = [Hex.padLeft("0xc1"), Hex.padLeft("0x0b")];
 const [appId, appHash] = ["a1".repeat(20), "c0".repeat(32)];
 const patience = { timeout: 2 * patienceMs, interval: 500 };
 
 test("--strict finds an old hash, and passes without it, even after a cold start", async () => {
-  const {
-    deploy,
-    recordRelease,
-    cvms,
-    dir,
-    rpc: url,
-    root,
-    kms,
-    operator,
-    environment,
-    values,
-  } = await createOperator();
+  const scene = await createOperator();
+  const { deploy, record, cvms, rpc: url, root, kms, operator, environment, values } = scene;
   const rpc = createRpcEndpoint(url, 0, patienceMs);
-  const { readContract, getBlock } = createViemActions(rpc);
+  const { readContract } = createViemActions(rpc);
   const [provider, second] = [await startFreeProvider(url), await startFreeProvider(url)];
   Object.assign(values, {
     RPC_URLS: `${provider.url},${second.url}`,
@@ -42,20 +33,10 @@ test("--strict finds an old hash, and passes without it, even after a cold start
     const hash = await rpc.call("eth_sendTransaction", [{ from: operator, ...call }]);
     await waitForReceipt(rpc, hash as Hex.Hex, patienceMs);
   }
-  /** Sends the call that the command has printed for the multisig, and waits for the delay. */
-  async function schedule({ stdout, stderr }: { stdout: string; stderr: string }): Promise<void> {
-    const [, to, data] =
-      /sent by the timelock's multisig:\n.*\n +to +(\w+)\n +data +(\w+)/.exec(stdout) ??
-      expect.fail(stdout + stderr);
-    await send({ from: multisig, to, data });
-    const { timestamp } = await getBlock();
-    await expect
-      .poll(async () => (await getBlock()).timestamp, patience)
-      .toBeGreaterThan(timestamp + 2n);
-  }
 
-  await schedule(await deploy("--timelock", multisig, "--timelock-delay", "2s"));
-  const contract = (await readDeployment(dir))?.contract ?? expect.unreachable();
+  const first = expectExit(await deploy(...timelockOptions), 0, "warning: owner");
+  const { contract, schedule, connect } = await createOwner(scene);
+  await schedule(first);
   const membership = { address: contract, abi: membershipAbi };
   for (const role of ["private", null]) {
     const change = { contract, owner: operator, user: `${appId}/${appHash}`, role };
@@ -72,7 +53,7 @@ test("--strict finds an old hash, and passes without it, even after a cold start
     to: contract,
     data: AbiFunction.encodeData(membershipAbi, "addOsImageHash", [newImage]),
   });
-  expect(await deploy()).toMatchObject({ code: 0 });
+  expectExit(await deploy(), 0, described);
 
   for (const cvm of cvms.all) cvm.stop();
   await expect
@@ -83,7 +64,7 @@ test("--strict finds an old hash, and passes without it, even after a cold start
   const readCluster = () => readContract({ ...membership, functionName: "cluster" });
   await expect.poll(async () => (await readCluster()).coldMandate, patience).toBeGreaterThan(0n);
 
-  const trust = ["--root", root, "--kms", kms, "--record", await recordRelease("1.0.0+core")];
+  const trust = ["--root", root, "--kms", kms, "--record", record];
   async function verify(...more: readonly string[]) {
     const args = [
       "verify",
@@ -95,7 +76,7 @@ test("--strict finds an old hash, and passes without it, even after a cold start
       "--timeout",
       "60",
     ];
-    const { code, stdout } = await tryCli([...args, ...trust, ...more], environment);
+    const { code, stdout } = await tryInProcess([...args, ...trust, ...more], environment);
     return { ...JSON.parse(stdout), code };
   }
   expect(await verify()).toMatchObject({
@@ -115,4 +96,6 @@ test("--strict finds an old hash, and passes without it, even after a cold start
       hasAllEvents: false,
     },
   });
+  const proxy = await connect("--strict", "--kms", kms, "--record", record, "--os-image", newImage);
+  await expect.poll(proxy.output).toContain(described);
 }, 900_000);

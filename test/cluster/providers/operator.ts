@@ -3,8 +3,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { text } from "node:stream/consumers";
-import { setTimeout as pause } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createTransport } from "../../../scripts/clusterAccess/transport.ts";
@@ -14,8 +12,9 @@ import { startSimulatedProviders } from "../../../scripts/local/rehearsal/provid
 import { fileNames } from "../../../scripts/operations/deploy/deployment.ts";
 import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
 import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
-import { program, tryCli } from "../../support/commandLine.ts";
+import { program } from "../../support/commandLine.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 
 export type Operator = Awaited<ReturnType<typeof createOperator>>;
 
@@ -31,13 +30,15 @@ export async function createOperator(
   const folder = temporaryFolder();
   const providers = await startSimulatedProviders(join(folder, "logs"), vmmCount, { machineCount });
   onTestFinished(providers.close);
-  const { rpc, kms, operator, root, values, vmmUrls, cvms } = providers;
+  const { rpc, kms, operator, root, values, vmmUrls } = providers;
   const dir = join(folder, "deployment");
   const record = await recordPlaceholderRelease(folder, "1.0.0+core");
   const environment = { ...providers.environment, ...variables };
   const listArgs = (more: readonly string[]) => [
     ...["deploy", ...(vmmCount === 0 ? ["--phala"] : ["--vmm", ...vmmUrls])],
     ...(vmmCount === 0 && machineCount === undefined ? ["--share-machines"] : []),
+    // A verification and a backup each wait for a checkpoint.
+    "CHECKPOINT_MS=300",
     ...Object.entries(values).map(([name, value]) => `${name}=${value}`),
     ...[
       "--dir",
@@ -60,9 +61,6 @@ export async function createOperator(
     spawn(process.execPath, [program, ...listArgs(more)], { env });
   const viem = createViemActions(createRpcEndpoint(rpc, 0, 30_000));
   const countTransactions = () => viem.getTransactionCount({ address: operator });
-  const countEffects = async () =>
-    cvms.all.reduce((sum, { bootCount }) => sum + bootCount, await countTransactions());
-
   const call = callThrough.bind(null, providers.gatewayPort);
 
   return {
@@ -70,12 +68,13 @@ export async function createOperator(
     dir,
     record,
     countTransactions,
+    listArgs,
     startDeploy,
     call,
     recordRelease: (version: string) => recordPlaceholderRelease(folder, version),
-    deploy: (...more: readonly string[]) => tryCli(listArgs(more), environment),
+    deploy: (...more: readonly string[]) => tryInProcess(listArgs(more), environment),
     verify: (contract: string, ...more: readonly string[]) =>
-      tryCli(
+      tryInProcess(
         [
           "verify",
           contract,
@@ -98,19 +97,6 @@ export async function createOperator(
       for await (const line of createInterface(child.stdout))
         if (line.includes(awaited)) child.kill("SIGKILL");
       await closed;
-    },
-    /** Kills the command after each transaction and each boot, and starts it again until it ends by itself. */
-    async deployWithKills(...more: readonly string[]) {
-      for (let killCount = 0; killCount < 50; killCount += 1) {
-        const before = await countEffects();
-        const child = startDeploy(more);
-        const ended = Promise.all([once(child, "close"), text(child.stdout), text(child.stderr)]);
-        while (child.exitCode === null && (await countEffects()) === before) await pause(10);
-        child.kill("SIGKILL");
-        const [[code], stdout, stderr] = await ended;
-        if (code !== null) return { code, stdout, stderr, killCount };
-      }
-      throw new Error("the command repeats a step each time");
     },
     async listTransactions() {
       const last = Number((await viem.getBlock()).number);

@@ -1,5 +1,4 @@
 /** What the operator of a deployed cluster, and its timelock's multisig, do around a recovery. */
-import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
@@ -7,17 +6,18 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { fileNames, readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
 import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
-import { type CommandResult, runCli } from "../../support/commandLine.ts";
+import { type CommandResult } from "../../support/commandLine.ts";
 import { startConnect } from "../../support/connect.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { runInProcess } from "../../support/inProcess.ts";
 import { patienceMs } from "../../support/patience.ts";
 import type { Operator } from "./operator.ts";
 
 export type Owner = Awaited<ReturnType<typeof createOwner>>;
 
 export const multisig = "0x3c44cdddb6a900fa2b585dd299e03d12fa4293bc";
-export const timelockOptions = ["--timelock", multisig, "--timelock-delay", "2s"];
-export const patience = { timeout: 240_000, interval: 500 };
+export const timelockOptions = ["--timelock", multisig, "--timelock-delay", "1s"];
+export const patience = { timeout: 240_000, interval: 200 };
 
 export async function createOwner({ dir, rpc: rpcUrl, root, environment }: Operator) {
   const contract = (await readDeployment(dir))?.contract ?? expect.fail("expected a contract");
@@ -44,28 +44,15 @@ export async function createOwner({ dir, rpc: rpcUrl, root, environment }: Opera
         expect.fail(stdout + stderr);
       await send({ to, data });
       const scheduled = await readTime();
-      await expect.poll(readTime, patience).toBeGreaterThan(scheduled + 2n);
+      await expect.poll(readTime, patience).toBeGreaterThanOrEqual(scheduled + 1n);
     },
     async takeBackup(): Promise<string> {
       const [file, proxy] = [join(temporaryFolder(), "night.backup"), await connect()];
-      await runCli(["backup", file, "--url", proxy.url, "--user", "root"], {
+      await runInProcess(["backup", file, "--url", proxy.url, "--user", "root"], {
         ETCDCTL_PASSWORD: password,
       });
       await proxy.stop();
       return file;
     },
-    copyFolder(): string {
-      const copy = temporaryFolder();
-      cpSync(dir, copy, { recursive: true });
-      return copy;
-    },
   };
-}
-
-/** @returns the result, if it has this exit code and has printed these texts */
-export function expectExit(result: CommandResult, code: number, ...texts: readonly string[]) {
-  const output = result.stdout + result.stderr;
-  expect(result.code, output).toBe(code);
-  for (const text of texts) expect(output).toContain(text);
-  return result;
 }

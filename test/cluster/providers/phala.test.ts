@@ -1,20 +1,30 @@
 /** `deploy --phala` against the simulated Phala Cloud, whose CVMs run real nodes. */
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { productionImages } from "../../../scripts/operations/release/osImages.ts";
+import { tryCli } from "../../support/commandLine.ts";
 import { createOperator } from "./operator.ts";
 
 test("one command deploys three verified members, and a second run does nothing", async () => {
-  const { deploy, verify, cvms, dir, countTransactions, readGreeting, call } =
-    await createOperator();
+  const {
+    deploy,
+    verify,
+    cvms,
+    dir,
+    countTransactions,
+    readGreeting,
+    call,
+    listArgs,
+    environment,
+  } = await createOperator();
   const dryRun = await deploy("--dry-run");
   expect(dryRun.stdout, dryRun.stderr).toMatch(
     /fund node3's wallet.*tdx\.medium, at \$73\.00 a month/s,
   );
   expect([existsSync(dir), cvms.all.length, await countTransactions()]).toEqual([false, 0, 0]);
 
-  const { code, stdout, stderr } = await deploy("--json");
+  const { code, stdout, stderr } = await tryCli(listArgs(["--json"]), environment);
   expect(code, stderr).toBe(0);
   const { contract, release, plan, verification } = JSON.parse(stdout);
   expect({ release, verified: verification.verified }).toEqual({
@@ -41,42 +51,4 @@ test("one command deploys three verified members, and a second run does nothing"
   expect((await deploy()).code).toBe(0);
   expect(await countTransactions()).toBe(plan.transactions.length);
   expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual(bootCounts);
-});
-
-test("a provider that offers something else than the release gets no transaction and no CVM", async () => {
-  const { deploy, dishonesty, cvms, dir, countTransactions } = await createOperator();
-  const cases = [
-    ["offers-root-script", "a file that is not the release's"],
-    ["renames-development-image", "no machine offers the production image"],
-    ["offers-development-image", `with the OS image 0x${"de".repeat(32)}`],
-  ] as const;
-  for (const [kind, message] of cases) {
-    dishonesty.clear();
-    dishonesty.add(kind);
-    expect((await deploy()).stderr).toContain(message);
-  }
-  dishonesty.clear();
-  expect((await deploy("ROOT_PASSWORD=")).stderr).toMatch(/^error: ROOT_PASSWORD/);
-  expect((await deploy("--kms-root", `0x${"12".repeat(10)}${"34".repeat(10)}`)).stderr).toContain(
-    "--kms-root",
-  );
-  expect([cvms.all.length, await countTransactions()]).toEqual([0, 0]);
-  expect(readdirSync(dir)).toEqual([".gitignore", "lock", "report.json"]);
-
-  dishonesty.add("own-environment-key");
-  expect((await deploy()).stderr).toContain("is not signed by the KMS root");
-  expect(cvms.all).toEqual([]);
-});
-
-test.each([
-  { kind: "boots-root-script", message: "its file differs from the release's in init_script" },
-  { kind: "boots-development-image", message: "does not boot" },
-] as const)("the CVM of a provider that $kind gets no keys", async ({ kind, message }) => {
-  const { deploy, dishonesty, cvms } = await createOperator();
-  dishonesty.add(kind);
-  const { code, stderr } = await deploy();
-  expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining(message) });
-  expect(cvms.all).toMatchObject([
-    { instanceId: null, bootError: expect.stringContaining("no keys") },
-  ]);
 });

@@ -5,11 +5,12 @@ import { expect, test } from "vitest";
 import { createViemActions } from "../../../scripts/lib/viem.ts";
 import { startAppAgent } from "../../../scripts/local/app/agent.ts";
 import { readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
-import { runCli } from "../../support/commandLine.ts";
+import { expectExit } from "../../support/expectExit.ts";
+import { runInProcess } from "../../support/inProcess.ts";
 import { freePort } from "../../support/processes.ts";
 import { hasVault, startVault } from "../../support/vault.ts";
 import { createOperator, type Operator } from "./operator.ts";
-import { createOwner, expectExit, type Owner, patience, timelockOptions } from "./owner.ts";
+import { createOwner, type Owner, patience, timelockOptions } from "./owner.ts";
 
 const payee = `0x${"7a".repeat(20)}` as const;
 
@@ -23,7 +24,7 @@ async function setUpVault({ cvms, dir, rpc, operator }: Operator, { contract, co
     image.hash.slice(2),
   ]);
   const signing = ["--contract", contract, "--rpc", rpc, "--unlocked", operator, "--yes"];
-  await runCli(["workload", agent.user, "--role", "private", ...signing]);
+  await runInProcess(["workload", agent.user, "--role", "private", ...signing]);
   const [hash = ""] = (await readDeployment(dir))?.composeHashes ?? [];
   const sidecar = await connect(
     "--attest",
@@ -75,17 +76,11 @@ test.runIf(hasVault)(
   "one command and a backup bring back Vault's secrets, a private table and a wallet",
   async () => {
     const operator = await createOperator(0, {}, 6);
-    const { deploy, deployUntil, deployWithKills, cvms, dir, call, listTransactions } = operator;
+    const { deploy, deployUntil, cvms, dir, record, environment, call, listTransactions } =
+      operator;
     await operator.recordRelease("1.0.0");
     const services = `SERVICES=${resolve("test/support/services/treasury.ts")}`;
-    const first = await deploy(
-      "--members",
-      "5",
-      "--full",
-      services,
-      "ANCHOR_EVERY_MS=3600000",
-      ...timelockOptions,
-    );
+    const first = await deploy("--full", services, "ANCHOR_EVERY_MS=3600000", ...timelockOptions);
     expectExit(first, 0);
     const owner = await createOwner(operator);
     const [vault, service] = [
@@ -94,6 +89,9 @@ test.runIf(hasVault)(
     ];
     await owner.schedule(first);
     expectExit(await deploy(), 0, "TimelockController");
+    const doctor = await runInProcess(["doctor", "--dir", dir, "--record", record], environment);
+    for (const check of ["offered image", "room to recover", "rpc 1 .*: requests"])
+      expect(doctor.stdout).toMatch(new RegExp(`^ok +${check} `, "m"));
     const appCompose = readFileSync(join(dir, "app-compose.json"), "utf8");
     async function write(value: string): Promise<void> {
       await expect.poll(() => vault.write(value), patience).toBe(true);
@@ -108,44 +106,36 @@ test.runIf(hasVault)(
       await write("today");
     }
     await write("last night");
-    const recover = ["--recover", await owner.takeBackup(), "--members", "3"];
+    const recover = ["--recover", await owner.takeBackup()];
     await write("today");
     await service.pay(1n);
 
-    // Two of five members return between the declaration and the restore, and the command is killed at each step.
-    const returning = cvms.all.slice(0, 2);
-    for (const cvm of returning) cvm.stop();
-    await Promise.all(cvms.all.slice(2).map(cvms.lose));
-    await owner.schedule(
-      expectExit(await deployWithKills(...recover), 1, "Waiting for the timelock"),
-    );
+    // One member returns between the declaration and the restore.
+    const [returning = expect.fail(), ...lost] = cvms.all;
+    returning.stop();
+    await Promise.all(lost.map(cvms.lose));
+    await owner.schedule(expectExit(await deploy(...recover), 1, "Waiting for the timelock"));
     expect(await owner.countRecoveries()).toBe(0);
     await deployUntil(": done, for", ...recover);
     expect(await owner.countRecoveries()).toBe(1);
-    for (const cvm of returning) cvm.start();
-    const killed = await deployWithKills(...recover);
-    expectExit(killed, 0, ...returning.map(({ id }) => `The CVM ${id} on`));
-    expect(killed.killCount).toBeGreaterThan(3);
-    expect(cvms.all).toHaveLength(5);
+    returning.start();
+    expectExit(await deploy(...recover), 0, `The CVM ${returning.id} on`);
+    expect(cvms.all).toHaveLength(4);
     await expectRecovered(1);
-    for (const cvm of returning)
-      expect((await call(cvm, "/treasury/read", { name: "plan" })).status).toBe(503);
+    expect((await call(returning, "/treasury/read", { name: "plan" })).status).toBe(503);
     expectExit(await deploy(...recover), 0, "Nothing was changed");
 
     // All members and their disks are deleted.
     await fetch(operator.machinesUrl, { method: "DELETE" });
     expect(cvms.all).toEqual([]);
     expectExit(await deploy(...recover), 1, "--recovery-number 2");
-    recover.push("--recovery-number", "2");
+    recover.push("--recovery-number", "2", "--members", "1");
     await owner.schedule(expectExit(await deploy(...recover), 1, "can open the backup"));
     expectExit(await deploy(...recover), 0, "is recovered");
     expectExit(await deploy(...recover), 0, "Nothing was changed");
     await expectRecovered(2);
     const calls = (await listTransactions()).map(({ to, input }) => `${to} ${input}`);
     expect(calls).toEqual([...new Set(calls)]);
-
-    await owner.schedule(expectExit(await deploy("--members", "4"), 1, "Waiting for the timelock"));
-    expectExit(await deploy(), 0, "node12");
   },
   1_800_000,
 );

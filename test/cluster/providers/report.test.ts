@@ -2,13 +2,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { tryCli } from "../../support/commandLine.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 import { createOperator } from "./operator.ts";
 
 const timeout = 300_000;
 const replay = (report: string) =>
-  tryCli(["deploy", "--phala", "--rehearse", "--replay", report, "--dir", temporaryFolder()]);
+  tryInProcess(["deploy", "--phala", "--rehearse", "--replay", report, "--dir", temporaryFolder()]);
 
 test.for([["format1.json", /^error: .*has no credit/m]] as const)(
   "the report %s replays",
@@ -57,7 +57,7 @@ test("a failed plan, Ctrl-C and doctor write reports without secrets, and the de
   await expect.poll(() => child.signalCode, { timeout }).toBe("SIGINT");
   expect((await operator.deploy(...args)).code).toBe(0);
 
-  await tryCli(["doctor", "--report", "--dir", dir], operator.environment);
+  await tryInProcess(["doctor", "--report", "--dir", dir], operator.environment);
   expect(JSON.parse(read())).toMatchObject({
     cvms: [
       {

@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
-import { tryCli } from "../../support/commandLine.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { createOperator } from "./operator.ts";
 
@@ -23,9 +23,9 @@ async function setUp() {
   Object.assign(operator.values, { RPC_URLS: `${rpc}/?key={key}` });
   return {
     ...operator,
-    doctor: () => tryCli(["doctor", "--dir", dir], environment),
+    doctor: () => tryInProcess(["doctor", "--dir", dir], environment),
     logs: (ETCDCTL_PASSWORD = "") =>
-      tryCli(["logs", "node1", "--dir", dir, "--root", root, "--timeout", "60"], {
+      tryInProcess(["logs", "node1", "--dir", dir, "--root", root, "--timeout", "60"], {
         ...environment,
         ETCDCTL_PASSWORD,
       }),
@@ -49,9 +49,10 @@ test("new members that cannot start show their reason, and a corrected deploy st
 }, 300_000);
 
 test("a member that keeps being killed stops an upgrade, and takes only root's new password", async () => {
-  const { deploy, logs, call, cvms, dir } = await setUp();
+  const { deploy, logs, call, cvms, dir, rpc, values } = await setUp();
   const deployed = await deploy("--members", "1");
   expect(deployed.code, deployed.stderr).toBe(0);
+  expect(await deploy("--dry-run", "ROOT_PASSWORD=none")).toMatchObject({ code: 0 });
   const password = readFileSync(join(dir, "root-password"), "utf8").trim();
   for (const cvm of cvms.all) {
     const login = await call(cvm, "/v3/auth/authenticate", { name: "root", password });
@@ -60,11 +61,20 @@ test("a member that keeps being killed stops an upgrade, and takes only root's n
   }
   expect(await logs("new")).toMatchObject({ code: 0 });
 
+  const { PCCS_URL } = values;
+  Object.assign(values, { PCCS_URL: rpc });
+  const { stderr } = await deploy("ROOT_PASSWORD=none");
+  expect(stderr).toMatch(/^error: the new ROOT_PASSWORD would have no effect/m);
+  expect(stderr).toContain("error: PCCS_URL: ");
+  Object.assign(values, { PCCS_URL });
+
   const failed = await deploy(writeService('process.kill(process.pid, "SIGKILL");'));
   expect(failed.stderr).toMatch(/node1: its node has exited \d+ times in a row: it was killed/);
   expect((await logs()).stderr).toContain("authentication failed");
   expect((await logs("new")).stdout).toMatch(/asked to stop.*the previous process has failed/s);
 
-  const corrected = await deploy("SERVICES=");
+  // A node does start without the credentials for its bucket.
+  const bucket = ["BACKUP_S3_URL=s3://backups/a", `BACKUP_S3_ENDPOINT=${rpc}`];
+  const corrected = await deploy("SERVICES=", ...bucket, "--unset", "BACKUP_S3_CREDENTIALS");
   expect(corrected.code, corrected.stderr).toBe(0);
 }, 300_000);

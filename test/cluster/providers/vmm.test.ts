@@ -1,13 +1,45 @@
 /** `deploy --vmm` against simulated hosts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { setTimeout as pause } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { createClient } from "../../../node/client/index.ts";
+import type { counter } from "../../../node/src/services/counter/index.ts";
 import { getDeviceId } from "../../../scripts/local/rehearsal/kms.ts";
 import { newerImage } from "../../../scripts/local/rehearsal/simulatedImages.ts";
 import { createOperator } from "./operator.ts";
+import { createOwner, type Owner } from "./owner.ts";
 
-test("one command deploys to three hosts, pins their devices, and later upgrades the members and their image", async () => {
-  const { deploy, recordRelease, cvms, dir, readGreeting } = await createOperator(3);
+/** Increments the counter through `connect`, as root, with the client's default settings. */
+async function startWriting({ connect, password }: Owner) {
+  const { url } = await connect();
+  const login = await fetch(`${url}/v3/auth/authenticate`, {
+    method: "POST",
+    body: JSON.stringify({ name: "root", password }),
+  });
+  const { token } = JSON.parse(await login.text());
+  const service = createClient({ members: [url], token }).service<typeof counter>();
+  const failures: string[] = [];
+  let [isWriting, count] = [true, 0];
+  const writers = Array.from({ length: 4 }, async () => {
+    for (; isWriting; await pause(100)) {
+      count += 1;
+      await service.call("POST /increment").catch((error) => failures.push(String(error)));
+    }
+  });
+  onTestFinished(() => {
+    isWriting = false;
+  });
+  return async function stop() {
+    isWriting = false;
+    await Promise.all(writers);
+    return { failures, count, value: (await service.call("GET /counter")).value };
+  };
+}
+
+test("one command deploys to three hosts, pins their devices, and later upgrades the members and their image without a failed write", async () => {
+  const operator = await createOperator(3);
+  const { deploy, deployUntil, recordRelease, cvms, dir, readGreeting } = operator;
   const created = await deploy();
   expect(created.code, created.stderr).toBe(0);
   const hosts = ["host1", "host2", "host3"];
@@ -19,14 +51,19 @@ test("one command deploys to three hosts, pins their devices, and later upgrades
   );
 
   await recordRelease("1.1.0+core");
+  await deployUntil("is healthy again", "--release", "1.1.0");
   const upgraded = await deploy("--release", "1.1.0");
   expect(upgraded.code, upgraded.stderr).toBe(0);
+  expect(upgraded.stdout).toContain("1.1.0+core on node1, node2, node3");
   const appCompose = readFileSync(join(dir, "app-compose.json"), "utf8");
   expect(cvms.all).toMatchObject(hosts.map(() => ({ appCompose, bootCount: 2 })));
 
+  const stopWriting = await startWriting(await createOwner(operator));
   const moved = await deploy("--move-to-os-image", newerImage.hash);
   expect(moved.code, moved.stderr).toBe(0);
   expect(cvms.all).toMatchObject(hosts.map(() => ({ image: newerImage, bootCount: 3 })));
+  const { failures, count, value } = await stopWriting();
+  expect({ failures, value }).toEqual({ failures: [], value: count });
   for (const cvm of cvms.all) expect(await readGreeting(cvm)).toBe("hello");
 }, 900_000);
 

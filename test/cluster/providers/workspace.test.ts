@@ -7,6 +7,7 @@ import { openTerminal, prepareClone, type Terminal } from "../guides/terminals.t
 const clone = sharedFolder();
 const terminals: Terminal[] = [];
 const cli = "node_modules/.bin/dstack-cluster";
+const cast = "node_modules/.bin/cast";
 const callStore = (method: string, body: object) =>
   `sh -c 'curl -fsS "$ETCD_ENDPOINT/v3/kv/${method}" -H content-type:application/json -d "$0"' '${JSON.stringify(body)}'`;
 const [key, value] = [btoa("color"), btoa("blue")];
@@ -44,8 +45,8 @@ test("a Compose file is a new version of the same app, which waits for the grant
   await app.waitFor(/dstack-cluster workload .*\n/);
   const log = await run("cat shop.log");
   const [, appId] = /has the app ID (\w+)/.exec(log) ?? [];
-  expect(await run(`npx cast call 0x${appId} 'owner()(address)'`)).toBe(
-    await run('npx cast wallet address "$APP_KEY"'),
+  expect(await run(`${cast} call 0x${appId} 'owner()(address)'`)).toBe(
+    await run(`${cast} wallet address "$APP_KEY"`),
   );
   await run(`${cli} ${/dstack-cluster (workload .*)/.exec(log)?.[1]} --yes`);
   expect(await app.ended).toContain(value);
@@ -75,11 +76,11 @@ test("a lie reaches only the member that it is meant for", async () => {
 });
 
 test("a provider and the chain fail until they are healed", async () => {
-  const askProvider = () => run(`npx cast chain-id --rpc-url "\${RPC_URLS%%,*}"`);
+  const askProvider = () => run(`${cast} chain-id --rpc-url "\${RPC_URLS%%,*}"`);
   // As a node sends it: `cast call` would put the selector into `input`.
-  const call = `"$(printf '{"to":"%s","data":"%s"}' "$CONTRACT" "$(npx cast sig 'cluster()')")"`;
+  const call = `"$(printf '{"to":"%s","data":"%s"}' "$CONTRACT" "$(${cast} sig 'cluster()')")"`;
   const readCluster = (url: string) =>
-    run(`npx cast rpc eth_call ${call} latest --rpc-url "${url}"`);
+    run(`${cast} rpc eth_call ${call} latest --rpc-url "${url}"`);
   await fault("provider 1 lies");
   expect(await readCluster(`\${RPC_URLS%%,*}`)).not.toBe(await readCluster("$ETH_RPC_URL"));
   expect((await fault("chain stop")).after.head).toBeNull();

@@ -2,10 +2,20 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { computeTimelockAddress } from "../../../../scripts/contracts/governance.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { hashFile } from "../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
-import { readAllowlists } from "../../../../scripts/operations/deploy/membership.ts";
+import {
+  readDeployment,
+  writeDeployment,
+} from "../../../../scripts/operations/deploy/deployment.ts";
+import {
+  listAllowedEntries,
+  readAllowlists,
+} from "../../../../scripts/operations/deploy/membership.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { expectExit } from "../../../support/expectExit.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 
 const bed = await useDeployBed();
@@ -30,7 +40,11 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
   test("upgrades one member at a time, and then removes the old compose hash", async () => {
     await bed.reset({ owner });
     const oldHash = `0x${hashFile(bed.getCvm("node1").appCompose)}` as const;
-    expect(await bed.deployFully(["--release", "1.1.0"])).toHaveLength(1 + 2 * delays);
+    const runs = await bed.deployFully(["--release", "1.1.0"]);
+    expect(runs).toHaveLength(1 + 2 * delays);
+    for (const waiting of runs.slice(0, delays))
+      expect(expectExit(waiting, 1, "Waiting for the timelock").changeCount).toBe(0);
+    expect(runs[delays]?.code).toBe(0);
     expect(bed.listServing()).toEqual(firstMembers);
     expect(bed.world.cvms.map(({ bootCount }) => bootCount)).toEqual([2, 2, 2]);
     expect(bed.world.outageCount).toBe(0);
@@ -73,4 +87,58 @@ test("a run that fails writes a report", async () => {
   expect(run.code).toBe(1);
   expect(run.stderr).toContain("--remove node2 --members 3");
   expect(existsSync(join(bed.dir, "report.json"))).toBe(true);
+});
+
+test("deploy prints the proposal for a change that needs a vote", async () => {
+  await bed.reset({ members: 0 });
+  const owners = ["--owner", bed.multisig, "--governed", bed.operator];
+  const first = await bed.deploy([...bed.listCreationArguments(), ...owners]);
+  const { contract, contracts } = (await readDeployment(bed.dir)) ?? expect.fail(first.text);
+  await bed.handOver(computeTimelockAddress(contracts.governance ?? expect.fail(first.text)));
+
+  const { stdout, stderr } = expectExit(await bed.deploy(["SUSPECT_AFTER_MS=3000"]), 1);
+  expect(stdout).toContain(`governance propose --call ${contract}`);
+  expect(stdout).toMatch(/\n {2}npx dstack-cluster deploy .*SUSPECT_AFTER_MS=3000.*\n$/);
+  expect(stderr).not.toMatch(/error:|report\.json/);
+  expect(bed.world.cvms).toEqual([]);
+});
+
+test("a cluster on two machines needs --share-machines once, and keeps its old image for an app until that is removed", async () => {
+  await bed.reset({ members: 0 });
+  const { cvms } = bed.world;
+  const [oldImage] = productionImages;
+  const app = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
+  const creation = bed.listCreationArguments({ owner: "timelock" });
+  const unshared = creation.filter((word) => word !== "--share-machines");
+  expectExit(await bed.deploy([...unshared, "--dry-run"]), 2, "or --share-machines");
+  const first = await bed.deploy(creation);
+  expectExit(first, 0, "node1, node3 share the machine", "Backups are the protection");
+  const contract = await bed.readContract();
+  const grant = ["workload", app, "--role", "private", "--contract", contract];
+  expectExit(await bed.run([...grant, "--unlocked", bed.operator, "--yes"]), 0);
+  await bed.approve(first);
+  expectExit(await bed.deploy(), 0);
+  expectExit(await bed.deploy(["--members", "5", "--dry-run"]), 0, "node1, node3, node5 share");
+  expectExit(await bed.deploy(["BACKUP_KEEP=3", "--dry-run"]), 0, app, "Their sidecars follow");
+
+  await bed.approve(expectExit(await bed.deploy(["--move-to-os-image", newerImage.hash]), 1, app));
+  expectExit(await bed.deploy(), 0, `--remove-os-image ${oldImage.hash}`);
+  expectExit(await bed.deploy(["--remove", "node2", "--members", "3"]), 0);
+  expect(cvms.map(({ image }) => image.hash)).toEqual(Array(4).fill(newerImage.hash));
+
+  // As 0.5.0 left its folders.
+  const saved = (await readDeployment(bed.dir)) ?? expect.fail();
+  const { sharesMachines: _, ...hosting } = saved.hosting ?? expect.fail();
+  await writeDeployment(bed.dir, { ...saved, hosting });
+  const recovery = ["--recover", await bed.backUp()];
+  await bed.deleteCvms(cvms.filter(({ machine }) => machine === cvms[0]?.machine));
+  expect(await bed.deployFully(recovery)).toHaveLength(2);
+  const listImages = async () =>
+    (await listAllowedEntries(bed.chain.rpc, contract))?.osImages.toSorted();
+  expect(await listImages()).toEqual([oldImage.hash, newerImage.hash]);
+
+  const removal = ["--remove-os-image", oldImage.hash];
+  await bed.approve(expectExit(await bed.deploy(removal), 0, "locks out", app));
+  expectExit(await bed.deploy(removal), 0);
+  expect(await listImages()).toEqual([newerImage.hash]);
 });

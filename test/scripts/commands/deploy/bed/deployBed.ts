@@ -5,9 +5,13 @@
 import assert from "node:assert";
 import { join } from "node:path";
 import type { Hono } from "hono";
+import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, expect, vi } from "vitest";
+import { membershipAbi } from "../../../../../node/src/chain/abi/membership.abi.ts";
+import { readRecoveries } from "../../../../../node/src/chain/contract/recoveries.ts";
 import { isLoopback } from "../../../../../node/src/config/rpcUrls.ts";
 import { deployDevelopmentKms } from "../../../../../scripts/contracts/kms.ts";
+import { membershipReader } from "../../../../../scripts/contracts/membership.ts";
 import { getImageSlug } from "../../../../../scripts/local/rehearsal/phalaCatalog.ts";
 import {
   newerImage,
@@ -137,7 +141,7 @@ export class DeployBed implements Model {
     this.#cloud = createSimulatedPhala({
       cvms: toCvms(world),
       conditions: world.conditions,
-      dishonesty: new Set(),
+      dishonesty: world.dishonesty,
       kms,
       gatewayPort,
       apiKey,
@@ -179,9 +183,20 @@ export class DeployBed implements Model {
         expect(run.code, run.text).toBe(0);
         return runs;
       }
-      await this.schedule(run);
-      await this.pass(delaySeconds);
+      await this.approve(run);
     }
+  }
+
+  /** Expects that the command fails with these reasons, before it changes anything. */
+  async expectRefusal(
+    args: readonly string[],
+    ...reasons: readonly (string | RegExp)[]
+  ): Promise<RunResult> {
+    const run = await this.deploy(args);
+    expect(run.code, run.text).toBeGreaterThan(0);
+    expect(run.changeCount, run.text).toBe(0);
+    for (const reason of reasons) expect(run.stderr).toMatch(reason);
+    return run;
   }
 
   /** Any command. Afterwards the members do what they still can, unless it was killed. */
@@ -212,6 +227,27 @@ export class DeployBed implements Model {
   async schedule(run: RunResult): Promise<void> {
     const call = readMultisigCall(run) ?? expect.fail(`expected a call in:\n${run.text}`);
     await this.chain.send({ from: this.multisig, ...call });
+  }
+
+  /** The multisig sends the call that the run has printed, and the delay passes. */
+  async approve(run: RunResult): Promise<void> {
+    await this.schedule(run);
+    await this.pass(delaySeconds);
+  }
+
+  /** Gives the contract to another owner at once, without a delay or a vote. */
+  async handOver(owner: Address): Promise<void> {
+    const { rpc, send } = this.chain;
+    const to = await this.readContract();
+    await rpc.call("anvil_setBalance", [owner, "0xde0b6b3a7640000"]);
+    const from = await membershipReader(rpc, to).owner();
+    await send({
+      from,
+      to,
+      data: AbiFunction.encodeData(membershipAbi, "transferOwnership", [owner]),
+    });
+    const accept = AbiFunction.fromAbi(membershipAbi, "acceptOwnership");
+    await send({ from: owner, to, data: AbiFunction.encodeData(accept) });
   }
 
   async pass(seconds: number): Promise<void> {
@@ -261,6 +297,10 @@ export class DeployBed implements Model {
 
   async readContract(): Promise<Address> {
     return (await readDeployment(this.dir))?.contract ?? expect.fail("nothing is deployed");
+  }
+
+  async countRecoveries(): Promise<number> {
+    return (await readRecoveries(this.chain.rpc, await this.readContract())).length;
   }
 
   /** From now on, commands run the sources in this folder. */

@@ -13,10 +13,12 @@ import { vi } from "vitest";
 /**
  * A change is a transaction, a request that may create or restart a CVM, or a write to the members. Both kinds count from 1.
  * `reads` moves a kill that far past its change, but not past the next one. Change 0 is the start of the run.
+ * With `text`, the run is killed once it has printed that.
  */
 export type Kill =
   | { readonly change: number; readonly when: "before" | "after" }
-  | { readonly change: number; readonly reads: number };
+  | { readonly change: number; readonly reads: number }
+  | { readonly change?: never; readonly text: string };
 
 export type RunResult = {
   /** null if it was killed. */
@@ -50,11 +52,13 @@ export function createProcess({ dir, kill, startMs, onPause }: ProcessOptions) {
   let folderAtKill: FolderCopy | null = null;
   let pauses: Promise<unknown> = Promise.resolve();
 
+  function die(moment: string): void {
+    folderAtKill = copyFolder(dir);
+    result.text += `[killed ${moment}]\n`;
+  }
+
   function dieIf(isDue: boolean, moment: string): void {
-    if (isDue && folderAtKill === null) {
-      folderAtKill = copyFolder(dir);
-      result.text += `[killed ${moment}]\n`;
-    }
+    if (isDue && folderAtKill === null) die(moment);
     if (folderAtKill !== null) throw new Error("the process was killed");
   }
 
@@ -71,6 +75,7 @@ export function createProcess({ dir, kill, startMs, onPause }: ProcessOptions) {
       if (folderAtKill !== null) return true;
       result[stream] += text;
       result.text += text;
+      if (kill !== undefined && "text" in kill && `${text}`.includes(kill.text)) die("here");
       return true;
     });
   }

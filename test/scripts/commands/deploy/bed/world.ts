@@ -10,6 +10,7 @@ import type {
 } from "../../../../../scripts/local/rehearsal/cvms.ts";
 import {
   createPhalaConditions,
+  type Dishonesty,
   type PhalaConditions,
 } from "../../../../../scripts/local/rehearsal/phalaCatalog.ts";
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
@@ -40,6 +41,7 @@ type ModelNode = {
 
 export type World = {
   readonly conditions: PhalaConditions;
+  readonly dishonesty: Set<Dishonesty>;
   /** Those that the cloud lists. */
   readonly cvms: ModelCvm[];
   /** The names of all CVMs that were ever created. */
@@ -56,6 +58,7 @@ export type World = {
 export function createWorld(machineCount: number): World {
   return {
     conditions: createPhalaConditions(machineCount),
+    dishonesty: new Set(),
     cvms: [],
     created: [],
     transactions: [],
