@@ -23,8 +23,10 @@ import type { Facts, Warning } from "../../scripts/operations/verify/audit/facts
 import { startAnvil } from "../support/anvil.ts";
 import { tryCli } from "../support/commandLine.ts";
 import { startConnect } from "../support/connect.ts";
+import { expectExit } from "../support/expectExit.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { startFreeProvider } from "../support/freeProvider.ts";
+import { tryInProcess } from "../support/inProcess.ts";
 import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
 import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
@@ -65,13 +67,14 @@ async function deployContract(release: string, furtherValues = {}) {
   const files = ["--dir", dir, "--record", record];
   async function deploy(...args: readonly string[]): Promise<void> {
     const signer = ["--rpc", anvil.url, "--unlocked", owner, "--yes"];
-    const { code, stderr } = await tryCli(["deploy", ...files, ...signer, ...args]);
+    const { code, stderr } = await tryInProcess(["deploy", ...files, ...signer, ...args]);
     expect(code, stderr).toBe(0);
   }
   const values = {
     RPC_URLS: [anvil.url, await forward(anvil.url), await forward(anvil.url)].join(),
     PCCS_URL: pccs.pccs ?? "",
     ANCHOR_EVERY_MS: "1000",
+    CHECKPOINT_MS: "300",
     BACKUP_RECIPIENTS: recipient,
     ...furtherValues,
   };
@@ -91,7 +94,7 @@ async function deployContract(release: string, furtherValues = {}) {
       .toEqual([200, 200, 200]);
     const trust = ["--root", machines.attestationRoot, "--kms", kms, "--record", record];
     const verify = (...args: readonly string[]) =>
-      tryCli(["verify", contract, "--rpc", anvil.url, "--timeout", "60", ...trust, ...args]);
+      tryInProcess(["verify", contract, "--rpc", anvil.url, "--timeout", "60", ...trust, ...args]);
     return Object.assign(verify, { machines });
   }
   return {
@@ -114,7 +117,7 @@ test("a cluster with every protection has one warning, about its owner", async (
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
   );
-  const { facts }: Document = JSON.parse((await verify("--json")).stdout);
+  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 0).stdout);
   const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
   await deploy("--no-any-device", ...devices, "--os-image", image.hash);
 
@@ -149,7 +152,7 @@ test("a cluster with every protection has one warning, about its owner", async (
   await rpc.call("evm_increaseTime", [1]);
   await rpc.call("evm_mine", []);
   await deploy();
-  await tryCli([
+  await tryInProcess([
     "guardian",
     owner,
     "--contract",
@@ -210,7 +213,7 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     `\nNOT verified: all 3 members pass, but --strict refuses ${warnings.length} warnings.\n`,
   );
 
-  const doctor = await tryCli(["doctor", ...files, "--timeout", "60"]);
+  const doctor = await tryInProcess(["doctor", ...files, "--timeout", "60"]);
   for (const { found, remedy } of warnings) expect(doctor.stdout).toContain(`${found}; ${remedy}`);
   expect(doctor.stdout).not.toMatch(/^ok +compose hash/m);
 }, 600_000);
@@ -227,7 +230,7 @@ test("connect --strict serves only while the cluster has no weakness, and an out
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
   );
-  const { facts }: Document = JSON.parse((await verify("--json")).stdout);
+  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 0).stdout);
   const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
   await deploy("--no-any-device", ...devices, "--os-image", image.hash);
   // No search for events reaches the contract's creation, and the first provider never responds.

@@ -11,7 +11,8 @@ import { get } from "../../scripts/clusterAccess/request.ts";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
-import { tryCli, withoutWarnings } from "../support/commandLine.ts";
+import { withoutWarnings } from "../support/commandLine.ts";
+import { tryInProcess } from "../support/inProcess.ts";
 import { deployKms, type Kms } from "../support/kms.ts";
 import { patienceMs } from "../support/patience.ts";
 import { type Simulator, startSimulator } from "../support/simulator.ts";
@@ -71,12 +72,12 @@ async function fetchStatus(name: string): Promise<Status> {
 const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, ...args);
 
 const runWith = (environment: Readonly<Record<string, string>>, ...args: readonly string[]) =>
-  tryCli(args, environment);
+  tryInProcess(args, environment);
 
 test("deploying a release starts three members that serve requests and pass verification", async () => {
   const decisions = [
     ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
-    ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`],
+    ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`, "CHECKPOINT_MS=300"],
   ];
   const dryRun = await deployWithWarnings("--dry-run", ...decisions);
   expect(dryRun.code).toBe(0);

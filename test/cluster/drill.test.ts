@@ -11,7 +11,9 @@ import { anyKey } from "../../scripts/clusterAccess/tls.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { openEtcd } from "../../scripts/operations/store/etcd.ts";
 import { useCluster } from "../support/cluster.ts";
-import { runCli, tryCli } from "../support/commandLine.ts";
+import { tryCli } from "../support/commandLine.ts";
+import { expectExit } from "../support/expectExit.ts";
+import { tryInProcess } from "../support/inProcess.ts";
 import { patienceMs } from "../support/patience.ts";
 import { takeBackup } from "../support/recovery.ts";
 
@@ -25,8 +27,12 @@ afterAll(() => run("stop"));
 const timeout = 300_000;
 const getUrl = () => cluster.nodes[0]?.url ?? "";
 const withDataDir = (args: readonly string[]) => [...args, "--data-dir", cluster.layout.dataDir];
-const run = async (...args: string[]) => (await runCli(withDataDir(args), nodeEnvironment)).stdout;
-const attempt = (...args: string[]) => tryCli(withDataDir(args), nodeEnvironment);
+const run = async (...args: string[]) => expectExit(await attempt(...args), 0).stdout;
+const attempt = (...args: string[]) =>
+  (["start", "stop"].includes(args[0] ?? "") ? tryCli : tryInProcess)(
+    withDataDir(args),
+    nodeEnvironment,
+  );
 const readDigest = async () => (await get(`${getUrl()}/safe/digest`, patienceMs)).text;
 const readWallet = () => readRecord(cluster.layout.record)?.nodes[0]?.wallet;
 const check = async (...args: string[]): Promise<unknown> =>

@@ -42,6 +42,7 @@ let isListening = false;
 const cluster = useCluster({
   basePort,
   tls: true,
+  nodeEnvironment: { CHECKPOINT_MS: "300" },
   adaptNode(number, command) {
     // The cluster has checked by now that its ports are free.
     if (!isListening) for (const { server, port } of gateway) server.listen(port, host);

@@ -1,60 +1,58 @@
-import { expect, test } from "vitest";
+/** A cluster whose members follow its governance contract from the start. The tests run in order. */
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { main as governanceCommand } from "../../scripts/commands/governance/main.ts";
 import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../scripts/contracts/factory.ts";
 import { governanceCreations, pace } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
-import { reserveLocation, runScript, startArgs } from "../scripts/commands/start/command.ts";
-import { startAnvil } from "../support/anvil.ts";
+import { runScript, startArgs } from "../scripts/commands/start/command.ts";
+import { rpc, startAnvil } from "../support/anvil.ts";
 import { getJson, leaderSeenBy, type Status } from "../support/clients.ts";
 import { runCliJson } from "../support/commandLine.ts";
+import { sharedFolder } from "../support/folders.ts";
+import { runInProcess } from "../support/inProcess.ts";
 import { patienceMs } from "../support/patience.ts";
 
 type CommandResult = Readonly<Record<string, string>>;
 const ether = 10n ** 18n;
 const patience = { timeout: 60_000, interval: 200 };
 
-function run(...args: readonly string[]): Promise<CommandResult> {
-  // Longer than this test: a member with its own setting would not replace a leader here. A node leaves by the next
+const place = { dataDir: join(sharedFolder(), "data"), basePort: await findBasePort(5) };
+const at = ["--data-dir", place.dataDir];
+const urls = [0, 1, 2].map((number) => `http://127.0.0.1:${place.basePort + number}`);
+let local: CommandResult;
+let followed: CommandResult;
+
+beforeAll(async () => {
+  // Longer than these tests: a member with its own setting would not replace a leader here. A node leaves by the next
   // checkpoint.
-  return runCliJson(args, { SUSPECT_AFTER_MS: "600000", CHECKPOINT_MS: "200" });
-}
-
-/** A cluster whose members follow its governance contract from the start. */
-async function startGoverned() {
-  const place = await reserveLocation(3);
-  const local = await run("start", ...startArgs(place, "--detach"));
-  const at = ["--data-dir", place.dataDir];
-  const urls = [0, 1, 2].map((number) => `http://127.0.0.1:${place.basePort + number}`);
-  const followed = await run("governance", ...at);
-  const { governance = "", rpcUrl = "" } = local;
+  const settings = { SUSPECT_AFTER_MS: "600000", CHECKPOINT_MS: "200" };
+  local = await runCliJson(["start", ...startArgs(place, "--detach")], settings);
+  followed = JSON.parse((await runInProcess(["governance", ...at, "--json"])).stdout);
+  const { governance = "" } = local;
   expect(followed).toMatchObject({ governance });
-  return { local, at, urls, followed, rpcUrl };
+});
+afterAll(() => runScript("stop", at));
+
+async function pass(seconds: number): Promise<void> {
+  const { rpcUrl = "" } = local;
+  await rpc(rpcUrl, "evm_increaseTime", [seconds]);
+  await rpc(rpcUrl, "evm_mine");
 }
 
-/** Stakes so many tokens that one account decides alone. */
-async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGoverned>>) {
-  const rpc = createRpcEndpoint(rpcUrl, 0, patienceMs);
-  const pass = async (seconds: number) => {
-    await rpc.call("evm_increaseTime", [seconds]);
-    await rpc.call("evm_mine", []);
-  };
-  // Runs in this process for speed, because a vote is open for only half a minute.
-  const act = async (...args: readonly string[]) => {
-    const { exitCode, document } = await governanceCommand([...args, ...at, "--yes"]);
-    expect(exitCode).toBe(0);
-    return document as CommandResult;
-  };
-  await act("stake", "200000");
-  await pass(1);
-  return { rpc, pass, act };
+/** Runs in this process for speed, because a vote is open for only half a minute. */
+async function act(...args: readonly string[]): Promise<CommandResult> {
+  const { exitCode, document } = await governanceCommand([...args, ...at, "--yes"]);
+  expect(exitCode).toBe(0);
+  return document as CommandResult;
 }
 
 test("members refuse a governance contract of another chain, and switch governance contracts only by an explicit replacement", async () => {
-  const { local, at, urls, followed, rpcUrl } = await startGoverned();
-  const { governance = "", contract = "" } = local;
+  const { governance = "", contract = "", rpcUrl = "" } = local;
   const fetchGovernance = async () => await getJson(`${urls[0]}/api/v1/governance`);
   await expect.poll(fetchGovernance, patience).toMatchObject({ supply: `${1_000_000n * ether}` });
 
@@ -82,8 +80,6 @@ test("members refuse a governance contract of another chain, and switch governan
 });
 
 test("running members apply a vote's result, and show who voted", async () => {
-  const governed = await startGoverned();
-  const { at, urls } = governed;
   const fetchGovernance =
     (path = "") =>
     () =>
@@ -91,7 +87,9 @@ test("running members apply a vote's result, and show who voted", async () => {
   const before = { SUSPECT_AFTER_MS: 1_000, REPUTATION_LOST_ABANDONED: 25 };
   await expect.poll(fetchGovernance(), patience).toMatchObject({ parameters: before });
 
-  const { pass, act } = await startVoting(governed);
+  // With so many tokens, one account decides alone.
+  await act("stake", "200000");
+  await pass(1);
   const values = ["SUSPECT_AFTER_MS=2000", "REPUTATION_LOST_ABANDONED=40"];
   const { id = "" } = await act("propose", ...values, "--why", "silence costs more");
   await expect.poll(fetchGovernance("/proposals"), patience).toMatchObject([{ id }]);
@@ -124,23 +122,10 @@ test("running members apply a vote's result, and show who voted", async () => {
     description: "silence costs more",
     voters: [{ side: "for", weight: `${200_000n * ether}` }],
   });
-
-  const leader = await leaderSeenBy(urls[0] ?? "");
-  const first = urls.indexOf(leader);
-  await run("fault", "kill", "leader", ...at);
-  const follower = urls[(first + 1) % urls.length];
-  const fetchLeader = async () =>
-    (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
-  await expect
-    .poll(fetchLeader, patience)
-    .toSatisfy((endpoint) => endpoint !== null && endpoint !== leader);
 });
 
 test("under governance, adding a node needs the proposal that `join` prints, and removing a node needs no proposal", async () => {
-  const governed = await startGoverned();
-  const { local, at, urls, followed } = governed;
   const [{ contract = "" }, { staking = "" }] = [local, followed];
-  const { pass, act } = await startVoting(governed);
   const decideOn = async (id: string) => {
     await pass(2);
     await act("vote", id, "for");
@@ -177,4 +162,16 @@ test("under governance, adding a node needs the proposal that `join` prints, and
   expect(await runScript("leave", [...at, "node4"])).toMatchObject({ code: 0 });
   const next = await runScript("join", at);
   expect(next.output).toMatch(/node5 +admitted in mandate \d+: member 4 of 4, quorum 3\n$/);
+});
+
+test("members replace a dead leader after the time that the vote has set", async () => {
+  const leader = await leaderSeenBy(urls[0] ?? "");
+  const first = urls.indexOf(leader);
+  await runInProcess(["fault", "kill", "leader", ...at]);
+  const follower = urls[(first + 1) % urls.length];
+  const fetchLeader = async () =>
+    (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
+  await expect
+    .poll(fetchLeader, patience)
+    .toSatisfy((endpoint) => endpoint !== null && endpoint !== leader);
 });

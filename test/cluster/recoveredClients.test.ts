@@ -16,7 +16,8 @@ import { call } from "../../scripts/lab/bench/gateway.ts";
 import { run } from "../scripts/commands/verify/run.ts";
 import { increment } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
-import { program, runCli } from "../support/commandLine.ts";
+import { program } from "../support/commandLine.ts";
+import { runInProcess } from "../support/inProcess.ts";
 import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
 import { takeBackup } from "../support/recovery.ts";
@@ -24,7 +25,10 @@ import { takeBackup } from "../support/recovery.ts";
 type Program = { readonly child: ChildProcess; output: string };
 
 const patience = { timeout: 2 * patienceMs, interval: 500 };
-const cluster = useCluster({ production: true, nodeEnvironment: { ANCHOR_EVERY_MS: "2000" } });
+const cluster = useCluster({
+  production: true,
+  nodeEnvironment: { ANCHOR_EVERY_MS: "2000", CHECKPOINT_MS: "500" },
+});
 const programs: Program[] = [];
 const stopped = new AbortController();
 afterAll(() => {
@@ -167,7 +171,7 @@ test("receipts show their history, from the chain and offline, and the backup is
     expect(await check("abandoned")).toMatchObject({ holds: false, history: "abandoned" });
     expect(await check("new")).toMatchObject({ holds: true, history: undefined });
   }
-  await runCli(["backup", "--check", file, ...local()]);
+  await runInProcess(["backup", "--check", file, ...local()]);
 });
 
 test("an old receipt no longer holds once the owner revokes its signers", async () => {

@@ -10,7 +10,7 @@ import { withSource } from "../../scripts/operations/backup/openSource.ts";
 import { restoreDeclared } from "../../scripts/operations/recovery/restoreDeclared.ts";
 import { type Etcd, openEtcd } from "../../scripts/operations/store/etcd.ts";
 import { useCluster } from "../support/cluster.ts";
-import { runCli } from "../support/commandLine.ts";
+import { runInProcess } from "../support/inProcess.ts";
 import { patienceMs } from "../support/patience.ts";
 import { recoverCluster, takeBackup } from "../support/recovery.ts";
 
@@ -127,7 +127,7 @@ test("an old member that returns exports its newer state, from which the owner c
     "dev",
     ...chain,
   ];
-  await runCli(["backup", rescued, "--last-signed", "--user", "root", ...local], {
+  await runInProcess(["backup", rescued, "--last-signed", "--user", "root", ...local], {
     ETCDCTL_PASSWORD: cluster.rootPassword ?? "",
   });
   expect((await recoverCluster(cluster, rescued)).revision).toBeGreaterThan(2e12);

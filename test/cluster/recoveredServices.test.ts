@@ -12,7 +12,10 @@ import { runCliJson } from "../support/commandLine.ts";
 import { takeBackup } from "../support/recovery.ts";
 
 const services = ["spender", "tracer"].map((name) => resolve(`test/support/services/${name}.ts`));
-const cluster = useCluster({ production: true, nodeEnvironment: { SERVICES: services.join() } });
+const cluster = useCluster({
+  production: true,
+  nodeEnvironment: { SERVICES: services.join(), CHECKPOINT_MS: "500" },
+});
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 const patience = { timeout: 120_000, interval: 500 };
 const to = `0x${"77".repeat(20)}`;

@@ -2,11 +2,11 @@
 
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { attestationRoot, guestSocket } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort, getPccsPort } from "../../scripts/clusterAccess/ports.ts";
 import { readRecord } from "../../scripts/clusterAccess/record.ts";
-import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
+import { type ResponseOverride, startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
 import { call } from "../simulator/support.ts";
 import { increment } from "../support/clients.ts";
@@ -58,6 +58,18 @@ const listFailures = ({ findings }: Member): readonly string[] =>
   findings.filter(({ result }) => result === "failed").map(({ check }) => check);
 const getFinding = ({ findings }: Member, name: string): Finding =>
   findings.find(({ check }) => check === name) ?? expect.unreachable(`no check ${name}`);
+
+const readClock = performance.now.bind(performance);
+let skippedMs = 0;
+vi.spyOn(performance, "now").mockImplementation(() => readClock() + skippedMs);
+
+/** For a lie that `verify` retries until its timeout, because it looks like a lag. Each round skips a third of that time. */
+function lieInEachRound(override: ResponseOverride): void {
+  proxy.lie((path, forward) => {
+    if (path.startsWith("/attestation")) skippedMs += 3_300;
+    return override(path, forward);
+  });
+}
 
 /** The failed checks of the third member. The others must pass. */
 async function failuresAtProxy(): Promise<readonly string[]> {
@@ -157,7 +169,7 @@ test("a member that replays an old attestation fails only the nonce check", asyn
 });
 
 test("a member that forges its roster, its mandate or its leader fails verification", async () => {
-  proxy.lie(async (path, forward) => {
+  lieInEachRound(async (path, forward) => {
     const answer = await forward();
     if (path === "/members") {
       return (answer as { wallet: string }[]).map((row) => ({ ...row, wallet: contract() }));
@@ -168,7 +180,7 @@ test("a member that forges its roster, its mandate or its leader fails verificat
 });
 
 test("a member that shows no checkpoints, or other members' checkpoints as its own, fails verification", async () => {
-  proxy.lie(async (path, forward) =>
+  lieInEachRound(async (path, forward) =>
     path.startsWith("/attestation") ? { ...(await forward()), checkpoints: [] } : null,
   );
   expect(await failuresAtProxy()).toEqual(["log root"]);

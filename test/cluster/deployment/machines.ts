@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
+import { findPrograms } from "../../../scripts/local/programs.ts";
 import { freePort, type RunningProcess, startProcess } from "../../support/processes.ts";
 import { type Simulator, startSimulator } from "../../support/simulator.ts";
 
@@ -70,6 +71,7 @@ export async function startMachines(
     JSON.parse(await readFile(appCompose, "utf8")),
   );
   const [service] = Object.values(composeSchema.parse(parse(docker_compose_file)).services);
+  const { nodeMain } = await findPrograms(undefined);
   const cluster = service?.environment ?? {};
   const start = async (name: string, { http, peer }: Ports): Promise<Node> => {
     const file = join(deployment, `${name}.env`);
@@ -89,7 +91,7 @@ export async function startMachines(
     };
     const running = await startProcess({
       command: process.execPath,
-      args: ["node/src/main.ts"],
+      args: [nodeMain],
       ready: /reported this node's identity/,
       env: { ...compileCacheEnvironment, ...environment },
     });
