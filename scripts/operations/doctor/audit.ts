@@ -10,8 +10,10 @@ export async function checkWeaknesses(
   ownHash: Bytes32 | null,
 ): Promise<readonly Diagnosis[]> {
   const composeHashes = [...options.composeHashes, ...(ownHash === null ? [] : [ownHash])];
-  const { summary, warnings } = await audit({ ...options, composeHashes });
-  const names = options.members.flatMap(({ name, composeHash }) =>
+  const { facts, summary, warnings } = await audit({ ...options, composeHashes });
+  // The audit has sorted them by name.
+  const { members } = facts ?? options;
+  const names = members.flatMap(({ name, composeHash }) =>
     composeHash === ownHash ? name : [],
   );
   const isReleaseKnown = !warnings.some(({ topic }) => topic === "release");
@@ -23,7 +25,7 @@ export async function checkWeaknesses(
       topic === "release" && isReleaseKnown ? healthy(topic, text) : [],
     ),
     ...warnings.map(({ topic, found, remedy }) => doubtful(topic, found, remedy)),
-    ...describeSharedMachines(options.members).map((found) =>
+    ...describeSharedMachines(members).map((found) =>
       doubtful("machines", found, "keep backups, and spread the members if you get more machines"),
     ),
   ];
