@@ -37,7 +37,13 @@ import {
 import { outgrowLog } from "../support/cluster.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { readManifest } from "../support/manifests.ts";
-import { buildRelease, currentBuild, type Build as Program, withBuild } from "../support/releasedBuilds.ts";
+import { patienceMs } from "../support/patience.ts";
+import {
+  buildRelease,
+  currentBuild,
+  type Build as Program,
+  withBuild,
+} from "../support/releasedBuilds.ts";
 import { hasCommit, loadLauncher, unpackRelease } from "../support/releasedSources.ts";
 import { type Build, send, tryNewFeatures } from "./newFeatures.ts";
 
@@ -111,8 +117,9 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
     const [incrementsBefore, flagsBefore] = [increments.acknowledged(), flagWrites.acknowledged()];
     const putsBefore = largePuts.acknowledged();
     await expect.poll(increments.acknowledged).toBeGreaterThan(incrementsBefore + 100);
-    await expect.poll(flagWrites.acknowledged).toBeGreaterThan(flagsBefore + 10);
-    await expect.poll(largePuts.acknowledged).toBeGreaterThan(putsBefore + 5);
+    const haveOthersGoneOn = () =>
+      flagWrites.acknowledged() > flagsBefore + 10 && largePuts.acknowledged() > putsBefore + 5;
+    await increments.slowDuring(vi.waitUntil(haveOthersGoneOn, patienceMs));
     expect((await fetchStatuses(cluster)).map(({ node }) => node.version)).toEqual(
       builds.map((build) => (build === "current" ? manifest.version : releases[build])),
     );
@@ -126,10 +133,10 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
   await expect.poll(() => listDataFiles(getDataDir(second))).not.toEqual([]);
   await replace(second, lastRelease);
   // An old leader sends its snapshot to a new member, then a new leader to an old member.
-  await leadWithSnapshot(cluster, second);
+  await increments.slowDuring(leadWithSnapshot(cluster, second));
   await replace(leader, "current", "empty");
   await leadWithSnapshot(cluster, leader);
-  await tryFeatures(cluster, builds);
+  await increments.slowDuring(tryFeatures(cluster, builds));
   await replace(third, lastRelease, "empty");
   // Now all members run the last release, and are upgraded one by one.
   await replace(leader, lastRelease);
@@ -183,7 +190,7 @@ test("a cluster with value files is upgraded under load, although its leader's f
     nodeCount: 3,
     basePort: await findBasePort(3),
     nodeEnvironment: { SNAPSHOT_EVERY: "500" },
-adaptNode: (number, command) => withBuild(command, programs[number - 1]),
+    adaptNode: (number, command) => withBuild(command, programs[number - 1]),
   });
   onTestFinished(() => cluster.stop());
   const urls = cluster.nodes.map(({ url }) => url);
@@ -307,7 +314,7 @@ function startLargePuts(urls: readonly string[]) {
   async function write(): Promise<void> {
     for (let attempt = 0; !isStopping; attempt += 1) {
       if (await put(urls[attempt % urls.length] ?? "").catch(() => false)) count += 1;
-      await delay(50);
+      await delay(100);
     }
   }
   const writing = write();
@@ -342,7 +349,7 @@ function startFlagWrites(members: readonly string[]) {
       const body = { on: version % 2 === 0, version };
       await client.call("PUT /flags/:name", { params: { name: "rolling" }, body });
       version += 1;
-      await delay(50);
+      await delay(100);
     }
   }
   const writing = write();

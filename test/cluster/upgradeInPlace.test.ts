@@ -3,10 +3,11 @@
  * upgrades one node after the other.
  */
 import { execFile } from "node:child_process";
-import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { globSync } from "node:fs";
+import { mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { get } from "../../scripts/clusterAccess/request.ts";
@@ -20,8 +21,12 @@ import { unpackRelease } from "../support/releasedSources.ts";
 import { expectSteadyWrites } from "../support/steadyWrites.ts";
 
 const execute = promisify(execFile);
-const parts = ["package.json", "node", "scripts", "simulator"];
+const parts = globSync(["{node,scripts,simulator,compose,dist}", "*.json"]);
+const buildArgs = ["scripts/build/package.ts"];
 const testMs = 600_000;
+
+// This does nothing if the build is up to date.
+beforeAll(async () => void (await execute(process.execPath, buildArgs)));
 
 test.each([
   ["4838b3b4", "--faults --tls"],
@@ -43,8 +48,8 @@ test(
   async () => {
     const root = join(temporaryFolder(), "checkout");
     await mkdir(root);
-    await checkOutCurrent(root);
     await symlink(resolve("node_modules"), join(root, "node_modules"));
+    await checkOutCurrent(root);
     const cluster = await start(root, ["--faults", "--tls"]);
     await upgradeUnderLoad(cluster, "99.0.0", async () => {
       for (const part of [...parts, "node_modules"])
@@ -146,11 +151,11 @@ async function countChildren(dataDir: string): Promise<number> {
   return stdout.split("\n").filter((parent) => pids.includes(Number(parent))).length;
 }
 
+/** Like `git pull` and `npm ci`. The copied build fits the copied sources, so it is only stamped again. */
 async function checkOutCurrent(root: string): Promise<void> {
-  for (const part of parts) {
-    await rm(join(root, part), { recursive: true, force: true });
-    await cp(part, join(root, part), { recursive: true });
-  }
+  await execute("rm", ["-rf", ...parts], { cwd: root });
+  await execute("cp", ["-R", ...parts, root]);
+  await execute(process.execPath, buildArgs, { cwd: root });
 }
 
 async function replaceText(file: string, text: string, replacement: string): Promise<void> {
