@@ -166,7 +166,7 @@ test("/status counts the values of which no copy is left", async () => {
   const { dataDir } = first.config;
   await first.request("POST /v3/kv/put", toPut("k", "x".repeat(1_000)));
   await until(async () => {
-    await first.request("POST /increment");
+    for (let count = 0; count < 50; count += 1) await first.request("POST /increment");
     expect(
       isManifest(readLog(dataDir, sha256Chain).stored?.snapshot.state ?? new Uint8Array()),
     ).toBe(true);

@@ -6,6 +6,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { readConfig } from "../../../../node/src/config/config.ts";
 import type { Schema } from "../../../../node/src/config/schema.ts";
@@ -205,12 +206,25 @@ async function startTestNode(environment: Variables, adapters: Adapters, exitCou
   };
 }
 
-/** Repeats `check` until it no longer throws. */
+/**
+ * Repeats `check` until it no longer throws. Most checks open a connection to a node in this same process, so by default
+ * they become rarer during a long wait.
+ */
 export function until<Result>(
   check: () => Result | Promise<Result>,
-  interval = 20,
+  interval?: number,
 ): Promise<Result> {
-  return vi.waitFor(check, { ...patience, interval });
+  if (interval !== undefined) return vi.waitFor(check, { ...patience, interval });
+  let failureCount = 0;
+  return vi.waitFor(async () => {
+    try {
+      return await check();
+    } catch (error) {
+      failureCount += 1;
+      await delay(Math.min(5 * failureCount, 150));
+      throw error;
+    }
+  }, patience);
 }
 
 /** @returns the path of a new file */
