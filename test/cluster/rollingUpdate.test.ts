@@ -201,7 +201,7 @@ test("a cluster with value files is upgraded under load, although its leader's f
     programs[position] = program;
     await cluster.kill(position, "SIGTERM");
     const others = urls.toSpliced(position, 1);
-    await Promise.all(others.map(outgrowLog));
+    await increments.slowDuring(Promise.all(others.map(outgrowLog)));
     await cluster.restart(position);
     await increments.slowDuring(cluster.waitUntilServing(120_000));
     const metrics = await (await fetch(`${urls[position]}/metrics`)).text();

@@ -87,9 +87,12 @@ export function leaderPosition({ nodes }: Cluster): Promise<number> {
 export async function outgrowLog(url: string): Promise<void> {
   const { lastIndex } = await getJson<{ readonly lastIndex: number }>(`${url}/status`);
   const readLog = () => getJson<{ readonly firstIndex: number }>(`${url}/log?limit=1`);
-  const body = JSON.stringify({ key: btoa("filler") });
-  const put = async () => (await fetch(`${url}/v3/kv/put`, { method: "POST", body })).text();
+  // It takes over 5,000 entries, and `fetch` would cost more than the members' work on them.
+  const targets = [
+    { url: `${url}/v3/kv/put`, method: "POST", body: JSON.stringify({ key: btoa("filler") }) },
+  ] as const;
+  const { runClosedLoop } = await import("../../scripts/lab/bench/load/closedLoop.ts");
   // The stopped member may have been a little ahead of this one.
   while ((await readLog()).firstIndex < lastIndex + 100)
-    await Promise.all(Array.from({ length: 100 }, put));
+    await runClosedLoop({ targets, connections: 100, seconds: 0.5 });
 }

@@ -43,15 +43,15 @@ export type Row = { readonly slot: number; readonly endpoint: string; readonly b
 export type Arena = Awaited<ReturnType<typeof startArena>>;
 
 const positions = [0, 1, 2] as const;
-/** Short intervals for checks, and enough patience that a busy machine does not cause a change of leader. */
-const nodeEnvironment = {
+/** Frequent checkpoints, and enough patience that a busy machine does not cause a change of leader. */
+const defaultEnvironment = {
   CHECKPOINT_MS: "500",
-  REATTEST_EVERY_MS: "2000",
   SUSPECT_AFTER_MS: "3000",
   CALL_MS_MAX: "4000",
 };
 
-export async function startArena() {
+export async function startArena(variables: Environment = {}) {
+  const nodeEnvironment = { ...defaultEnvironment, ...variables };
   const basePort = await findBasePort(3);
   const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
   const peerPort = (position: number) => getNodePorts(basePort, position + 1).peer;
