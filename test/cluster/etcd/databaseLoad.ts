@@ -8,7 +8,7 @@ import { createDatabases, type Databases, type Members, type Programs } from "./
 
 const patience = { timeout: 90_000, interval: 200 };
 /** Above the ports of nodes, their links and clones, and below the chain's. */
-const databasePorts = 460;
+const databasePorts = 452;
 
 /** @param basePort the cluster's */
 export async function startDatabases(

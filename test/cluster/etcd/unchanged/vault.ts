@@ -10,7 +10,7 @@ import {
 } from "./sidecars.ts";
 
 /** Above the ports of nodes, their links and clones, and below the chain's. */
-const vaultPortOffset = 470;
+const vaultPortOffset = 456;
 
 export async function startVaults(cluster: Cluster): Promise<Program> {
     const sidecars = await startSidecars(cluster, "vault", 4);
