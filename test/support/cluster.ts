@@ -1,10 +1,12 @@
 /** One cluster of real processes, shared by all tests of a file. */
 import { mkdtemp, rm } from "node:fs/promises";
+import { connect } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, vi } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { get } from "../../scripts/clusterAccess/request.ts";
+import { timePut } from "../../scripts/lab/bench/anchored/put.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { ClusterOptions } from "../../scripts/local/context.ts";
 import type { ProviderBehaviour } from "../../scripts/local/control/messages.ts";
@@ -87,12 +89,17 @@ export function leaderPosition({ nodes }: Cluster): Promise<number> {
 export async function outgrowLog(url: string): Promise<void> {
   const { lastIndex } = await getJson<{ readonly lastIndex: number }>(`${url}/status`);
   const readLog = () => getJson<{ readonly firstIndex: number }>(`${url}/log?limit=1`);
-  // It takes over 5,000 entries, and `fetch` would cost more than the members' work on them.
-  const targets = [
-    { url: `${url}/v3/kv/put`, method: "POST", body: JSON.stringify({ key: btoa("filler") }) },
-  ] as const;
-  const { runClosedLoop } = await import("../../scripts/lab/bench/load/closedLoop.ts");
-  // The stopped member may have been a little ahead of this one.
-  while ((await readLog()).firstIndex < lastIndex + 100)
-    await runClosedLoop({ targets, connections: 100, seconds: 0.5 });
+  // It takes over 5,000 entries. Calls on one gRPC connection arrive in batches, which costs far less than `fetch`.
+  const session = connect(url).on("error", () => undefined);
+  const put = () => timePut(session, "filler");
+  try {
+    // The stopped member may have been a little ahead of this one.
+    while ((await readLog()).firstIndex < lastIndex + 100) {
+      if (session.destroyed) throw new Error(`${url} has closed the connection`);
+      // Puts fail during an election.
+      await Promise.allSettled(Array.from({ length: 250 }, put));
+    }
+  } finally {
+    session.destroy();
+  }
 }
