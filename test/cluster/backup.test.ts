@@ -114,9 +114,11 @@ async function loseCluster(folder: string, recipient: string, receiverUrl: strin
   const token = await client.signIn("root", passwords.root);
   const incremented = await client.call(...increment);
   // Once the workers' leases have ended, nothing changes by itself.
-await clock.hurry(cluster, untilLeasesEnd, async () => { await expect
-    .poll(() => client.call("GET /api/v1/workers/stats/overview"), { interval: 250 })
-    .toMatchObject({ workers: 2, active: 0 }); });
+  await clock.hurry(cluster, untilLeasesEnd, async () => {
+    await expect
+      .poll(() => client.call("GET /api/v1/workers/stats/overview"), { interval: 250 })
+      .toMatchObject({ workers: 2, active: 0 });
+  });
   const responses = await readResponses(client, cid);
 
   await cluster.kill((await leaderPosition(cluster)) === 2 ? 1 : 2, "SIGKILL");
@@ -189,7 +191,9 @@ test("a backup that was taken under load brings everything back, on new machines
   expect(await client.call("GET /api/v1/governance/stats")).toMatchObject({ stakers: 0 });
   await stakeAndPropose(cluster, client);
 
-  await clock.hurry(cluster, untilLeasesEnd, async () => { await expect.poll(() => client.etcd("kv/range", loadKeys)).not.toHaveProperty("kvs"); });
+  await clock.hurry(cluster, untilLeasesEnd, async () => {
+    await expect.poll(() => client.etcd("kv/range", loadKeys)).not.toHaveProperty("kvs");
+  });
   expect(await client.call("GET /parcels")).toEqual(doneOnce);
   expect(receiver.delivered).toEqual([old.effect]);
 });

@@ -34,7 +34,11 @@ afterAll(() => {
 });
 const cluster = useCluster({
   tls: true,
-  nodeEnvironment: { SERVICES: resolve("test/cluster/programs/safe.ts"), LOG_LEVEL: "debug", CHECKPOINT_MS: "500" },
+  nodeEnvironment: {
+    SERVICES: resolve("test/cluster/programs/safe.ts"),
+    LOG_LEVEL: "debug",
+    CHECKPOINT_MS: "500",
+  },
 });
 const member = (): Caller => ({ url: cluster.nodes[0]?.url ?? "" });
 let bot: App;

@@ -81,9 +81,8 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
   };
   const builds: Build[] = [olderRelease, olderRelease, olderRelease];
   const adaptNode = createNodeAdapter(programs, builds);
-  const startReleased = loadLauncher(
-    join(await unpackRelease(olderRelease, folder), "scripts/testbed/cluster/launch.ts"),
-  );
+  const sources = await unpackRelease(olderRelease, folder);
+  const startReleased = loadLauncher(join(sources, "scripts/testbed/cluster/launch.ts"));
   const dataDir = join(folder, "cluster");
   const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3), nodeEnvironment };
   const cluster = await startReleased({ ...options, adaptNode });

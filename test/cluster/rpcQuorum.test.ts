@@ -173,7 +173,9 @@ test("a node whose only RPC endpoint lies misleads no other member, and commits 
     .poll(async () => (await fetchStatus(own)).term, patience)
     .toBeGreaterThan(start.term);
 
-  await expect(load.slowDuring(increment(url(own)))).rejects.toThrow(/503.*no active leader|503.*leader/s);
+  await expect(load.slowDuring(increment(url(own)))).rejects.toThrow(
+    /503.*no active leader|503.*leader/s,
+  );
   const atLie = load.acknowledged();
   await expect.poll(load.acknowledged, patience).toBeGreaterThan(atLie + 20);
   const fooled = await fetchStatus(own);

@@ -67,7 +67,11 @@ async function buildInto(root: string, commit: string, recipe: Recipe): Promise<
   await mkdir(dirname(root), { recursive: true });
   const staging = await mkdtemp(`${root}.`);
   try {
-    const cwd = await unpackRelease(commit, folder, recipe === withCommands ? ["compose", "test"] : []);
+    const cwd = await unpackRelease(
+      commit,
+      folder,
+      recipe === withCommands ? ["compose", "test"] : [],
+    );
     const run = (tool: string, ...args: readonly string[]) =>
       promisify(execFile)(process.execPath, [join(tools, tool), "dist", ...args], { cwd });
     await run("strip.ts", ...modules);

@@ -20,22 +20,22 @@ async function listSecrets(query = ""): Promise<readonly number[]> {
 }
 
 export async function startKubernetes(cluster: Cluster): Promise<Program> {
-    const sidecar = await cluster.startSidecar({ number: 1, app: "kubernetes", roles: [] });
-    prepareControlPlane(cluster);
-onTestFinished(stopControlPlane);
-    // The default is five minutes.
-    await startApiServer([sidecar.url], "--etcd-compaction-interval=5s", "--vmodule=compact=4");
-    const writer = startWriter(async (number) => {
-      const secret = {
-        metadata: { name: `secret-${number}` },
-        stringData: { number: `${number}` },
-      };
-      return (await callApi(secretsPath, secret)).status === 201;
-    });
-    onTestFinished(async () => void (await writer.stop()));
+  const sidecar = await cluster.startSidecar({ number: 1, app: "kubernetes", roles: [] });
+  prepareControlPlane(cluster);
+  onTestFinished(stopControlPlane);
+  // The default is five minutes.
+  await startApiServer([sidecar.url], "--etcd-compaction-interval=5s", "--vmodule=compact=4");
+  const writer = startWriter(async (number) => {
+    const secret = {
+      metadata: { name: `secret-${number}` },
+      stringData: { number: `${number}` },
+    };
+    return (await callApi(secretsPath, secret)).status === 201;
+  });
+  onTestFinished(async () => void (await writer.stop()));
 
-/** The API server has all Secrets, also after a restart, and has compacted without an error. */
-async function finish(): Promise<void> {
+  /** The API server has all Secrets, also after a restart, and has compacted without an error. */
+  async function finish(): Promise<void> {
     const allAcknowledged = expect.arrayContaining([...(await writer.stop())]);
 
     // Only the cache answers for this version, and a watch has filled it.
@@ -44,6 +44,6 @@ async function finish(): Promise<void> {
     await kill("kube-apiserver");
     await startApiServer([sidecar.url]);
     expect(await listSecrets()).toEqual(allAcknowledged);
-}
-return { expectProgress: writer.expectProgress, finish };
+  }
+  return { expectProgress: writer.expectProgress, finish };
 }
