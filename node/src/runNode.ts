@@ -2,9 +2,11 @@
  * Reads the environment, runs one node, and shuts it down gracefully. In the npm package and in the image, this file is a
  * bundle of everything that it imports.
  */
+
 import { readFileSync } from "node:fs";
 import { type ReadConfigResult, readConfig } from "./config/config.ts";
 import type { AnyService } from "./framework/anyService.ts";
+import { retainTickShape } from "./lib/tickShape.ts";
 import { describeUncaught, getCurrentService } from "./runtime/hosting/serviceHost.ts";
 import { printableLines } from "./runtime/lib/printable.ts";
 import { startNode } from "./startNode.ts";
@@ -101,6 +103,7 @@ async function start(
   });
   collectWhenFirstIdle(() => measureProcessLoad(metrics.loopDelayMs()));
   collectYoungBuffers();
+  retainTickShape();
   let stopping = false;
   function stop(signal: NodeJS.Signals): void {
     if (stopping) return;
