@@ -4,8 +4,10 @@
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import type { StoreAccess } from "../../runtime/nodeApi.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { isUnread, readValues } from "../../stateMachine/etcd/keyValues.ts";
+import type { Lookup } from "../../stateMachine/etcd/rights.ts";
 import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";
 import { resumeWatch } from "../../stateMachine/private/resumeWatch.ts";
 import { noBytes } from "../../store/bytes.ts";
@@ -22,7 +24,16 @@ import {
   toPutEvents,
 } from "./watchEvents.ts";
 import { reportProgress } from "./watchProgress.ts";
-import { cancel, isEnded, readForStream, type Watch, type WatchStream } from "./watchStream.ts";
+import { shareLookup } from "./watchRights.ts";
+import {
+  cancel,
+  enforceRights,
+  failStream,
+  isEnded,
+  readForStream,
+  type Watch,
+  type WatchStream,
+} from "./watchStream.ts";
 
 /**
  * The memory for an event before it is encoded. Its key and value are not counted, because they are shared with the
@@ -38,6 +49,9 @@ const bytesPerChange = 200;
 /** Sending a response takes as long as reading this many changes. */
 const changesPerResponse = 10;
 
+/** The streams of each member whose passes are about to begin. */
+const dueStreams = new Map<StoreAccess, WatchStream[]>();
+
 export function markPending(stream: WatchStream, watch: Watch): void {
   if (stream.watches.get(watch.id) !== watch) return;
   stream.pendingWatches.add(watch);
@@ -49,28 +63,61 @@ export function schedulePass(stream: WatchStream): void {
   stream.needsPass = true;
   if (stream.isPassActive || stream.isLagging) return;
   stream.isPassActive = true;
-  // The pass begins in this turn of the event loop, once the caller has marked all its watches.
-  void Promise.resolve().then(() => clientWork.run(() => void runPass(stream)));
+  const { store } = stream.call.service;
+  const streams = dueStreams.get(store) ?? [];
+  if (streams.push(stream) > 1) return;
+  dueStreams.set(store, streams);
+  // The passes begin in this turn of the event loop, once the caller has marked all its watches.
+  void Promise.resolve().then(() => {
+    dueStreams.delete(store);
+    runPasses(store, streams);
+  });
 }
 
-async function runPass(stream: WatchStream): Promise<void> {
+function runPassLater(stream: WatchStream): void {
+  void clientWork.runLater(() => runPasses(stream.call.service.store, [stream]));
+}
+
+/** The streams share one read of the store. Those for which this turn has no time left read it again later. */
+function runPasses(access: StoreAccess, streams: readonly WatchStream[]): void {
+  access
+    .read("local", (store, revisions, lookup) => {
+      const shared = streams.length > 1 ? shareLookup(lookup) : lookup;
+      for (const stream of streams) {
+        if (clientWork.hasTime()) void runPass(stream, pass(stream, store, revisions, shared));
+        else runPassLater(stream);
+      }
+    })
+    .catch((error: unknown) => {
+      for (const stream of streams) failStream(stream, error);
+    });
+}
+
+async function runPass(stream: WatchStream, steps: Steps<void>): Promise<void> {
   stream.needsPass = false;
-  await readForStream(stream, (store, revisions) =>
-    clientWork.runSteps(pass(stream, store, revisions)),
-  );
+  try {
+    const remaining = clientWork.runSteps(steps);
+    if (remaining !== undefined) await remaining;
+  } catch (error) {
+    failStream(stream, error);
+  }
   if (stream.isProgressRequested)
     await readForStream(stream, (_store, revisions) => reportProgress(stream, revisions));
   // A lagging client's watches leave the feed. Otherwise their collected changes would stay in memory after a
   // compaction, for as long as the client lags.
   if (stream.isLagging) for (const watch of stream.pendingWatches) stream.feed.leave(watch);
   const needsPass = stream.needsPass || stream.pendingWatches.size > 0;
-  if (needsPass && !stream.isLagging && !isEnded(stream))
-    void clientWork.runLater(() => runPass(stream));
+  if (needsPass && !stream.isLagging && !isEnded(stream)) runPassLater(stream);
   else stream.isPassActive = false;
 }
 
-/** Between two steps the client may create and cancel watches, and more may be committed. */
-function* pass(stream: WatchStream, store: Store, revisions: Moment): Steps<void> {
+/**
+ * Take the first step within the read that gave `lookup`. Between two steps the client may create and cancel watches, and
+ * more may be committed.
+ */
+function* pass(stream: WatchStream, store: Store, revisions: Moment, lookup: Lookup): Steps<void> {
+  if (isEnded(stream)) return;
+  enforceRights(stream, revisions, lookup);
   const { pendingWatches, feed } = stream;
   let work = 0;
   for (const watch of [...pendingWatches]) {

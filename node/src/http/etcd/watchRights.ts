@@ -35,6 +35,19 @@ export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {
   return true;
 }
 
+/** Reads each record once for all streams that are checked together. Use the result only within one read of the store. */
+export function shareLookup(lookup: Lookup): Lookup {
+  const records = new Map<Bytes, Bytes | null>();
+  return (key) => {
+    let value = records.get(key);
+    if (value === undefined) {
+      value = lookup(key);
+      records.set(key, value);
+    }
+    return value;
+  };
+}
+
 /**
  * @returns null if the watch is allowed
  * @throws EtcdError rolesExpired, which ends the stream, so that the client resumes its watches at another member

@@ -1,5 +1,6 @@
 /** The state of one client's watch stream, and the operations that its requests and its delivery share. */
 import { create } from "../../stateMachine/etcd/message.ts";
+import type { Lookup } from "../../stateMachine/etcd/rights.ts";
 import {
   type WatchCreateRequest,
   type WatchResponse,
@@ -46,10 +47,7 @@ export type WatchStream = {
   rights: WatchRights | null;
 };
 
-/**
- * Reads the committed state for a stream. It first cancels the watches that are no longer allowed, so nothing is sent
- * under outdated rights. An error ends the stream.
- */
+/** Reads the committed state for a stream, after `enforceRights`. An error ends the stream. */
 export async function readForStream(
   stream: WatchStream,
   read: (store: Store, revisions: Moment, rights: WatchRights) => unknown,
@@ -58,16 +56,29 @@ export async function readForStream(
   try {
     await stream.call.service.store.read("local", (store, revisions, lookup) => {
       if (isEnded(stream)) return;
-      if (stream.rights === null || !areCurrent(stream.rights, lookup)) {
-        stream.rights = readRights(stream.call, lookup);
-        cancelForbidden(stream, stream.rights, revisions);
-      }
-      return read(store, revisions, stream.rights);
+      return read(store, revisions, enforceRights(stream, revisions, lookup));
     });
   } catch (error) {
-    stream.hasFailed = true;
-    stream.responses.end(error);
+    failStream(stream, error);
   }
+}
+
+/**
+ * Cancels the watches that are no longer allowed, so that nothing is sent under outdated rights.
+ * @throws EtcdError tokenEnded, rolesExpired
+ */
+export function enforceRights(stream: WatchStream, revisions: Moment, lookup: Lookup): WatchRights {
+  if (stream.rights === null || !areCurrent(stream.rights, lookup)) {
+    stream.rights = readRights(stream.call, lookup);
+    cancelForbidden(stream, stream.rights, revisions);
+  }
+  return stream.rights;
+}
+
+export function failStream(stream: WatchStream, error: unknown): void {
+  if (isEnded(stream)) return;
+  stream.hasFailed = true;
+  stream.responses.end(error);
 }
 
 function cancelForbidden(stream: WatchStream, rights: WatchRights, revisions: Moment): void {

@@ -25,6 +25,8 @@ export type ClientWork = {
   runLater<Result>(work: () => Result): Promise<Result>;
   /** Like `run`, for long work. */
   runSteps<Result>(steps: Steps<Result>): Result | Promise<Result>;
+  /** Whether work that is passed now begins before the call returns. */
+  hasTime(): boolean;
 };
 
 export type ClientWorkOptions = {
@@ -156,7 +158,7 @@ export function createClientWork({
     return done === null ? enqueue(longQueue, slice) : done.result;
   }
 
-  return { run, runLater, runSteps };
+  return { run, runLater, runSteps, hasTime };
 }
 
 type Done<Result> = { readonly result: Result };

@@ -1,9 +1,10 @@
 /** The change feed, as watches and locks use it. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
+import { clientWork } from "../../../../node/src/runtime/lib/clientWork.ts";
 import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
 import { type WatchResponse, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -36,13 +37,18 @@ function createCountingMember() {
 
   function openStream(caller: string | null = null) {
     const responses: WatchResponse[] = [];
+    const errors: unknown[] = [];
     let keepsUp = true;
     const handler = watch(
       { service, signal: ending.signal, caller, address: "" },
-      { send: (response) => responses.push(response) > 0 && keepsUp, end: () => undefined },
+      {
+        send: (response) => responses.push(response) > 0 && keepsUp,
+        end: (error) => void errors.push(error),
+      },
     );
     return {
       responses,
+      errors,
       request: (body: object) => handler.receive(fromJson(watchRequest, body)),
       revisionsOf: (id: number) =>
         responses
@@ -69,7 +75,7 @@ function createCountingMember() {
     return counts.reads - before;
   }
 
-  return { ask, put, openStream, readsForPuts, counts, ending };
+  return { store, ask, put, openStream, readsForPuts, counts, ending };
 }
 
 const prefix = (name: string) => ({ key: base64(`${name}/`), range_end: base64(`${name}0`) });
@@ -143,6 +149,73 @@ test("an idle watch is cancelled when its permission is revoked", async () => {
   await expect
     .poll(() => stream.responses.filter(({ canceled }) => canceled), patience)
     .toMatchObject([{ watch_id: 1, cancel_reason: "etcdserver: permission denied" }]);
+});
+
+/** Each of these users has its own role, and a stream that watches the key `a/b`. */
+async function watchAsUsers(names: readonly string[], { hasTime }: { readonly hasTime: boolean }) {
+  const member = createCountingMember();
+  const askAsRoot = (method: string, body: object) =>
+    member.ask(`etcdserverpb.${method}`, body, { caller: "root" });
+  for (const name of new Set(["root", ...names])) {
+    await askAsRoot("Auth/UserAdd", { name, options: { no_password: true } });
+    await askAsRoot("Auth/RoleAdd", { name });
+    await askAsRoot("Auth/UserGrantRole", { user: name, role: name });
+    await askAsRoot("Auth/RoleGrantPermission", { name, perm: prefix("a") });
+  }
+  await askAsRoot("Auth/AuthEnable", {});
+  const streams = names.map((name) => member.openStream(name));
+  for (const stream of streams) stream.request({ create_request: prefix("a") });
+  const timeLeft = vi.spyOn(clientWork, "hasTime").mockReturnValue(hasTime);
+  onTestFinished(() => timeLeft.mockRestore());
+  return {
+    ...member,
+    streams,
+    timeLeft,
+    put: () => askAsRoot("KV/Put", { key: base64("a/b") }),
+    revoke: (name: string) => askAsRoot("Auth/UserRevokeRole", { name, role: name }),
+    listRevisions: () => streams.map((stream) => stream.revisionsOf(0)),
+  };
+}
+
+test("the streams that a write wakes share one read of the store", async () => {
+  const names = Array<string>(50).fill("ann");
+  const { put, counts, listRevisions } = await watchAsUsers(names, { hasTime: true });
+  counts.reads = 0;
+  await put();
+  await expect.poll(listRevisions, patience).toEqual(names.map(() => [2]));
+  expect(counts.reads).toBeLessThan(10);
+});
+
+test("a stream gets no event after its revocation, although it shares its read with others", async () => {
+  const { put, revoke, listRevisions } = await watchAsUsers(["ann", "bob", "eve"], {
+    hasTime: true,
+  });
+  await put();
+  await expect.poll(listRevisions, patience).toEqual([[2], [2], [2]]);
+  await revoke("bob");
+  await put();
+  await expect.poll(listRevisions, patience).toEqual([[2, 3], [2], [2, 3]]);
+});
+
+test("a stream that has to wait for a later turn is checked against the rights of that turn", async () => {
+  const { put, revoke, listRevisions, timeLeft } = await watchAsUsers(["ann", "bob"], {
+    hasTime: false,
+  });
+  await put();
+  await expect.poll(() => timeLeft, patience).toHaveBeenCalled();
+  await revoke("ann");
+  timeLeft.mockRestore();
+  await expect.poll(listRevisions, patience).toEqual([[], [2]]);
+});
+
+test("a failed read ends all streams that share it", async () => {
+  const { store, streams } = await watchAsUsers(["ann", "bob"], { hasTime: true });
+  const error = new Error("the node is stopping");
+  vi.spyOn(store, "read").mockRejectedValue(error);
+  for (const stream of streams) stream.drain();
+  await expect
+    .poll(() => streams.map(({ errors }) => errors), patience)
+    .toEqual([[error], [error]]);
 });
 
 test("each watch gets all its changes once and in order, while its client falls behind and catches up", async () => {

@@ -305,4 +305,5 @@ Object.assign(clientWork, {
   run: (work) => ownWork().run(work),
   runLater: (work) => ownWork().runLater(work),
   runSteps: (steps) => ownWork().runSteps(steps),
+  hasTime: () => ownWork().hasTime(),
 } satisfies ClientWork);
