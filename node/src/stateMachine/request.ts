@@ -6,16 +6,17 @@
  * 0.1, has no caller, and its lengths have one byte. Version 3 has a `Forwarding` after its first byte: the id (16
  * bytes) and the term (6).
  */
+import { createBlockAllocator } from "../consensus/state/allocate.ts";
 import { type Term, term } from "../consensus/state/ids.ts";
 import { type Bytes, toBytes } from "../store/bytes.ts";
 import {
-  copyWritten,
   decodeLatin1,
   reader,
   readNumber,
   scratchWriter,
   writeCharacters,
   writeNumber,
+  writtenSoFar,
 } from "../store/codec.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import { saltBytes } from "../store/writes.ts";
@@ -49,6 +50,7 @@ export function requestSize(request: RequestOrBytes): number {
 
 const layoutVersion = 2;
 const forwardedLayoutVersion = 3;
+const allocateRequest = createBlockAllocator();
 
 /** Expects printable ASCII within the lengths above, which was checked when the request came in. */
 export function encodeRequest(request: Request, forwarding?: Forwarding): Uint8Array {
@@ -64,7 +66,9 @@ export function encodeRequest(request: Request, forwarding?: Forwarding): Uint8A
     writeCharacters(output, text);
   }
   writeCharacters(output, command);
-  return copyWritten(output);
+  const bytes = allocateRequest(output.length);
+  bytes.set(writtenSoFar(output));
+  return bytes;
 }
 
 /** A request to increment the counter. */

@@ -2,7 +2,7 @@
  * The names of private keys (docs/reference/private-state.md). They share the clients' keyspace, so they have revisions, leases and
  * watches like any other key. Whether a key is private follows from its name alone, so no setting can make it public.
  */
-import { type Bytes, prefixInterval, toBytes } from "./bytes.ts";
+import { type Bytes, hasPrefix, prefixInterval, toBytes } from "./bytes.ts";
 
 /** No service can have the name `.private`. */
 export const privatePrefix = toBytes("dstack-cluster/.private/");
@@ -17,7 +17,7 @@ export const privateRecordPrefix = toBytes("private/");
 export const privateStateKey = toBytes("privateState");
 
 export function isPrivateKey(key: Bytes): boolean {
-  return key.startsWith(privatePrefix);
+  return hasPrefix(key, privatePrefix);
 }
 
 /** @returns an empty text if the key is not private */

@@ -3,7 +3,9 @@ import { expect, test } from "vitest";
 import { openPartOf } from "../../../node/src/consensus/state/entry.ts";
 import { makeSalt, sha256Bytes } from "../../../node/src/storage/digest.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
+import { privatePrefix } from "../../../node/src/store/privateKeys.ts";
 import {
+  concealWrites,
   decodeOpenWrites,
   decodeWrites,
   encodeWrites,
@@ -39,6 +41,25 @@ test("encoded writes decode to the same writes", () => {
   fc.assert(
     fc.property(fc.array(write), (writes) => {
       expect(decodeWrites(encodeWrites(writes, sha256Bytes), sha256Bytes)).toMatchObject(writes);
+    }),
+  );
+});
+
+test("concealed writes decode to the original ones, in shared blocks and in buffers of their own", () => {
+  const privatePut = fc.tuple(bytes, fc.constantFrom(1, 300, 3_000)).map(
+    ([name, repeats]): Write => ({
+      kind: "put",
+      space: "data",
+      key: toBytes(privatePrefix + name),
+      value: toBytes(name.repeat(repeats)),
+      lease: toBytes(""),
+      salt: makeSalt(),
+    }),
+  );
+  fc.assert(
+    fc.property(fc.array(fc.oneof(write, privatePut)), (writes) => {
+      const concealed = concealWrites(writes, { sha256: sha256Bytes, makeSalt });
+      expect(decodeWrites(encodeWrites(concealed, sha256Bytes), sha256Bytes)).toMatchObject(writes);
     }),
   );
 });

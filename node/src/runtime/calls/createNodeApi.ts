@@ -15,6 +15,7 @@ import {
 import { findClosedReason } from "../../stateMachine/backup/restore.ts";
 import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { encodeRequest, type Request } from "../../stateMachine/request.ts";
+import { decodeLatin1 } from "../../store/codec.ts";
 import type { AnchoredCall, AnchoredRequest } from "../anchoring/types.ts";
 import { type EffectsReport, effectsService } from "../hosting/effectsReport.ts";
 import { clientWork } from "../lib/clientWork.ts";
@@ -319,7 +320,7 @@ async function forwardToLeader(
   const response = await sendToLeader(options, member, leader, { kind: "command", payload });
   if (response.kind !== "committed") throw unexpectedResponseError(response, "committed");
   const { index, term, result } = response;
-  return { index, term, result: Buffer.from(result).toString("latin1") };
+  return { index, term, result: decodeLatin1(result, 0, result.length) };
 }
 
 /** Resolves once this node has applied everything that was committed when it was called. */

@@ -29,7 +29,9 @@ export function createForwardedCalls(nowMs: () => number): ForwardedCalls {
       const id = lastId;
       return new Promise((resolve, reject) => {
         waiting.set(id, { leader, sinceMs: nowMs(), resolve, reject });
-        response.then(resolve, reject).finally(() => waiting.delete(id));
+        // `finally` would cost every call three more promises.
+        const forget = () => waiting.delete(id);
+        response.then(resolve, reject).then(forget);
       });
     },
     sweep(serving) {

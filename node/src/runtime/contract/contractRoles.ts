@@ -2,13 +2,16 @@
 
 import { type ContractRoles, privateRole, rootRole } from "../../stateMachine/etcd/rights.ts";
 import { permitHolder } from "../../stateMachine/owners/dropRecord.ts";
-import { isGrantHonoured } from "../../stateMachine/private/grants.ts";
+import { isGrantHonoured, toGrantKey } from "../../stateMachine/private/grants.ts";
+import type { Bytes } from "../../store/bytes.ts";
 import type { ChainView } from "../ports.ts";
 import { measureGraceLeftMs } from "./chainGrace.ts";
 import { aloneMsMax } from "./chainProgress.ts";
 import type { ContractStatus } from "./contractStatus.ts";
 
 type Workloads = ChainView["workloads"];
+/** A user's roles in the contract, and the key of the record that its role `private` needs. */
+type Grant = { readonly roles: readonly string[]; readonly recordKey: Bytes };
 
 export type ContractRolesOptions = Pick<ContractStatus, "chainView" | "grants"> & {
   readonly contract: string;
@@ -27,13 +30,13 @@ export function createContractRoleLookup(options: ContractRolesOptions): Contrac
   const { contract, chainView, grants, chainGraceMs, nowMs } = options;
   /** Every call needs its user's roles, and the contract may list a thousand apps. */
   let indexed:
-    | { readonly workloads: Workloads; readonly byUser: ReadonlyMap<string, Workloads> }
+    | { readonly workloads: Workloads; readonly byUser: ReadonlyMap<string, Grant> }
     | undefined;
 
-  function listRoles(workloads: Workloads, name: string): readonly string[] {
+  function findGrant(workloads: Workloads, name: string): Grant | undefined {
     if (indexed?.workloads !== workloads)
-      indexed = { workloads, byUser: Map.groupBy(workloads, ({ user }) => user) };
-    return (indexed.byUser.get(name) ?? []).map(({ role }) => role);
+      indexed = { workloads, byUser: indexGrants(contract, workloads) };
+    return indexed.byUser.get(name);
   }
 
   return (name, stored) => {
@@ -42,10 +45,22 @@ export function createContractRoleLookup(options: ContractRolesOptions): Contrac
     const { owner, workloads } = latest.view;
     if (name === owner || name === permitHolder) {
       if (nowMs() - latest.readAtMs > aloneMsMax) return "expired";
-      return name === owner ? [rootRole] : listRoles(workloads, name);
+      return name === owner ? [rootRole] : (findGrant(workloads, name)?.roles ?? []);
     }
-    const roles = listRoles(grants()?.workloads ?? workloads, name);
-    if (roles.length > 0 && measureGraceLeftMs(latest, chainGraceMs, nowMs()) < 0) return "expired";
-    return roles.filter((role) => role !== privateRole || isGrantHonoured(stored, contract, name));
+    const grant = findGrant(grants()?.workloads ?? workloads, name);
+    if (grant === undefined) return [];
+    if (measureGraceLeftMs(latest, chainGraceMs, nowMs()) < 0) return "expired";
+    const { roles, recordKey } = grant;
+    if (!roles.includes(privateRole) || isGrantHonoured(stored, recordKey)) return roles;
+    return roles.filter((role) => role !== privateRole);
   };
+}
+
+function indexGrants(contract: string, workloads: Workloads): ReadonlyMap<string, Grant> {
+  const byUser = new Map<string, Grant>();
+  for (const [name, listed] of Map.groupBy(workloads, ({ user }) => user)) {
+    const roles = listed.map(({ role }) => role);
+    byUser.set(name, { roles, recordKey: toGrantKey(contract, name) });
+  }
+  return byUser;
 }

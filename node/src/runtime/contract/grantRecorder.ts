@@ -6,6 +6,7 @@ import {
   grantsStartKey,
   isGrantHonoured,
   recordGrantsService,
+  toGrantKey,
 } from "../../stateMachine/private/grants.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Sweeper } from "../memberTypes.ts";
@@ -40,7 +41,7 @@ export function createGrantRecorder(options: GrantRecorderOptions): Sweeper {
       const isDue = read((store, moment, lookup) => {
         if (readClusterVersion(store, moment) < ownersVersion) return false;
         if (lookup(grantsStartKey) === null) return true;
-        return users.some((user) => !isGrantHonoured(lookup, contract, user));
+        return users.some((user) => !isGrantHonoured(lookup, toGrantKey(contract, user)));
       });
       if (!isDue || !publish(users)) return;
       requestedMs = nowMs();

@@ -4,7 +4,13 @@
  * Until permissions are enabled, everybody may do everything. A user with the role `root` may always do everything. Private
  * keys are the exception to both: no role and no permission covers them.
  */
-import { type Bytes, type Interval, prefixInterval, toBytes } from "../../store/bytes.ts";
+import {
+  type Bytes,
+  hasPrefix,
+  type Interval,
+  prefixInterval,
+  toBytes,
+} from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import { isPrivateKey, privatePrefix, privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
@@ -268,7 +274,7 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
     }
     const isOwn =
       ownPrefix !== null &&
-      interval.from.startsWith(ownPrefix) &&
+      hasPrefix(interval.from, ownPrefix) &&
       covers(toPrefixIntervals(ownPrefix), interval);
     if (!isOwn) deny(lookup, caller, "permissionDenied");
   };
@@ -283,10 +289,9 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
 }
 
 const toPrefixIntervals = memoize((prefix) => [prefixInterval(toBytes(prefix))]);
-const findCallerPrefix = memoize(findAppPrefix);
 
 function findPrivatePrefix(lookup: Lookup, caller: string): Bytes | null {
-  const prefix = findCallerPrefix(caller);
+  const prefix = findAppPrefix(caller);
   if (prefix === null) return null;
   const roles = parseJson(readContractRoles(lookup, caller)) as readonly string[];
   return roles.includes(privateRole) ? prefix : null;
@@ -298,10 +303,10 @@ function findPrivatePrefix(lookup: Lookup, caller: string): Bytes | null {
  *
  * @returns null if the user is not an app
  */
-export function findAppPrefix(user: string): Bytes | null {
+export const findAppPrefix = memoize((user): Bytes | null => {
   const [, appId] = /^([0-9a-f]{40})\/[0-9a-f]{64}$/.exec(user) ?? [];
   return appId === undefined ? null : toBytes(`${privatePrefix}apps/${appId}/`);
-}
+});
 
 function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   if (!isEnabled(lookup)) return allRights;

@@ -4,7 +4,13 @@
  *
  * The owner follows from the stored state alone. So all members agree on it, whatever services they run.
  */
-import { type Bytes, type Interval, prefixInterval, toBytes } from "../../store/bytes.ts";
+import {
+  type Bytes,
+  hasPrefix,
+  type Interval,
+  prefixInterval,
+  toBytes,
+} from "../../store/bytes.ts";
 import { privatePrefix } from "../../store/privateKeys.ts";
 import type { Version } from "../../store/version.ts";
 import type { SpaceName } from "../../store/writes.ts";
@@ -116,7 +122,7 @@ export const rowKinds: Readonly<Record<SpaceName, readonly RowKind[]>> = {
 };
 
 export function findRowKind(space: SpaceName, key: Bytes): RowKind | null {
-  return rowKinds[space].find(({ prefix }) => key.startsWith(prefix)) ?? null;
+  return rowKinds[space].find(({ prefix }) => hasPrefix(key, prefix)) ?? null;
 }
 
 /** @param lookup reads internal keys */
@@ -154,7 +160,7 @@ export function toServiceKeys(name: string): Interval {
 let lastPrivate: { readonly prefix: Bytes; readonly tenant: Tenant } | null = null;
 
 export function parsePrivateOwner(key: string): Owner {
-  if (lastPrivate !== null && key.startsWith(lastPrivate.prefix)) return lastPrivate.tenant;
+  if (lastPrivate !== null && hasPrefix(key, lastPrivate.prefix)) return lastPrivate.tenant;
   if (!key.startsWith(privatePrefix)) return "clients";
   const tenant = fromStoredName(key.slice(privatePrefix.length).split("/", 2).join("/"));
   // Releases without private state may have stored any key here.

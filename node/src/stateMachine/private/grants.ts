@@ -55,8 +55,9 @@ type RecordedGrant = Sighting & {
 /** New code of an app may be what frees a full store, so records may exceed the memory quota by this much. */
 const excessBytesMax = 16 * 1_048_576;
 
-export function isGrantHonoured(lookup: Lookup, contract: string, user: string): boolean {
-  return lookup(toGrantKey(contract, user)) !== null || lookup(grantsStartKey) === null;
+/** @param grantKey from `toGrantKey` */
+export function isGrantHonoured(lookup: Lookup, grantKey: Bytes): boolean {
+  return lookup(grantKey) !== null || lookup(grantsStartKey) === null;
 }
 
 /**
@@ -111,6 +112,6 @@ function putStart(transaction: Transaction, start: RecordStart): void {
   transaction.put("system", grantsStartKey, toBytes(JSON.stringify(start)));
 }
 
-function toGrantKey(contract: string, user: string): Bytes {
+export function toGrantKey(contract: string, user: string): Bytes {
   return toBytes(`${grantPrefix}${contract}/${user}`);
 }

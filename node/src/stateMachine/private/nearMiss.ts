@@ -3,7 +3,7 @@
  * folder of their own. Their keys would look private, and be ordinary ones. So an app cannot put such a key. It can still read
  * and delete those that it has stored with an earlier release.
  */
-import type { Bytes } from "../../store/bytes.ts";
+import { type Bytes, hasPrefix } from "../../store/bytes.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import { findAppPrefix } from "../etcd/rights.ts";
 
@@ -13,7 +13,7 @@ const prefixEndPattern = /private[^a-z0-9]{1,8}apps?[^a-z0-9]{1,8}(?:0x)?([0-9a-
 /** @throws EtcdError nearlyPrivate */
 export function refuseNearMiss(caller: string | null, key: Bytes): void {
   const prefix = caller === null ? null : findAppPrefix(caller);
-  if (prefix === null || key.startsWith(prefix)) return;
+  if (prefix === null || hasPrefix(key, prefix)) return;
   for (const [, appId = ""] of key.matchAll(prefixEndPattern)) {
     if (prefix.endsWith(`/${appId.toLowerCase()}/`)) throw new EtcdError("nearlyPrivate");
   }
