@@ -7,7 +7,7 @@ import * as Hex from "ox/Hex";
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { type Build, currentBuild, findDeployedBuild } from "./builds/build.ts";
-import { type Creation, encodeCreation, findMissingContracts } from "./factory.ts";
+import { type Creation, encodeCreation } from "./factory.ts";
 import { receiptVerifierAbi } from "./receiptVerifier.ts";
 
 type Address = `0x${string}`;
@@ -33,14 +33,6 @@ export function computeJobAddresses(
 ): Readonly<Record<JobContract["kind"], Address>> {
   const [receiptVerifier, jobBook] = jobContractCreations(membership, currentBuild);
   return { receiptVerifier: receiptVerifier.address, jobBook: jobBook.address };
-}
-
-/** Contracts that do not exist yet, in the order in which to create them. @throws ChainError, RpcRefusal */
-export async function findMissingJobContracts(
-  rpc: Endpoint,
-  membership: string,
-): Promise<readonly JobContract[]> {
-  return await findMissingContracts(rpc, await findJobContracts(rpc, membership));
 }
 
 export async function findJobContracts(rpc: Endpoint, membership: string) {
