@@ -24,12 +24,13 @@ const core = [
 ];
 
 export const packageLists: Readonly<
-  Record<"core" | "node" | "single" | "bundler", readonly string[]>
+  Record<"core" | "node" | "pages" | "connect" | "bundler", readonly string[]>
 > = {
   core,
   node: [...core, "hpke", "ipfs-unixfs-importer", "pg"],
-  /** Images copy single files or folders of these. */
-  single: ["commander", "swagger-ui-dist", "viem", "yaml"],
+  /** Images copy single files or folders of these two lists. */
+  pages: ["swagger-ui-dist"],
+  connect: ["commander", "viem", "yaml"],
   /** Only the build runs it. */
   bundler: ["rolldown"],
 };
