@@ -15,6 +15,12 @@ const folder = sharedFolder();
 const oldest = "20.20.2";
 const versions = isCoreRun ? [oldest] : [oldest, "22.24.0", "24.21.0"];
 const installMs = 900_000;
+/** Saves requests to the registry. */
+const npmSettings = {
+  npm_config_audit: "false",
+  npm_config_fund: "false",
+  npm_config_update_notifier: "false",
+};
 
 /** Calls the service of the guide, and one that is built in. Nothing of the project's own sources is checked. */
 const program = `
@@ -76,7 +82,8 @@ test.each(versions)(
     const basePort = await findBasePort(3);
     const url = `http://127.0.0.1:${basePort}`;
     expect(await run("node", "--version")).toBe(`v${version}\n`);
-    await run(dstackCluster, "start", "--detach", "--base-port", `${basePort}`);
+    // The template's test runs three nodes.
+    await run(dstackCluster, "start", "--detach", "--nodes", "1", "--base-port", `${basePort}`);
     try {
       const counted = await fetch(`${url}/increment`, { method: "POST" });
       expect(await counted.json()).toMatchObject({ value: 1 });
@@ -139,6 +146,7 @@ async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
   return {
     ...process.env,
     PATH: [await installNode(version), ...outside].join(":"),
+    ...npmSettings,
     XDG_CACHE_HOME: join(folder, "cache"),
     NODE_COMPILE_CACHE: undefined,
     // The package must start its own nodes, not the bundles of the clone.
@@ -151,7 +159,10 @@ async function write(file: string, text: string): Promise<void> {
 }
 
 function install(directory: string, ...packages: readonly string[]): Promise<unknown> {
-  return execute("npm", ["install", "--ignore-scripts", ...packages], { cwd: directory });
+  return execute("npm", ["install", "--ignore-scripts", ...packages], {
+    cwd: directory,
+    env: { ...process.env, ...npmSettings },
+  });
 }
 
 /** @returns the folder with that version's program */

@@ -5,7 +5,7 @@ import {
   findLeader,
   parseNodeRows,
 } from "../scripts/commands/fault/faultCluster.ts";
-import { increment, runScript } from "../scripts/commands/start/command.ts";
+import { callScript, increment } from "../scripts/commands/start/command.ts";
 import { failureScripts, runFailureScript } from "../scripts/failures/run.ts";
 import { openProject, type Project } from "./project.ts";
 
@@ -21,14 +21,14 @@ afterAll(async () => {
 });
 
 async function fault(...words: readonly string[]): Promise<FaultResult> {
-  const { code, output } = await runScript("fault", ["--compose", project.name, ...words]);
+  const { code, output } = await callScript("fault", ["--compose", project.name, ...words]);
   expect(output).toMatch(/settled [\d.]+ s after the command\n$/);
   expect(code).toBe(0);
   return { after: parseNodeRows(output), output };
 }
 
 async function refused(...words: readonly string[]): Promise<string> {
-  const { code, output } = await runScript("fault", ["--compose", project.name, ...words]);
+  const { code, output } = await callScript("fault", ["--compose", project.name, ...words]);
   expect(code).toBe(1);
   return output;
 }
@@ -111,7 +111,7 @@ test("faults that Docker cannot inject are refused with a reason", async () => {
 });
 
 test("fault does not touch a Compose project that is not a cluster", async () => {
-  const { code, output } = await runScript("fault", ["--compose", "nowhere", "kill", "all"]);
+  const { code, output } = await callScript("fault", ["--compose", "nowhere", "kill", "all"]);
   expect(output).toContain("the Compose project nowhere has no chain container");
   expect(code).toBe(1);
 });

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runScript } from "../scripts/commands/start/command.ts";
+import { callScript } from "../scripts/commands/start/command.ts";
 import { docker, openProject, type Project } from "./project.ts";
 
 const machines = [1, 2, 3] as const;
@@ -83,7 +83,7 @@ test("a primary that was partitioned rejoins as a standby, and the new primary's
 
 async function fault(...words: readonly string[]): Promise<string> {
   const options = ["--compose", project.name, "--timeout", `${patience.timeout / 1_000}`];
-  const { code, output } = await runScript("fault", [...options, ...words]);
+  const { code, output } = await callScript("fault", [...options, ...words]);
   expect(code, output).toBe(0);
   return output;
 }

@@ -2,6 +2,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { canFindSocketOwners } from "../../../scripts/local/network/socketOwner.ts";
 import { tryCli } from "../../support/commandLine.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 
 test("a short benchmark measures every workload, a failover and the members", async () => {
   const { code, output } = await bench(
@@ -138,8 +139,8 @@ test.each([
   ["--overload", "--recovery"],
   ["--recovery", "--failovers", "1"],
 ])("an exclusive mode cannot be combined with other loads: %s %s", async (...options) => {
-  const { code, output } = await bench(...options);
-  expect(output).toContain("cannot be used with");
+  const { code, stderr } = await tryInProcess(["bench", ...options]);
+  expect(stderr).toContain("cannot be used with");
   expect(code).toBe(2);
 });
 

@@ -4,7 +4,12 @@ import { writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
-import { runScript, startArgs, waitForOutput } from "../../scripts/commands/start/command.ts";
+import {
+  callScript,
+  runScript,
+  startArgs,
+  waitForOutput,
+} from "../../scripts/commands/start/command.ts";
 import {
   failureScripts,
   launchFailureScript,
@@ -21,7 +26,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await runScript("stop", ["--data-dir", dataDir]);
+  await callScript("stop", ["--data-dir", dataDir]);
 });
 
 /** An environment whose `curl` runs these lines of shell first. `$curl` is the real one. */
@@ -62,7 +67,7 @@ test("a script reports its wait; if interrupted, it heals its fault, and exits w
     DSTACK_CLUSTER_PROGRESS: "",
   });
   await waitForOutput(running, "Killing the leader");
-  const status = async () => (await runScript("status", ["--data-dir", dataDir])).output;
+  const status = async () => (await callScript("status", ["--data-dir", dataDir])).output;
   await expect.poll(status, { timeout: 60_000 }).toMatch(/ down /);
   await expect.poll(running.output).toMatch(/Killing the leader.*Waiting for a leader \.{3}/s);
   running.process.kill("SIGINT");

@@ -6,7 +6,7 @@ import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { findLeader, startFaultCluster } from "../../scripts/commands/fault/faultCluster.ts";
-import { increment, runScript } from "../../scripts/commands/start/command.ts";
+import { callScript, increment } from "../../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const basePort = await findBasePort(3);
@@ -15,7 +15,7 @@ const getUrl = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
 test("a cluster survives each fault in turn, and the command shows its effect", async () => {
   const { place, fault, refused } = await startFaultCluster(basePort, "--faults");
   expect(await increment(getUrl(1))).toBe(1);
-  const { output: status } = await runScript("status", ["--data-dir", place.dataDir]);
+  const { output: status } = await callScript("status", ["--data-dir", place.dataDir]);
   expect(status.match(/^ {2}node(\d) +\1 +0x[0-9a-f]{40} /gm)).toHaveLength(3);
   const paused = await fault("pause", "leader");
   const second = findLeader(paused);
@@ -53,15 +53,15 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
 
 test("fault explains how to start a cluster if none is running", async () => {
   const dataDir = join(temporaryFolder(), "data");
-  const { code, output } = await runScript("fault", ["--data-dir", dataDir, "kill", "leader"]);
+  const { code, output } = await callScript("fault", ["--data-dir", dataDir, "kill", "leader"]);
   expect(output).toContain(`\`npx dstack-cluster start --data-dir ${dataDir}\``);
   expect(code).toBe(1);
 });
 
 test("wrong usage exits with 2, and --help with 0", async () => {
-  expect((await runScript("fault", ["kill", "five"])).code).toBe(2);
-  expect((await runScript("fault", [])).code).toBe(2);
-  const help = await runScript("fault", ["--help"]);
+  expect((await callScript("fault", ["kill", "five"])).code).toBe(2);
+  expect((await callScript("fault", [])).code).toBe(2);
+  const help = await callScript("fault", ["--help"]);
   expect(help.code).toBe(0);
   expect(help.output).toContain("dstack-cluster fault kill leader");
 });

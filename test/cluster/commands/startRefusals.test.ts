@@ -7,6 +7,7 @@ import { getChainPort, getNodePorts } from "../../../scripts/clusterAccess/ports
 import { type ClusterRecord, readRecord } from "../../../scripts/clusterAccess/record.ts";
 import {
   type ClusterLocation,
+  callScript,
   listenOn,
   reserveLocation,
   runScript,
@@ -127,7 +128,7 @@ test.for([
   [["--frehs"], "--fresh"],
   [["extra"], "too many arguments"],
 ] as const)("%j is refused with exit code 2", async ([args, expected]) => {
-  const { code, output } = await runScript("start", args);
+  const { code, output } = await callScript("start", args);
   expect(output).toContain(expected);
   expect(code).toBe(2);
 });

@@ -1,6 +1,6 @@
 /** A replica with a login is a workload whose name is bound to the code that it runs. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runCli } from "../../support/commandLine.ts";
+import { runInProcess } from "../../support/inProcess.ts";
 import { docker } from "../project.ts";
 import {
   buildImage,
@@ -41,7 +41,7 @@ async function callAsReplica(): Promise<string> {
 
 async function run(...options: readonly string[]) {
   const cluster = ["--data-dir", members.dataDir];
-  const { stdout } = await runCli(["run", image, "--name", name, ...options, ...cluster]);
+  const { stdout } = await runInProcess(["run", image, "--name", name, ...options, ...cluster]);
   await members.untilHealthy(name, 1);
   return /^workload: (.*)$/m.exec(stdout)?.[1];
 }

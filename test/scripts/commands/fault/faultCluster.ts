@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { temporaryFolder } from "../../../support/folders.ts";
-import { runScript, startArgs } from "../start/command.ts";
+import { callScript, runScript, startArgs } from "../start/command.ts";
 
 export type FaultResult = {
   /** The last observed state of each node, as its line shows it. */
@@ -15,19 +15,19 @@ export async function startFaultCluster(basePort: number, ...more: readonly stri
   const location = { dataDir: join(temporaryFolder(), "data"), basePort };
   const at = ["--data-dir", location.dataDir];
   onTestFinished(async () => {
-    await runScript("stop", at);
+    await callScript("stop", at);
   });
   const { code, output } = await runScript("start", startArgs(location, "--detach", ...more));
   expect(output).toContain("serving    all 3");
   expect(code).toBe(0);
   const fault = async (...words: readonly string[]): Promise<FaultResult> => {
-    const result = await runScript("fault", [...at, "--timeout", "120", ...words]);
+    const result = await callScript("fault", [...at, "--timeout", "120", ...words]);
     expect(result.output).toMatch(/settled [\d.]+ s after the command\n$/);
     expect(result.code).toBe(0);
     return { after: parseNodeRows(result.output), output: result.output };
   };
   const refused = async (...words: readonly string[]) => {
-    const { code: refusal, output: reason } = await runScript("fault", [...at, ...words]);
+    const { code: refusal, output: reason } = await callScript("fault", [...at, ...words]);
     expect(refusal).toBe(1);
     return reason;
   };

@@ -13,6 +13,7 @@ import type { RecordedProcess } from "../../../../scripts/lib/supervisor.ts";
 import { pollUntil } from "../../../../scripts/lib/wait.ts";
 import { program } from "../../../support/commandLine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { tryInProcess } from "../../../support/inProcess.ts";
 
 export type Script = "start" | "stop" | "status" | "join" | "leave" | "fault" | "soak";
 export type ClusterLocation = { readonly dataDir: string; readonly basePort: number };
@@ -27,7 +28,7 @@ export type RunningScript = {
 export async function reserveLocation(nodeCount = 3): Promise<ClusterLocation> {
   const dataDir = join(temporaryFolder(), "data");
   onTestFinished(async () => {
-    await runScript("stop", ["--data-dir", dataDir]);
+    await callScript("stop", ["--data-dir", dataDir]);
   });
   return { dataDir, basePort: await findBasePort(nodeCount) };
 }
@@ -67,6 +68,15 @@ export async function runScript(
 ): Promise<{ readonly code: number | null; readonly output: string }> {
   const running = launchScript(name, args, env);
   return { code: await running.exited, output: running.output() };
+}
+
+/** Like `runScript`, but in the test's process, and one at a time. Not for a command that runs a cluster. */
+export async function callScript(
+  name: Script,
+  args: readonly string[],
+): ReturnType<typeof runScript> {
+  const { code, stdout, stderr } = await tryInProcess([name, ...args]);
+  return { code, output: stderr + stdout };
 }
 
 /** Resolves once `running` has printed `text`. If it ends or takes too long, the error has its output. */
