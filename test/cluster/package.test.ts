@@ -149,8 +149,6 @@ async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
     ...npmSettings,
     XDG_CACHE_HOME: join(folder, "cache"),
     NODE_COMPILE_CACHE: undefined,
-    // The package must start its own nodes, not the bundles of the clone.
-    DSTACK_CLUSTER_BUNDLES: undefined,
   };
 }
 
