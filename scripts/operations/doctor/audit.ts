@@ -13,9 +13,7 @@ export async function checkWeaknesses(
   const { facts, summary, warnings } = await audit({ ...options, composeHashes });
   // The audit has sorted them by name.
   const { members } = facts ?? options;
-  const names = members.flatMap(({ name, composeHash }) =>
-    composeHash === ownHash ? name : [],
-  );
+  const names = members.flatMap(({ name, composeHash }) => (composeHash === ownHash ? name : []));
   const isReleaseKnown = !warnings.some(({ topic }) => topic === "release");
   return [
     ...(names.length === 0

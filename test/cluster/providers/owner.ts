@@ -6,7 +6,7 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { fileNames, readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
 import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
-import { type CommandResult } from "../../support/commandLine.ts";
+import type { CommandResult } from "../../support/commandLine.ts";
 import { startConnect } from "../../support/connect.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { runInProcess } from "../../support/inProcess.ts";
@@ -15,7 +15,7 @@ import type { Operator } from "./operator.ts";
 
 export type Owner = Awaited<ReturnType<typeof createOwner>>;
 
-export const multisig = "0x3c44cdddb6a900fa2b585dd299e03d12fa4293bc";
+const multisig = "0x3c44cdddb6a900fa2b585dd299e03d12fa4293bc";
 export const timelockOptions = ["--timelock", multisig, "--timelock-delay", "1s"];
 export const patience = { timeout: 240_000, interval: 200 };
 
