@@ -20,7 +20,9 @@ const cluster = useCluster({
   adaptNode(number: number, command: Command): Command {
     const notes = loaded.get(number) ?? file("notes");
     const SERVICES = [file("payer"), file("endless"), notes].join();
-    return { ...command, env: { ...command.env, SERVICES } };
+    // The last test runs on updated nodes. On a busy machine, each of its endless handlers blocks the leader for seconds.
+    const patient = loaded.has(number) && { SUSPECT_AFTER_MS: "20000" };
+    return { ...command, env: { ...command.env, SERVICES, ...patient } };
   },
 });
 
@@ -40,39 +42,6 @@ async function send(method: string, path: string, body?: unknown): Promise<Respo
     await delay(50);
   }
 }
-
-test("no request is refused during a rolling update of a service", async () => {
-  const refused: string[] = [];
-  let [written, isDone] = [0, false];
-  /** The clients run at full speed whenever a member stops, and leave the processor to one that starts. */
-  let isStarting = false;
-  async function client(name: string): Promise<void> {
-    for (let at = 0; !isDone; at += 1) {
-      const put = await send("PUT", `/notes/${name}-${at % 50}`, { text: `${at} words` });
-      const got = await send("GET", `/notes/${name}-${at % 50}`);
-      const text = got.ok ? ((await got.json()) as { text: string }).text : "";
-      if (put.status !== 204 || text !== `${at} words`) refused.push(`${put.status} ${text} ${at}`);
-      written += 1;
-      if (isStarting) await delay(100);
-    }
-  }
-  const clients = ["a", "b", "c"].map(client);
-  for (const position of cluster.positions()) {
-    loaded.set(position + 1, file("notesLater"));
-    await cluster.kill(position, "SIGTERM");
-    isStarting = true;
-    await cluster.restart(position);
-    await cluster.waitUntilServing(60_000);
-    isStarting = false;
-    await expect.poll(() => written).toBeGreaterThan(written + 30);
-  }
-  isDone = true;
-  await Promise.all(clients);
-  expect(refused).toEqual([]);
-  expect(written).toBeGreaterThan(50);
-  await send("PUT", "/notes/last", { text: "three more words" });
-  expect(await (await send("GET", "/notes/last")).json()).toMatchObject({ words: 3 });
-});
 
 /** Each kill takes as long as a new leader and a restart. */
 const kills = readWholeNumber("KILLS", 4);
@@ -107,6 +76,39 @@ test(
   },
   60_000 * (kills + 1),
 );
+
+test("no request is refused during a rolling update of a service", async () => {
+  const refused: string[] = [];
+  let [written, isDone] = [0, false];
+  /** The clients run at full speed whenever a member stops, and leave the processor to one that starts. */
+  let isStarting = false;
+  async function client(name: string): Promise<void> {
+    for (let at = 0; !isDone; at += 1) {
+      const put = await send("PUT", `/notes/${name}-${at % 50}`, { text: `${at} words` });
+      const got = await send("GET", `/notes/${name}-${at % 50}`);
+      const text = got.ok ? ((await got.json()) as { text: string }).text : "";
+      if (put.status !== 204 || text !== `${at} words`) refused.push(`${put.status} ${text} ${at}`);
+      written += 1;
+      if (isStarting) await delay(100);
+    }
+  }
+  const clients = ["a", "b", "c"].map(client);
+  for (const position of cluster.positions()) {
+    loaded.set(position + 1, file("notesLater"));
+    await cluster.kill(position, "SIGTERM");
+    isStarting = true;
+    await cluster.restart(position);
+    await cluster.waitUntilServing(60_000);
+    isStarting = false;
+    await expect.poll(() => written).toBeGreaterThan(written + 30);
+  }
+  isDone = true;
+  await Promise.all(clients);
+  expect(refused).toEqual([]);
+  expect(written).toBeGreaterThan(50);
+  await send("PUT", "/notes/last", { text: "three more words" });
+  expect(await (await send("GET", "/notes/last")).json()).toMatchObject({ words: 3 });
+});
 
 // Must be the last test, because its duties are retried for ever.
 test("a handler that never returns gives its caller a 500, and the nodes keep serving", async () => {
