@@ -43,7 +43,7 @@ const [soon, late] = [200, 3_600];
 const cluster = useCluster({ nodeEnvironment: { CHECKPOINT_MS: "500" } });
 
 test("doctor reports the local cluster healthy", async () => {
-  const checks = ["local cluster", "contract", "timelock", "private grants"];
+  const checks = ["local cluster", "contract", "timelock", "armed recovery", "private grants"];
   checks.push(...[1, 2, 3].map((at) => `node${at}: clients`));
   checks.push(...[1, 2, 3].map((at) => `node${at}: files`), "restart", "space", "effects");
   async function runDoctor() {

@@ -22,10 +22,14 @@ export async function checkTimelock(
   const pending = await searchInTurn(endpoints, contract);
   if (pending.isComplete && !hasTimelock(pending)) return [];
   const notices = listNotices(pending).map(({ found, remedy }) => doubtful(check, found, remedy));
+  // A timelock that is only the pending owner, as in a local cluster, delays no permit.
+  const isOwnerDelayed = pending.owners.some(
+    ({ role, timelock }) => role === "owner" && timelock !== null,
+  );
   return [
     ...(notices.length > 0 ? notices : [healthy(check, "no operation is pending")]),
     ...(await checkArmedRecovery(rpc, contract, pending, cluster)),
-    ...(hasTimelock(pending) ? [await checkGuardian(rpc, contract)] : []),
+    ...(isOwnerDelayed ? [await checkGuardian(rpc, contract)] : []),
   ];
 }
 
