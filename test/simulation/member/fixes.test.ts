@@ -6,11 +6,11 @@ import { tenantsEvery } from "./scenario.ts";
 describe("the simulation finds a violation when this rule is removed", () => {
   test.each(fixes)(
     "the simulation finds a violation without the rule: $name",
-    async ({ name, protects, needsTenants }) => {
+    async ({ name, protects, needsTenants, foundBySeed }) => {
       const isFound = ({ violation }: Run) => violation?.invariant === protects;
       const stride = needsTenants ? tenantsEvery : 1;
       const runs = await runSeeds({
-        first: stride,
+        first: foundBySeed ?? stride,
         stride,
         count: 300,
         workerCount: 1,
@@ -18,6 +18,7 @@ describe("the simulation finds a violation when this rule is removed", () => {
         isEnough: isFound,
       });
       expect(runs.at(-1)?.violation?.invariant).toBe(protects);
+      if (runs.length > 1) console.log(`This is faster with foundBySeed: ${runs.at(-1)?.seed}`);
     },
   );
 });

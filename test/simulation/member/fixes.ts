@@ -18,11 +18,14 @@ export type Fix = {
   readonly protects: string;
   /** Only runs with tenants can find the fault. */
   readonly needsTenants?: true;
+  /** A seed that has found the fault. The search starts there, and goes on if the code has changed that run. */
+  readonly foundBySeed?: number;
 };
 
 export const fixes: readonly Fix[] = [
   {
     name: "a frame is not freed while the log has one of its entries",
+    foundBySeed: 30,
     protects: "nothing throws",
     edits: [
       {
@@ -34,6 +37,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a long read checks before each page that its revision is kept",
+    foundBySeed: 2,
     protects: "a read gets etcd's response",
     edits: [
       {
@@ -45,6 +49,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a disk that has lost data is marked",
+    foundBySeed: 11,
     protects: "no committed write is lost",
     edits: [
       {
@@ -80,6 +85,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a lease's time stops while no quorum confirms the leader",
+    foundBySeed: 16,
     protects: "a lease survives an outage",
     edits: [
       {
