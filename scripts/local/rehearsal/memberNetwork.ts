@@ -27,6 +27,15 @@ export type MemberNetwork = {
 
 type Route = { readonly from: HostedCvm; readonly to: HostedCvm; readonly link: Link };
 
+/**
+ * Unlike `away`, this keeps the connection open. Otherwise each retry would have to be traced, which reads the machine's
+ * whole table of sockets. The gateway forwards nothing meanwhile, so the fault would also hit the other members.
+ */
+const unreachable: RpcMode = {
+  kind: "provider",
+  tamper: async () => ({ status: 502, text: "Bad Gateway" }),
+};
+
 export function createMemberNetwork(
   listCvms: () => readonly HostedCvm[],
   { findPid }: Pick<Processes, "findPid">,
@@ -69,8 +78,9 @@ export function createMemberNetwork(
   }
 
   function setRpc(number: number, behaviour: RpcBehaviour, nth = number): void {
+    const mode = behaviour === "away" ? unreachable : toRpcMode(behaviour, nth);
     if (behaviour === "true") rpcFaults.delete(number);
-    else rpcFaults.set(number, { behaviour, mode: toRpcMode(behaviour, nth) });
+    else rpcFaults.set(number, { behaviour, mode });
   }
 
   return {
