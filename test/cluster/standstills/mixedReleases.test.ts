@@ -28,7 +28,7 @@ test.for<{ readonly majority: Build; readonly minority: Build }>([
         await appointLeader(cluster, leader);
         await cluster.kill(leader, signal);
         await expectWrites(cluster, cluster.positions().toSpliced(leader, 1));
-        await cluster.restart(leader);
+        await load.slowDuring(cluster.restart(leader));
         await cluster.waitUntilServing(patienceMs);
       }
     }

@@ -1,5 +1,5 @@
 /** Steps that the tests in this folder share. Each test brings a cluster into a state that once stopped it. */
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { afterAll, expect, onTestFinished } from "vitest";
 import type { NodeStatus } from "../../../node/src/runtime/nodeApi.ts";
 import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
@@ -13,7 +13,7 @@ import {
 import { attemptMs, getJson } from "../../support/clients.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { loadLauncher, unpackRelease } from "../../support/releasedSources.ts";
+import { buildRelease, currentBuild, withBuild } from "../../support/releasedBuilds.ts";
 
 type Environment = Readonly<Record<string, string>>;
 
@@ -39,16 +39,14 @@ export async function startReleasedCluster(
   describeNode: (position: number) => { readonly build: Build; readonly env?: Environment },
 ): Promise<Cluster> {
   const folder = temporaryFolder();
-  const roots = { released: await unpackRelease("90b2704d", folder), current: resolve(".") };
-  const startCluster = loadLauncher(join(roots.released, "scripts/local/launch.ts"));
-  const cluster = await startCluster({
+  const builds = { released: await buildRelease("90b2704d"), current: currentBuild };
+  const cluster = await builds.released.startCluster({
     dataDir: join(folder, "cluster"),
     nodeCount: 3,
     basePort: await findBasePort(3),
     adaptNode(number, command) {
       const { build, env } = describeNode(number - 1);
-      const args = command.args.with(-1, join(roots[build], "node/src/main.ts"));
-      return { ...command, args, env: { ...command.env, ...env } };
+      return { ...withBuild(command, builds[build]), env: { ...command.env, ...env } };
     },
   });
   onTestFinished(() => cluster.stop());

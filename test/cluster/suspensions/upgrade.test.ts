@@ -1,15 +1,17 @@
 /** Members of 0.4.0 are upgraded one after the other while one is down, and an app keeps writing. */
 import { registerHooks } from "node:module";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { type TestContext, test } from "vitest";
 import type { NodeStatus } from "../../../node/src/runtime/nodeApi.ts";
+import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import manifest from "../../../package.json" with { type: "json" };
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { get } from "../../../scripts/clusterAccess/request.ts";
 import { startWriter } from "../../../scripts/lab/bench/outages/writer.ts";
 import { runCli } from "../../support/commandLine.ts";
-import { temporaryFolder } from "../../support/folders.ts";
-import { hasCommit, unpackRelease } from "../../support/releasedSources.ts";
+import { sharedFolder } from "../../support/folders.ts";
+import { buildRelease, withBuild } from "../../support/releasedBuilds.ts";
+import { hasCommit } from "../../support/releasedSources.ts";
 
 const release = { commit: "0082f1d0", version: "0.4.0", clusterVersion: 6 };
 
@@ -20,20 +22,25 @@ registerHooks({
     next(specifier.endsWith("/membershipCreation.ts") ? creation : specifier, context),
 });
 const { startCluster } = await import("../../../scripts/local/launch.ts");
-const { call, openApp, patience, waitForNewestVersion } = await import("../privateData/clients.ts");
+const { call, openApp, patience } = await import("../privateData/clients.ts");
 
-test.for([
+const folder = sharedFolder();
+let building: ReturnType<typeof buildRelease> | undefined;
+
+// Both cases mostly wait: for restarts, and 45 s for the suspension.
+test.concurrent.for([
   { nodeCount: 5, needsPermits: false },
   { nodeCount: 3, needsPermits: true },
 ])(
   "$nodeCount members of 0.4.0 lose nothing in an upgrade while one is down, and suspend members afterwards",
   { timeout: 1_200_000 },
   async ({ nodeCount, needsPermits }, context) => {
+    const { expect, onTestFinished } = context;
     context.skip(
       !hasCommit(release.commit),
       "needs the release's commit, which a clone with all history has",
     );
-    const { cluster, upgraded } = await startReleased(nodeCount);
+    const { cluster, upgraded } = await startReleased(nodeCount, context);
     const absent = nodeCount - 1;
     const others = cluster.positions().slice(0, absent);
     const fetchStatus = (position: number) =>
@@ -78,7 +85,9 @@ test.for([
     await expectService(cluster.positions());
     await upgrade(absent);
     await expectService(cluster.positions());
-    await waitForNewestVersion(cluster);
+    await expect
+      .poll(fetchMetrics, patience)
+      .toContain(`\ndstack_cluster_version ${newestVersion}\n`);
 
     await cluster.kill(absent, "SIGKILL");
     for (const position of others)
@@ -90,17 +99,17 @@ test.for([
 );
 
 /** The release's own launcher has no production shape, so today's starts its nodes. */
-async function startReleased(nodeCount: number) {
-  const folder = temporaryFolder();
-  const main = join(await unpackRelease(release.commit, folder), "node/src/main.ts");
+async function startReleased(nodeCount: number, { expect, onTestFinished }: TestContext) {
+  building ??= buildRelease(release.commit);
+  const released = await building;
   const upgraded = new Set<number>();
   const cluster = await startCluster({
-    dataDir: join(folder, "cluster"),
+    dataDir: join(folder, `cluster${nodeCount}`),
     nodeCount,
     basePort: await findBasePort(nodeCount),
     production: true,
     adaptNode: (number, command) =>
-      upgraded.has(number - 1) ? command : { ...command, args: command.args.with(-1, main) },
+      upgraded.has(number - 1) ? command : withBuild(command, released),
   });
   onTestFinished(() => cluster.stop());
   expect((await import(creation)).created).toContain(release.commit);
