@@ -23,10 +23,10 @@ import { prepareClock } from "./clock/clock.ts";
 import { outlastGrace, removeGrant, removeVersion } from "./outages/refusals.ts";
 import { openScene, type Scene } from "./outages/scene.ts";
 import {
-  loseLeadersProviders,
   loseMembersProviders,
   losePccs,
   loseSidecarsProviders,
+  outageHours,
   stickEndpoints,
 } from "./outages/withinGrace.ts";
 import { createReader } from "./reader.ts";
@@ -362,21 +362,20 @@ step("deploy warns that it changes no CVM only if --phala is left out", async ()
   expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
 });
 
-coreStep("outage: the members lack two providers for 70 hours, and a follower restarts", () =>
-  play(loseMembersProviders),
+coreStep(
+  `outage: the members lack two providers for ${outageHours} hours, and a follower restarts`,
+  () => play(loseMembersProviders),
 );
 
 step("outage: the sidecar lacks its providers for 70 hours", () => play(loseSidecarsProviders));
 
-step("outage: the leader alone lacks the chain for 70 hours, and hands over", () =>
-  play(loseLeadersProviders),
-);
-
 step("outage: the endpoints are stuck for 70 hours", () => play(stickEndpoints));
 
-step("outage: the PCCS is down for 70 hours, and the collateral expires", () => play(losePccs));
+step("outage: the PCCS is down for 70 hours, and a leader without the chain hands over", () =>
+  play(losePccs),
+);
 
-step("outage: past the grace the app is refused with the reason, and it returns", async () => {
+coreStep("outage: past the grace the app is refused with the reason, and it returns", async () => {
   await play(outlastGrace);
   await restartProgram();
 });

@@ -13,6 +13,7 @@ type Exchange = { readonly request: ClientRequest; readonly response: IncomingMe
 /** `keepSignedIn` looks at its certificate's age after this many short pauses. */
 const roundsPerCheck = 6;
 const pollMs = 50;
+const pause = promises.setTimeout;
 
 /**
  * Records `verified` after each verification, `checked` after each round of health checks, whatever their results, and
@@ -31,20 +32,29 @@ export function probeSidecar(folder: string, readSkippedMs: () => number): void 
       return Reflect.apply(target, self, args);
     },
   });
-  const pause = promises.setTimeout;
   const pauseUnlessBehind = createCatchUpPause(readSkippedMs);
   Object.assign(promises, {
     setTimeout(...args: Parameters<typeof pause>) {
-      if (isCalledBy("keepChecking")) record("checked");
+      if (isCalledBy("keepChecking")) {
+        record("checked");
+        return pauseWithoutHop(readSkippedMs, args[0]);
+      }
       if (isCalledBy("keepRenewing")) return pause(2 * pollMs, undefined, { ref: false });
       return isCalledBy("keepSignedIn") ? pauseUnlessBehind(args[0]) : pause(...args);
     },
   });
 }
 
+/** A hop restarts this pause, because for a moment the followers have not heard from the leader for a whole hop. */
+async function pauseWithoutHop(readSkippedMs: () => number, ms = 0): Promise<void> {
+  const skippedMs = readSkippedMs();
+  const dueMs = performance.now() + ms;
+  while (performance.now() < dueMs) await pause(pollMs, undefined, { ref: false });
+  if (readSkippedMs() !== skippedMs) await pauseWithoutHop(readSkippedMs, ms);
+}
+
 /** A hop has had time for hundreds of these pauses, so the first few after it end at once. */
 function createCatchUpPause(readSkippedMs: () => number): (ms?: number) => Promise<void> {
-  const pause = promises.setTimeout;
   let lastHop = { skippedMs: readSkippedMs(), roundsLeft: 0 };
   return async (ms = 0) => {
     const dueMs = performance.now() + ms;

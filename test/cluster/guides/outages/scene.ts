@@ -45,7 +45,7 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
         .poll(async () => (await member.readStatus()).chain, { interval: 250 })
         .toSatisfy(({ problem, ageMs }) => problem !== undefined || ageMs < minutes * 60_000);
     }
-    // For a moment, followers have not heard from the leader for a whole hop. Two such checks in a row would end connections.
+    // On a busy machine, a member may fail the first check after a hop. Two such checks in a row would end connections.
     if (cvm.terminal.output().includes("is excluded", logLength))
       await expect.poll(countChecks).toBeGreaterThan(countChecks());
   }

@@ -1,12 +1,14 @@
-/** Outages that end two hours before the grace period does. The app must notice neither them nor their end. */
+/** Outages that end before the grace period does. The app must notice neither them nor their end. */
 import { Etcd3 } from "etcd3";
 import { expect } from "vitest";
+import { isCoreRun } from "../../../levels/levels.ts";
 import { freePort } from "../../../support/processes.ts";
 import { findMember, type Member } from "./members.ts";
 import type { Scene } from "./scene.ts";
 
 export const graceHours = 72;
-const outageHours = 70;
+/** Each hour takes seconds, because all members are verified, and the app signs in again. */
+export const outageHours = isCoreRun ? 6 : 70;
 
 export async function loseMembersProviders(scene: Scene): Promise<void> {
   await scene.setProviders([1, 2], "503 --only members");
@@ -38,17 +40,17 @@ export async function loseSidecarsProviders(scene: Scene): Promise<void> {
   expect(scene.readLog()).toContain("The chain can be read again");
 }
 
-export async function loseLeadersProviders(scene: Scene): Promise<void> {
+async function loseLeadersProviders(scene: Scene, otherSidecar: string): Promise<void> {
   const blind = await findMember(scene.members, (member) => member.isLeader());
   await scene.fault(`rpc ${blind.number} away --no-wait`);
-  for (const minutes of [6, 6]) await scene.hop(minutes);
+  // It waits 45 s from the moment at which it learns of the others' later reads.
+  for (const minutes of [6, 2, 2, 2]) await scene.hop(minutes);
   await expect.poll(blind.isLeader, { interval: 500 }).toBe(false);
-  await scene.passHours(0.5);
-  await scene.passHours(outageHours - 0.7);
+  await scene.passHours(0.5, otherSidecar);
+  await scene.passHours(outageHours - 0.7, otherSidecar);
   // On a busy machine it may just have been elected again, and then resigns again.
   await expect.poll(blind.isLeader, { interval: 500 }).toBe(false);
   expect(await blind.readViewAgeMinutes()).toBeGreaterThan(outageHours * 60);
-  await endOutage(scene);
 }
 
 /** At first only the sidecar's endpoints are stuck, and at last only the members'. */
@@ -67,7 +69,10 @@ export async function stickEndpoints(scene: Scene): Promise<void> {
   expect(await readBlocks()).not.toEqual(blocks);
 }
 
-/** The collateral expires early in the outage. The app's sidecar gets it from the members, and a second one from the PCCS. */
+/**
+ * The collateral expires early in the outage. The app's sidecar gets it from the members, and a second one from the PCCS.
+ * In the same hours, the leader alone lacks the chain.
+ */
 export async function losePccs(scene: Scene): Promise<void> {
   const { reader, cvm } = scene;
   await scene.setPccsFaults("expiring");
@@ -80,7 +85,7 @@ export async function losePccs(scene: Scene): Promise<void> {
   try {
     await second.waitFor(/forwards to/);
     await scene.setPccsFaults("unavailable");
-    await scene.passHours(outageHours, `http://127.0.0.1:${port}`);
+    await loseLeadersProviders(scene, `http://127.0.0.1:${port}`);
     const options = `--endpoints 127.0.0.1:${port} --dial-timeout 60s --command-timeout 60s`;
     expect(await reader.run(`etcdctl ${options} put visit 1`)).toBe("OK");
   } finally {
@@ -91,12 +96,12 @@ export async function losePccs(scene: Scene): Promise<void> {
   await endOutage(scene);
 }
 
-/** Goes on beyond the time at which the grace period would have ended. */
+/** After 70 hours, this goes on beyond the time at which the grace period would have ended. */
 async function endOutage(scene: Scene): Promise<void> {
   for (const member of scene.members)
     expect(await member.readHealth()).toMatchObject({ status: 200 });
   await scene.heal();
-  await scene.passHours(4.5);
+  await scene.passHours(isCoreRun ? 0.5 : 4.5);
   for (const member of scene.members) {
     for (const cause of ["chain", "collateral"] as const)
       await expect.poll(() => member.readHoursLeft(cause), { interval: 500 }).toBeNaN();
