@@ -124,6 +124,20 @@ test("running members apply a vote's result, and show who voted", async () => {
   });
 });
 
+// Before the next test takes the chain's time further ahead, past the deadlines of the members' votes.
+test("members replace a dead leader after the time that the vote has set", async () => {
+  const leader = await leaderSeenBy(urls[0] ?? "");
+  const first = urls.indexOf(leader);
+  await runInProcess(["fault", "kill", "leader", ...at]);
+  const follower = urls[(first + 1) % urls.length];
+  const fetchLeader = async () =>
+    (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
+  await expect
+    .poll(fetchLeader, patience)
+    .toSatisfy((endpoint) => endpoint !== null && endpoint !== leader);
+  await runInProcess(["fault", "heal", ...at]);
+});
+
 test("under governance, adding a node needs the proposal that `join` prints, and removing a node needs no proposal", async () => {
   const [{ contract = "" }, { staking = "" }] = [local, followed];
   const decideOn = async (id: string) => {
@@ -162,16 +176,4 @@ test("under governance, adding a node needs the proposal that `join` prints, and
   expect(await runScript("leave", [...at, "node4"])).toMatchObject({ code: 0 });
   const next = await runScript("join", at);
   expect(next.output).toMatch(/node5 +admitted in mandate \d+: member 4 of 4, quorum 3\n$/);
-});
-
-test("members replace a dead leader after the time that the vote has set", async () => {
-  const leader = await leaderSeenBy(urls[0] ?? "");
-  const first = urls.indexOf(leader);
-  await runInProcess(["fault", "kill", "leader", ...at]);
-  const follower = urls[(first + 1) % urls.length];
-  const fetchLeader = async () =>
-    (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
-  await expect
-    .poll(fetchLeader, patience)
-    .toSatisfy((endpoint) => endpoint !== null && endpoint !== leader);
 });
