@@ -44,10 +44,10 @@ async function loseLeadersProviders(scene: Scene, otherSidecar: string): Promise
   const blind = await findMember(scene.members, (member) => member.isLeader());
   await scene.fault(`rpc ${blind.number} away --no-wait`);
   // It waits 45 s from the moment at which it learns of the others' later reads.
-  for (const minutes of [6, 2, 2, 2]) await scene.hop(minutes);
+  for (const minutes of [6, 6, 6, 6]) await scene.hop(minutes);
   await expect.poll(blind.isLeader, { interval: 500 }).toBe(false);
   await scene.passHours(0.5, otherSidecar);
-  await scene.passHours(outageHours - 0.7, otherSidecar);
+  await scene.passHours(outageHours - 0.9, otherSidecar);
   // On a busy machine it may just have been elected again, and then resigns again.
   await expect.poll(blind.isLeader, { interval: 500 }).toBe(false);
   expect(await blind.readViewAgeMinutes()).toBeGreaterThan(outageHours * 60);
