@@ -83,7 +83,9 @@ test("doctor, start and status explain an awaited recovery, and restore finishes
   expect(await run("restore", file)).toContain("Restored the backup");
   expect(await readDigest()).toBe(digest);
   expect(await run("restore", file)).toContain("Nothing was changed");
-  expect(await run("doctor")).not.toMatch(/recovery|standby/);
+  expect((await run("doctor")).match(/^.*(?:recovery|standby).*$/gm)).toEqual([
+    expect.stringMatching(/^ok +armed recovery +the timelock holds none$/),
+  ]);
 });
 
 test("start --recover changes nothing for a bad file, or for a recovery that is complete", {
