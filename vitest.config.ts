@@ -93,12 +93,14 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
   /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|image|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
+const longestFile = /\/guides\.test\.ts$/;
 
 const isolationTest = "test/containers/deployments/isolation.test.ts";
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification) => (longFiles.test(moduleId) ? 0 : 1);
+    const rank = ({ moduleId }: TestSpecification) =>
+      [longestFile, longFiles, /./].findIndex((pattern) => pattern.test(moduleId));
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
