@@ -9,12 +9,11 @@ endWithLauncher();
 // Node.js 20 has no such cache.
 module.enableCompileCache?.(compileCacheDir);
 const bundle = findBundle("scripts/program.ts");
-const { run, flushOutput }: typeof import("./program.ts") =
+const { runAndFlush }: typeof import("./program.ts") =
   bundle === null ? await import("./program.ts") : await import(pathToFileURL(bundle).href);
-const exitCode = await run(process.argv.slice(2));
-const isWritten = await flushOutput();
+const exitCode = await runAndFlush(process.argv.slice(2));
 // A cancelled command may still wait for an answer on which nothing depends.
-process.exit(exitCode === 0 && !isWritten ? 1 : exitCode);
+process.exit(exitCode);
 
 /** If `dstack-cluster.js` is killed, the command must not go on unseen, with its locks. */
 function endWithLauncher(): void {

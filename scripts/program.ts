@@ -5,8 +5,14 @@ import { Command } from "commander";
 import { commandGroups, commands } from "./commands/table.ts";
 import { exitCodes, type Result, runAndReport, UsageError } from "./lib/command.ts";
 import { describeError } from "./lib/failure.ts";
+import { flushOutput } from "./lib/terminal.ts";
 
-export { flushOutput } from "./lib/terminal.ts";
+/** @returns the exit code, once all output is written */
+export async function runAndFlush(args: readonly string[]): Promise<number> {
+  const exitCode = await run(args);
+  const isWritten = await flushOutput();
+  return exitCode === exitCodes.success && !isWritten ? exitCodes.failure : exitCode;
+}
 
 /** @returns the exit code */
 export function run(args: readonly string[]): Promise<number> {

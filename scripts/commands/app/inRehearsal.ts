@@ -6,7 +6,7 @@ import { bootAppCvm } from "../../local/rehearsal/appCvm.ts";
 import { readAppFile } from "../../local/rehearsal/appFile.ts";
 import { startFileSidecar } from "../../local/rehearsal/appSidecar.ts";
 import { fetchCluster, openChain, type RunningRehearsal } from "../../local/rehearsal/running.ts";
-import { type AppOptions } from "./cli.ts";
+import type { AppOptions } from "./cli.ts";
 import { type RunningApp, signIn } from "./signIn.ts";
 
 export async function startInRehearsal(

@@ -3,13 +3,13 @@ import type { AddressInfo } from "node:net";
 import { host } from "../../clusterAccess/ports.ts";
 import { withProgress } from "../../lib/progress.ts";
 import { printError } from "../../lib/terminal.ts";
-import { type AppAgent } from "../../local/app/agent.ts";
+import type { AppAgent } from "../../local/app/agent.ts";
 import { createStandingReader } from "../../operations/connect/obstacles.ts";
 import { openSidecar } from "../../operations/connect/sidecar.ts";
 import { createMemberVerifier } from "../../operations/connect/verified.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
-import { type AppOptions } from "./cli.ts";
+import type { AppOptions } from "./cli.ts";
 
 export type RunningApp = {
   readonly agent: AppAgent;
