@@ -12,6 +12,8 @@ import { rowNames } from "../lab/bench/production/rows.ts";
 import type { Comparison } from "../lab/bench/production/run.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
 import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
+import type { StartTimes } from "../lab/bench/starts/measure.ts";
+import { tabulateStarts } from "../lab/bench/starts/report.ts";
 import { type Pages, readText } from "./manual/files.ts";
 import { fillSections, formatTable, type Table } from "./manual/markdown.ts";
 
@@ -58,6 +60,7 @@ export function generatePerformancePages(): Pages {
       recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
       outages: outagesTable(),
       anchored: tabulateAnchored(readReport<{ anchored: AnchoredRow[] }>("anchored").anchored),
+      starts: tabulateStarts(readReport<{ starts: StartTimes[] }>("starts").starts),
       scale: scaleTable(),
     }),
     fillPage("docs/reference/gas.md", {
