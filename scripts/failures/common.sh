@@ -68,6 +68,7 @@ use_npm_start() {
   disconnect_node() {
     local output
     output=$(fault partition "$1" 2>&1) && return
+    [[ $output == *"start --faults"* ]] || fail "$output"
     say "Freezing $1 instead, which also makes it unreachable. Its links cannot be cut: ${output#error: }"
     quietly fault pause "$1"
   }
