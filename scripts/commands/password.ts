@@ -1,10 +1,12 @@
 /** Hashes the password of the store's root user, for a cluster's measured configuration. */
+
 import type { Command } from "commander";
 import { hashPassword } from "../../node/src/http/etcd/passwords.ts";
 import { decodeText, readStreamBytes } from "../../node/src/lib/textFile.ts";
 import { askSecret } from "../lib/askSecret.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { describeError } from "../lib/failure.ts";
+import { withProgress } from "../lib/progress.ts";
 import { findPasswordProblem } from "../lib/rootPassword.ts";
 
 export function command(): Command {
@@ -35,7 +37,7 @@ async function askTwice(): Promise<string> {
 /** @returns the text without the line ends after it */
 async function readInput(): Promise<string> {
   try {
-    return decodeText(await readStreamBytes(process.stdin)).replace(/\n+$/, "");
+    return decodeText(await withProgress(null, readStreamBytes(process.stdin))).replace(/\n+$/, "");
   } catch (error) {
     throw new UsageError(`standard input: ${describeError(error)}`, { cause: error });
   }

@@ -6,6 +6,7 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { withStep } from "../../operations/receipts/certificate.ts";
 import { verifyOnChain } from "../../operations/receipts/onChain.ts";
 import { isProof, verifyProof } from "../../operations/receipts/proof.ts";
@@ -60,7 +61,7 @@ async function readSignerNames(
 
 async function readReceipt(file: string): Promise<string> {
   return file === "-"
-    ? withUsageErrors(readStreamBytes(process.stdin).then(decodeText))
+    ? withUsageErrors(withProgress(null, readStreamBytes(process.stdin)).then(decodeText))
     : readArgumentFile(file);
 }
 

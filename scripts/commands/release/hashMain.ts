@@ -1,4 +1,5 @@
 /** Prints a compose hash, and adds it to or removes it from the contract's allowlist. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readBytes, readStreamBytes } from "../../../node/src/lib/textFile.ts";
@@ -6,6 +7,7 @@ import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { printError } from "../../lib/terminal.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import {
@@ -91,7 +93,9 @@ async function updateAllowlist(
 
 async function readInput(file: string): Promise<Uint8Array> {
   try {
-    return file === "-" ? await readStreamBytes(process.stdin) : readBytes(file);
+    return file === "-"
+      ? await withProgress(null, readStreamBytes(process.stdin))
+      : readBytes(file);
   } catch (error) {
     throw new UsageError(describeError(error), { cause: error });
   }

@@ -1,9 +1,11 @@
 /** Reads the file of `--file`: a deployment's settings as JSON, or a Compose project as YAML or JSON. */
+
 import { statSync } from "node:fs";
 import { z } from "zod";
 import { decodeText, readStreamBytes, TextError } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
+import { withProgress } from "../../lib/progress.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { resolveComposeFile } from "./compose/resolve.ts";
 
@@ -44,7 +46,7 @@ export async function readSpecFile(file: string): Promise<SpecFile> {
 async function readStandardInput(): Promise<string> {
   if (process.stdin.isTTY) throw new UsageError("--file -: expected JSON or YAML through a pipe");
   try {
-    return decodeText(await readStreamBytes(process.stdin));
+    return decodeText(await withProgress(null, readStreamBytes(process.stdin)));
   } catch (error) {
     throw error instanceof TextError ? new UsageError(`--file -: ${error.message}`) : error;
   }
