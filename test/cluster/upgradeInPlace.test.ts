@@ -70,6 +70,7 @@ test(
         `"version": "${manifest.version}"`,
         `"version": "99.0.0"`,
       );
+      await execute(process.execPath, buildArgs, { cwd: root });
     });
   },
   testMs,
