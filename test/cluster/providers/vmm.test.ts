@@ -59,9 +59,14 @@ test("one command deploys to three hosts, pins their devices, and later upgrades
   expect(cvms.all).toMatchObject(hosts.map(() => ({ appCompose, bootCount: 2 })));
 
   const stopWriting = await startWriting(await createOwner(operator));
-  const moved = await deploy("--move-to-os-image", newerImage.hash);
+  await cvms.lose(cvms.all[1] ?? expect.fail());
+  const replace = ["--remove", "node2", "--members", "3"];
+  await deployUntil("is healthy again", ...replace, "--move-to-os-image", newerImage.hash);
+  const moved = await deploy();
   expect(moved.code, moved.stderr).toBe(0);
-  expect(cvms.all).toMatchObject(hosts.map(() => ({ image: newerImage, bootCount: 3 })));
+  expect(cvms.all).toMatchObject(hosts.map(() => ({ image: newerImage })));
+  expect(cvms.all.slice(0, 2).map(({ bootCount }) => bootCount)).toEqual([3, 3]);
+  expect(cvms.all[2]?.name).toMatch(/node4$/);
   const { failures, count, value } = await stopWriting();
   expect({ failures, value }).toEqual({ failures: [], value: count });
   for (const cvm of cvms.all) expect(await readGreeting(cvm)).toBe("hello");
