@@ -80,7 +80,14 @@ test.runIf(hasVault)(
       operator;
     await operator.recordRelease("1.0.0");
     const services = `SERVICES=${resolve("test/support/services/treasury.ts")}`;
-    const first = await deploy("--full", services, "ANCHOR_EVERY_MS=3600000", ...timelockOptions);
+    const first = await deploy(
+      "--members",
+      "5",
+      "--full",
+      services,
+      "ANCHOR_EVERY_MS=3600000",
+      ...timelockOptions,
+    );
     expectExit(first, 0);
     const owner = await createOwner(operator);
     const [vault, service] = [
@@ -106,30 +113,31 @@ test.runIf(hasVault)(
       await write("today");
     }
     await write("last night");
-    const recover = ["--recover", await owner.takeBackup()];
+    const recover = ["--recover", await owner.takeBackup(), "--members", "3"];
     await write("today");
     await service.pay(1n);
 
-    // One member returns between the declaration and the restore.
-    const [returning = expect.fail(), ...lost] = cvms.all;
-    returning.stop();
-    await Promise.all(lost.map(cvms.lose));
+    // Two of five members return between the declaration and the restore.
+    const returning = cvms.all.slice(0, 2);
+    for (const cvm of returning) cvm.stop();
+    await Promise.all(cvms.all.slice(2).map(cvms.lose));
     await owner.schedule(expectExit(await deploy(...recover), 1, "Waiting for the timelock"));
     expect(await owner.countRecoveries()).toBe(0);
     await deployUntil(": done, for", ...recover);
     expect(await owner.countRecoveries()).toBe(1);
-    returning.start();
-    expectExit(await deploy(...recover), 0, `The CVM ${returning.id} on`);
-    expect(cvms.all).toHaveLength(4);
+    for (const cvm of returning) cvm.start();
+    expectExit(await deploy(...recover), 0, ...returning.map(({ id }) => `The CVM ${id} on`));
+    expect(cvms.all).toHaveLength(5);
     await expectRecovered(1);
-    expect((await call(returning, "/treasury/read", { name: "plan" })).status).toBe(503);
+    for (const cvm of returning)
+      expect((await call(cvm, "/treasury/read", { name: "plan" })).status).toBe(503);
     expectExit(await deploy(...recover), 0, "Nothing was changed");
 
     // All members and their disks are deleted.
     await fetch(operator.machinesUrl, { method: "DELETE" });
     expect(cvms.all).toEqual([]);
     expectExit(await deploy(...recover), 1, "--recovery-number 2");
-    recover.push("--recovery-number", "2", "--members", "1");
+    recover.push("--recovery-number", "2");
     await owner.schedule(expectExit(await deploy(...recover), 1, "can open the backup"));
     expectExit(await deploy(...recover), 0, "is recovered");
     expectExit(await deploy(...recover), 0, "Nothing was changed");
