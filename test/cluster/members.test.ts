@@ -11,6 +11,7 @@ import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { ClusterOptions } from "../../scripts/local/context.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
+import { isCoreRun } from "../levels/levels.ts";
 import {
   type Counter,
   getJson,
@@ -142,7 +143,8 @@ describe("with the default settings", () => {
 
     for (const expected of [3, 4]) {
       await waitForAcks(load, 50);
-      const position = await load.slowDuring(cluster.join());
+      const hasFullLoad = !isCoreRun && expected === 3;
+      const position = await (hasFullLoad ? cluster.join() : load.slowDuring(cluster.join()));
       expect(position).toBe(expected);
       expect((await statusAt(getUrl(cluster, position))).role).toMatch(/^(follower|leader)$/);
       urls.push(getUrl(cluster, position));
@@ -223,14 +225,15 @@ describe("with REMOVE_AFTER_MS", () => {
   });
 
   test("stopping the cluster during a leave does not harm the other members", async () => {
-    const cluster = getCluster();
+    // The default settings need another start, which the core run saves.
+    const cluster = isCoreRun ? getCluster() : await restart();
     const { value } = await counterAt(getUrl(cluster, 0));
     const leaving = cluster.leave(2).catch(() => undefined);
     await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
     await cluster.stop();
     await leaving;
 
-    const again = await restart({ nodeEnvironment });
+    const again = await restart(isCoreRun ? { nodeEnvironment } : {});
     await expect.poll(() => again.positions(), patience).toEqual([0, 1]);
     await expectSameMembers(again);
     expect((await increment(getUrl(again, 1))).value).toBe(value + 1);
