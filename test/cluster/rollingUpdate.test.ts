@@ -107,7 +107,9 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
     if (disk === "damaged") flipBit(snapshot, 100);
     if (disk === "empty") await emptyFolder(getDataDir(position));
     await cluster.restart(position);
-    await increments.slowDuring(cluster.waitUntilServing(120_000));
+    const serving = cluster.waitUntilServing(120_000);
+    // An empty member has to catch up under the full load.
+    await (disk === "empty" ? serving : increments.slowDuring(serving));
     await expectProgress();
     await increments.slowDuring(expectLargeValues(urls[position] ?? "", largePuts.acknowledged()));
     await increments.slowDuring(tryFeatures(cluster, builds));
