@@ -19,7 +19,7 @@ type Environment = Readonly<Record<string, string>>;
 
 let arena: Arena;
 beforeAll(async () => {
-  arena = await startArena();
+  arena = await startArena({ REATTEST_EVERY_MS: "2000" });
   await increment(arena.url(0));
 });
 afterAll(() => arena?.stop(), 60_000);
