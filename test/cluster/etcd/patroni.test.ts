@@ -41,21 +41,28 @@ test("a Patroni database fails over and survives a restore, with one primary and
   await fault("heal");
 
   const first = await primary();
+  await first?.kill();
+  await expect
+    .poll(async () => (await primary())?.name ?? first?.name, patience)
+    .not.toBe(first?.name);
+  await load.more();
+  first?.start();
+  await waitUntilReplicated(databases);
   const file = join(temporaryFolder(), "backup");
   await runCli(["backup", file, "--url", url, "--user", "root"], rootLogin);
 
   await fault("partition", "leader");
   await load.more();
-  expect(await primary()).toBe(first);
-  await first?.kill();
-  const second = all.find((each) => each !== first);
-  await expect.poll(async () => (await primary())?.name, patience).toBe(second?.name);
+  const second = await primary();
+  expect(second).not.toBe(first);
+  await second?.kill();
+  await expect.poll(async () => (await primary())?.name, patience).toBe(first?.name);
   await load.more();
-  // Each promotion begins a timeline. There was one, because one primary ended.
-  expect(await query("select left(pg_walfile_name(pg_current_wal_lsn()), 8)")).toBe("00000002");
+  // Each promotion begins a timeline. There were two, because two primaries ended.
+  expect(await query("select left(pg_walfile_name(pg_current_wal_lsn()), 8)")).toBe("00000003");
 
-  // The backup names the first database as the primary, which is a standby by now.
-  first?.start();
+  // The backup names the second database as the primary, which is a standby by now.
+  second?.start();
   const replacement = await startReplacement();
   await waitUntilReplicated(databases);
   await runScript("stop", ["--data-dir", place.dataDir]);
