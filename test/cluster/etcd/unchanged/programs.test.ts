@@ -8,16 +8,16 @@ import { hasPatroni, startPatroni } from "./patroni.ts";
 import { expectHiddenFromRoot, injectFaults } from "./sidecars.ts";
 import { startVaults } from "./vault.ts";
 
-describe.runIf(hasKubernetes && hasPatroni && hasVault)("behind sidecars", () => {
+describe.runIf(hasKubernetes || hasPatroni || hasVault)("behind sidecars", () => {
   const cluster = useCluster({ production: true });
 
   test("Patroni, Vault and Kubernetes' API server keep their data through the store's faults and their own", {
     timeout: 900_000,
   }, async () => {
     const programs = [
-      await startPatroni(cluster),
-      await startVaults(cluster),
-      await startKubernetes(cluster),
+      ...(hasPatroni ? [await startPatroni(cluster)] : []),
+      ...(hasVault ? [await startVaults(cluster)] : []),
+      ...(hasKubernetes ? [await startKubernetes(cluster)] : []),
     ];
     await injectFaults(cluster, async () => {
       await Promise.all(programs.map(({ expectProgress }) => expectProgress()));
