@@ -23,19 +23,18 @@ const getNode = (position: number) => cluster.nodes[position] ?? expect.unreacha
 const readOutput = (position: number) => readFileSync(getNode(position).logFile, "utf8");
 const timeoutMs = 600_000;
 let app: App;
-let outgrownIndex: number | undefined;
 
 beforeAll(async () => {
   app = await startApp(cluster);
   await writeEachKind(app, acknowledged);
 }, timeoutMs);
 
-/** Writes until no member's log has the first data, so that only a snapshot can bring them. */
+/** Writes until no member's log has the data so far, so that only a snapshot can bring them. */
 async function outgrowLogs(): Promise<void> {
-  outgrownIndex ??= (await callAsRoot<{ lastIndex: number }>(cluster, 0, "/status")).lastIndex;
+  const { lastIndex } = await callAsRoot<{ lastIndex: number }>(cluster, 0, "/status");
   for (const position of cluster.positions()) {
     const readPage = () => callAsRoot<{ firstIndex: number }>(cluster, position, "/log?limit=1");
-    while ((await readPage()).firstIndex <= outgrownIndex)
+    while ((await readPage()).firstIndex <= lastIndex)
       await repeat(200, () => putKey(app, acknowledged));
   }
 }
