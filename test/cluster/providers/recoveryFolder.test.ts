@@ -30,6 +30,20 @@ async function expectRefusals({ deploy, dir, cvms, countTransactions }: Operator
   expect(await observe()).toEqual(before);
 }
 
+/** Makes the next backup differ from the last. */
+async function writeKey({ call, cvms }: Operator, password: string): Promise<void> {
+  const cvm = cvms.all[0] ?? expect.fail();
+  const login = await call(cvm, "/v3/auth/authenticate", { name: "root", password });
+  const { token: authorization } = JSON.parse(await login.text());
+  const put = await call(
+    cvm,
+    "/v3/kv/put",
+    { key: btoa("a"), value: btoa("b") },
+    { authorization },
+  );
+  expect(put.status, await put.text()).toBe(200);
+}
+
 test("wrong files are refused, and a second recovery replaces an unfinished one, despite kills around its restore", async () => {
   const operator = await createOperator(1);
   const { cvms, dir, deploy, deployUntil, readGreeting, environment, record } = operator;
@@ -39,14 +53,16 @@ test("wrong files are refused, and a second recovery replaces an unfinished one,
   expectExit(await deploy("--members", "1", "--share-machines"), 0);
   vi.unstubAllEnvs();
   const owner = await createOwner(operator);
+  const earlier = await owner.takeBackup();
+  await expectRefusals(operator, earlier);
+  await writeKey(operator, owner.password);
   const file = await owner.takeBackup();
-  await expectRefusals(operator, file);
   await cvms.lose(cvms.all[0] ?? expect.fail());
 
   rmSync(join(dir, fileNames.rootPassword));
-  await deployUntil("all memberships: done", "--recover", file);
+  await deployUntil("all memberships: done", "--recover", earlier);
   expect(await owner.countRecoveries()).toBe(1);
-  const recover = ["--recover", file, "--recovery-number", "2"];
+  const recover = ["--recover", file];
   await deployUntil("get the backup", ...recover);
   const signing = ["--dir", dir, "--record", record, "--unlocked", operator.operator, "--yes"];
   expectExit(await tryInProcess(["deploy", ...signing, "SUSPECT_AFTER_MS=3000"], environment), 0);
@@ -58,6 +74,8 @@ test("wrong files are refused, and a second recovery replaces an unfinished one,
 
   await cvms.lose(cvms.all[0] ?? expect.fail());
   writeFileSync(join(dir, fileNames.rootPassword), owner.password);
+  await operator.recordRelease("1.1.0+core");
+  expectExit(await deploy("--release", "1.1.0"), 0);
   expectExit(await deploy("--members", "2"), 0);
   expectExit(await deploy("--remove", "node3"), 0);
   expect(await readGreeting(cvms.all.at(-1) ?? expect.fail())).toBe("hello");
