@@ -332,6 +332,9 @@ step("operations.md moves the members to a new OS image, and later the app", asy
   expect(await verifyStrictly(`--os-image ${osImage}`)).toMatch(
     new RegExp(`${osImage} on node\\d, node\\d, node\\d`),
   );
+  const diagnoses = await run("npx dstack-cluster doctor");
+  for (const check of ["offered image", "room to recover"])
+    expect(diagnoses).toMatch(new RegExp(`^ok +${check} `, "m"));
   // The running sidecar has a certificate, so only a restart shows that the old image can still sign in.
   variables.set("OLD_IMAGE", app?.cvm.osImage ?? "");
   for (const image of ["$OLD_IMAGE", "$NEW_HASH"]) {
