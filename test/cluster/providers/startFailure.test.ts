@@ -49,7 +49,7 @@ test("new members that cannot start show their reason, and a corrected deploy st
 }, 300_000);
 
 test("a member that keeps being killed stops an upgrade, and takes only root's new password", async () => {
-  const { deploy, logs, call, cvms, dir, rpc, values } = await setUp();
+  const { deploy, logs, call, cvms, dir, rpc, values, countTransactions } = await setUp();
   const deployed = await deploy("--members", "1");
   expect(deployed.code, deployed.stderr).toBe(0);
   expect(await deploy("--dry-run", "ROOT_PASSWORD=none")).toMatchObject({ code: 0 });
@@ -60,6 +60,11 @@ test("a member that keeps being killed stops an upgrade, and takes only root's n
     await call(cvm, "/v3/auth/user/changepw", { name: "root", password: "new" }, { authorization });
   }
   expect(await logs("new")).toMatchObject({ code: 0 });
+
+  const observe = async () => [cvms.all[0]?.bootCount, await countTransactions()];
+  const before = await observe();
+  expect((await deploy("ROOT_PASSWORD=none")).stderr).toContain("would have no effect");
+  expect(await observe()).toEqual(before);
 
   const { PCCS_URL } = values;
   Object.assign(values, { PCCS_URL: rpc });
