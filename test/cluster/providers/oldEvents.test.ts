@@ -34,7 +34,8 @@ test("--strict finds an old hash, and passes without it, even after a cold start
     await waitForReceipt(rpc, hash as Hex.Hex, patienceMs);
   }
 
-  const first = expectExit(await deploy(...timelockOptions), 0, "warning: owner");
+  const first = expectExit(await deploy(...timelockOptions), 0);
+  expect(first.stdout).toContain("warning: owner");
   const { contract, schedule, connect } = await createOwner(scene);
   await schedule(first);
   const membership = { address: contract, abi: membershipAbi };
@@ -53,7 +54,7 @@ test("--strict finds an old hash, and passes without it, even after a cold start
     to: contract,
     data: AbiFunction.encodeData(membershipAbi, "addOsImageHash", [newImage]),
   });
-  expectExit(await deploy(), 0, described);
+  expect(expectExit(await deploy(), 0).stdout).toContain(described);
 
   for (const cvm of cvms.all) cvm.stop();
   await expect
