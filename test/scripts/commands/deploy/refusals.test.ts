@@ -148,7 +148,7 @@ describe("settings", () => {
 
     checkOut();
     const unset = ["--unset", "BACKUP_S3_CREDENTIALS"];
-    expectExit(await bed.deploy(unset), 0, "node1 restarts");
+    expect(expectExit(await bed.deploy(unset), 0).stdout).toContain("node1 restarts");
     const oldCopy = copyFolder(bed.dir);
     await bed.deployFully(["BACKUP_KEEP=9", ...unset]);
     restoreFolder(bed.dir, oldCopy);
@@ -160,7 +160,7 @@ describe("settings", () => {
     const args = ["--contract", await bed.readContract(), "--unlocked", bed.operator, "--yes"];
     const start = (dir: string) =>
       bed.run(["rotate-app-key", "start", "--epoch", "0", "--dir", dir, ...args]);
-    expectExit(await start(bed.dir), 1, "app epoch above 0");
+    expect(expectExit(await start(bed.dir), 1).stdout).toContain("app epoch above 0");
     expectExit(await start(join(bed.dir, "other")), 0);
     await bed.expectRefusal(["--dry-run", "SNAPSHOT_EVERY=30000"], "app epoch above 0");
   });
