@@ -43,7 +43,11 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
     const runs = await bed.deployFully(["--release", "1.1.0"]);
     expect(runs).toHaveLength(1 + 2 * delays);
     for (const waiting of runs.slice(0, delays))
-      expect(expectExit(waiting, 1, "Waiting for the timelock").changeCount).toBe(0);
+      expect(waiting).toMatchObject({
+        code: 1,
+        stdout: expect.stringContaining("Waiting for the timelock"),
+        changeCount: 0,
+      });
     expect(runs[delays]?.code).toBe(0);
     expect(bed.listServing()).toEqual(firstMembers);
     expect(bed.world.cvms.map(({ bootCount }) => bootCount)).toEqual([2, 2, 2]);
