@@ -1,7 +1,7 @@
 /** Builds a release from one checkout, and again from another: the result depends only on the commit. */
 
 import { execFile } from "node:child_process";
-import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
@@ -24,18 +24,14 @@ const sources = [
   "simulator/src",
 ];
 const note = () => undefined;
-/** A test builds up to four images, while other tests run their clusters. */
+/** Each test builds four images, while other tests run their clusters. */
 const buildsTimeoutMs = 1_800_000;
 
 /** Commits the present files as the only commit of a repository. */
-async function commitSources(repository: string, hasConnect: boolean): Promise<void> {
+async function commitSources(repository: string): Promise<void> {
   for (const path of sources) {
     await mkdir(dirname(join(repository, path)), { recursive: true });
     await cp(join(root, path), join(repository, path), { recursive: true });
-  }
-  if (!hasConnect) {
-    const dockerfile = join(repository, "compose/Dockerfile");
-    await writeFile(dockerfile, (await readFile(dockerfile, "utf8")).replace(/ AS connect$/m, ""));
   }
   const author = ["-c", "user.name=a", "-c", "user.email=a@example.org"];
   await git(repository, "init", "--quiet");
@@ -47,16 +43,15 @@ async function git(repository: string, ...args: readonly string[]): Promise<void
   await execute("git", args, { cwd: repository });
 }
 
-// Both kinds of release have the same image of `connect`, so only one builds it.
 test.each([
-  ["node", "", true],
-  ["core", "+core", false],
+  ["node", ""],
+  ["core", "+core"],
 ])(
   "the %s image is reproducible from another checkout, at a later time and with other file modes",
-  async (_, suffix, hasConnect) => {
+  async (_, suffix) => {
     const folder = temporaryFolder();
     const [here, there] = [join(folder, "here"), join(folder, "there")];
-    await commitSources(here, hasConnect);
+    await commitSources(here);
     const record = join(folder, "releases.json");
     const text = await readFile(join(here, "package.json"), "utf8");
     const version = z.object({ version: z.string() }).parse(JSON.parse(text)).version + suffix;
@@ -79,9 +74,7 @@ test.each([
     expect(checks).toEqual([
       { what: "image digest", expected: release.imageDigest, found: release.imageDigest },
       { what: "image id", expected: release.imageId, found: release.imageId },
-      ...(hasConnect
-        ? [{ what: "connect's digest", expected: connectDigest, found: connectDigest }]
-        : []),
+      { what: "connect's digest", expected: connectDigest, found: connectDigest },
       { what: "template hash", expected: release.templateHash, found: release.templateHash },
       {
         what: "its image",
