@@ -71,14 +71,18 @@ if (!isCoreRun) {
   );
 }
 
-async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
-  context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
-  const folder = temporaryFolder();
-  const programs = {
+async function buildPrograms() {
+  return {
     [olderRelease]: await buildRelease(olderRelease),
     [lastRelease]: await buildRelease(lastRelease),
     current: currentBuild,
   };
+}
+
+async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
+  context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
+  const folder = temporaryFolder();
+  const programs = await buildPrograms();
   const builds: Build[] = [olderRelease, olderRelease, olderRelease];
   const adaptNode = createNodeAdapter(programs, builds);
   const sources = await unpackRelease(olderRelease, folder);
