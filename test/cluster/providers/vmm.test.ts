@@ -60,7 +60,7 @@ test("one command deploys to three hosts, pins their devices, and later upgrades
 
   const stopWriting = await startWriting(await createOwner(operator));
   await cvms.lose(cvms.all[1] ?? expect.fail());
-  const replace = ["--remove", "node2", "--members", "3"];
+  const replace = ["--remove", "node2", "--members", "3", "--device", getDeviceId("host2")];
   await deployUntil("is healthy again", ...replace, "--move-to-os-image", newerImage.hash);
   const moved = await deploy();
   expect(moved.code, moved.stderr).toBe(0);
