@@ -97,6 +97,7 @@ export async function createOperator(
       for await (const line of createInterface(child.stdout))
         if (line.includes(awaited)) child.kill("SIGKILL");
       await closed;
+      if (!child.killed) throw new Error(`deploy ended without printing "${awaited}"`);
     },
     async listTransactions() {
       const last = Number((await viem.getBlock()).number);
