@@ -21,7 +21,7 @@ import { unpackRelease } from "../support/releasedSources.ts";
 import { expectSteadyWrites } from "../support/steadyWrites.ts";
 
 const execute = promisify(execFile);
-const parts = globSync(["{node,scripts,simulator,compose,dist}", "*.json"]);
+const parts = globSync(["{node,scripts,simulator,compose,dist,test}", "*.json"]);
 const buildArgs = ["scripts/build/package.ts"];
 const testMs = 600_000;
 
