@@ -20,9 +20,7 @@ const cluster = useCluster({
   adaptNode(number: number, command: Command): Command {
     const notes = loaded.get(number) ?? file("notes");
     const SERVICES = [file("payer"), file("endless"), notes].join();
-    // The last test runs on updated nodes. On a busy machine, each of its endless handlers blocks the leader for seconds.
-    const patient = loaded.has(number) && { SUSPECT_AFTER_MS: "20000" };
-    return { ...command, env: { ...command.env, SERVICES, ...patient } };
+    return { ...command, env: { ...command.env, SERVICES } };
   },
 });
 
