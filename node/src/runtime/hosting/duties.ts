@@ -103,9 +103,9 @@ export function createDuties(options: DutiesOptions): Duties {
     setGauges(listFailing());
   }
 
-  function forgetDuties(): void {
+  function forgetDuties(nextQueue = createDutyQueue()): void {
     leadershipAbort.abort();
-    [leadershipAbort, dutyQueue] = [new AbortController(), createDutyQueue()];
+    [leadershipAbort, dutyQueue] = [new AbortController(), nextQueue];
   }
 
   function startDuty(duty: Duty, task: QueuedDuty): void {
@@ -148,7 +148,7 @@ export function createDuties(options: DutiesOptions): Duties {
   return {
     sweep(serving) {
       const term = serving?.isSelf === true ? serving.term : null;
-      if (term !== leaderTerm) forgetDuties();
+      if (term !== leaderTerm) forgetDuties(dutyQueue.forNextTerm());
       leaderTerm = term;
       updateGauges();
       if (term === null || !options.isTermApplied()) return;

@@ -29,10 +29,16 @@ export type DutyQueue = {
   /** Effects are in the order in which they were started. */
   list(): readonly QueuedDuty[];
   remove(id: string): void;
+  /**
+   * An empty queue, in which duties that are found again continue their backoff. A duty that blocks the event loop may
+   * have cost this member its term, and would otherwise cost it every later one too.
+   */
+  forNextTerm(): DutyQueue;
 };
 
-export function createDutyQueue(): DutyQueue {
+export function createDutyQueue(earlierDuties: readonly QueuedDuty[] = []): DutyQueue {
   const dutiesById = new Map<string, QueuedDuty>();
+  const earlierById = new Map(earlierDuties.map((duty) => [duty.id, duty]));
   let lastEffectId = "";
 
   return {
@@ -42,16 +48,18 @@ export function createDutyQueue(): DutyQueue {
       for (const duty of [...listTimersDueBy(wallMs, system, revision), ...effects]) {
         const { kind, id, service } = duty;
         if (dutiesById.has(id)) continue;
+        const { attempts = 0, nextAttemptMs = 0 } = earlierById.get(id) ?? {};
         dutiesById.set(id, {
           ...duty,
           group: `${kind} ${service}`,
           foundMs: wallMs,
-          attempts: 0,
+          attempts,
           failures: 0,
           lastFailure: null,
-          nextAttemptMs: 0,
+          nextAttemptMs: Number.isFinite(nextAttemptMs) ? nextAttemptMs : 0,
         });
       }
+      earlierById.clear();
     },
     selectDue(nowMs) {
       const inFlight = new Map<string, number>();
@@ -76,5 +84,6 @@ export function createDutyQueue(): DutyQueue {
     },
     list: () => [...dutiesById.values()],
     remove: (id) => void dutiesById.delete(id),
+    forNextTerm: () => createDutyQueue([...earlierById.values(), ...dutiesById.values()]),
   };
 }

@@ -90,12 +90,13 @@ async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 }
     giveUp: (id: string) => send("POST", "/@cluster/effects/give-up", { id }),
     outcomes: () => send("GET", "/spend"),
     received: async () => BigInt(await anvil.rpc<string>("eth_getBalance", [to, "latest"])),
+    follow: () => duties.sweep(null),
     killLeader() {
       clock.term += 1;
     },
-    /** Tries each pending effect once. */
-    async attempt(): Promise<void> {
-      clock.nowMs += 60_000;
+    /** Tries each pending effect once, if its backoff is over by then. */
+    async attempt(afterMs = 60_000): Promise<void> {
+      clock.nowMs += afterMs;
       state = await readState();
       duties.sweep({ ...boot, term: term(clock.term), mandate: mandate(1), isSelf: true });
       await duties.settled();
@@ -111,6 +112,18 @@ async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 }
     },
   };
 }
+
+test("a member that leads again continues the backoff of an effect that keeps failing", async () => {
+  const leader = await createLeader();
+  const readLastError = async () => (await leader.report()).effects[0]?.lastError;
+  await leader.pay(6n * tenthOfEther);
+  for (let count = 0; count < 4; count += 1) await leader.attempt();
+  leader.follow();
+  await leader.attempt(1_599);
+  expect(await readLastError()).toBeNull();
+  await leader.attempt(1);
+  expect(await readLastError()).toContain("add funds");
+});
 
 test("a payment that the wallet cannot afford takes no nonce, and is sent once it is funded", async () => {
   const leader = await createLeader();
