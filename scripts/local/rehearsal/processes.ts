@@ -65,7 +65,8 @@ export function createProcesses(programs: Programs, logDir: string): Processes {
     },
     run(args, env) {
       const options = {
-        env: { ...compileCacheEnvironment, ...env },
+        // Nobody sees the output before the end, and callers take its last line for the result.
+        env: { ...compileCacheEnvironment, DSTACK_CLUSTER_PROGRESS: "off", ...env },
         signal: closed.signal,
         timeout: waitMsMax,
         killSignal: "SIGKILL",
