@@ -3,8 +3,8 @@
  *
  * `PICTURE=docs/console-deployments.png` saves the picture for the README.
  */
-import type { Browser, Page } from "playwright-core";
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import type { Browser, Page, Route } from "playwright-core";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { findAccessibilityViolations, launchBrowser, noBrowser } from "../../support/browser.ts";
 import { docker } from "../project.ts";
 import {
@@ -36,19 +36,26 @@ beforeAll(async () => {
     buildImage(dockerfile),
     launchBrowser(),
   ]);
-  page = await browser.newPage({ viewport: { width: 1_160, height: 800 } });
+  page = await browser.newPage({
+    viewport: { width: 1_160, height: 800 },
+    // For the WebSocket. Chromium does not know that a routed page comes from this machine.
+    permissions: ["local-network-access"],
+  });
   page.setDefaultTimeout(patience.timeout);
-  // Chromium aborts waiting requests whenever the engine makes a network. A page that loses a script stays empty.
-  await vi.waitFor(async () => {
-    await page.goto("about:blank");
-    await page.goto(`${members.cluster.nodes[0]?.url}/#deployments`);
-    await page.getByRole("form", { name: "Deploy" }).waitFor({ timeout: 30_000 });
-  }, 300_000);
+  await page.route("**", sendFromNode);
+  await page.goto(`${members.cluster.nodes[0]?.url}/#deployments`);
 });
+
+/** Chromium aborts its own waiting requests whenever a container starts, because the network interfaces change. */
+async function sendFromNode(route: Route): Promise<void> {
+  const response = await route.fetch({ timeout: patience.timeout }).catch(() => null);
+  await (response === null ? route.abort() : route.fulfill({ response }));
+}
 
 beforeEach(({ skip }) => skip(noBrowser !== null, noBrowser ?? ""));
 
 afterAll(async () => {
+  await page?.unrouteAll({ behavior: "ignoreErrors" });
   await browser?.close();
   await members?.remove();
   if (image) await docker(["image", "rm", "--force", image]);
