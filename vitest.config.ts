@@ -93,9 +93,17 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
   /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|image|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
-const longestFile = /\/guides\.test\.ts$/;
+const longestFile = /\/(guides|containers\/(image|upgrade))\.test\.ts$/;
 
 const isolationTest = "test/containers/deployments/isolation.test.ts";
+/**
+ * The container tests whose nodes do not run in containers. Linux may give all containers together the processor share
+ * of one such node, so a Compose cluster would starve beside them.
+ */
+const hostTests = [
+  ...globSync("test/containers/{connect,image,node,work}.test.ts"),
+  ...globSync("test/containers/deployments/!(composed|isolation).test.ts"),
+];
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -162,11 +170,20 @@ export default defineConfig({
       // Four at once are no faster on two cores, and starve leaders until they are replaced.
       ...defineLevels("cluster", 300_000, { ...ownProcess, maxWorkers: 2 }),
       // An engine has networks for a few clusters only.
-      ...defineLevels("containers", 600_000, { ...ownProcess, maxWorkers: 3 }, [isolationTest]),
+      ...defineLevels("containers", 600_000, { ...ownProcess, maxWorkers: 3 }, [
+        isolationTest,
+        ...hostTests,
+      ]),
+      // They mostly wait for the fixed periods of deployments.
+      define("containers-host", hostTests, 600_000, {
+        ...ownProcess,
+        maxWorkers: 4,
+        sequence: { groupOrder: 3 },
+      }),
       // Afterwards: whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
       define("containers-alone", [isolationTest], 600_000, {
         ...ownProcess,
-        sequence: { groupOrder: 3 },
+        sequence: { groupOrder: 4 },
       }),
     ],
   },
