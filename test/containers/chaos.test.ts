@@ -14,6 +14,7 @@ import { startContainers } from "../../scripts/lab/containers/start.ts";
 import { whilePaused } from "../../scripts/lab/faultInjector.ts";
 import { clonedLabel, cloneName } from "../../scripts/local/control/faults.ts";
 import { isHealthy, whyNotServing } from "../../scripts/local/node.ts";
+import { printProjectLogsOnFailure } from "./failureLogs.ts";
 
 const never = new AbortController().signal;
 const hourMs = 3_600_000;
@@ -28,6 +29,7 @@ beforeAll(async () => {
   const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3, buildReservationMs) };
   const report = () => undefined;
   subject = await startContainers({ ...options, nodeEnvironment: chaosEnvironment, report }, never);
+  printProjectLogsOnFailure(projectName());
 });
 
 afterAll(async () => {

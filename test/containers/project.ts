@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { delimiter } from "node:path";
 import { promisify } from "node:util";
 import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { printProjectLogs, printProjectLogsOnFailure } from "./failureLogs.ts";
 
 const execute = promisify(execFile);
 const outputBytesMax = 32 * 1024 * 1024;
@@ -43,17 +44,29 @@ export async function openProject(...files: readonly string[]): Promise<Project>
     DATABASE2_PORT: String(databasePorts[1]),
     DATABASE3_PORT: String(databasePorts[2]),
   };
-  const compose = (...args: readonly string[]) => docker(["compose", ...args], env);
+  printProjectLogsOnFailure(name);
+
+  async function composeWith(variables: NodeJS.ProcessEnv, ...args: readonly string[]) {
+    try {
+      return await docker(["compose", ...args], { ...env, ...variables });
+    } catch (error) {
+      // Most projects start before their first test.
+      if (args.includes("up")) await printProjectLogs(name);
+      throw error;
+    }
+  }
+
+  const compose = (...args: readonly string[]) => composeWith({}, ...args);
   return {
     name,
     image,
     urls: ports.map((port) => `http://127.0.0.1:${port}`),
     databasePorts,
     compose,
-    composeWith: (variables, ...args) => docker(["compose", ...args], { ...env, ...variables }),
+    composeWith,
     containerOf: async (service) => (await compose("ps", "--all", "--quiet", service)).trim(),
     async remove() {
-      await compose("down", "--volumes", "--timeout", "5");
+      await compose("down", "--volumes", "--timeout", "0");
       const images = ["", "-core", "-testbed", "-connect", "-postgres"].map(
         (ending) => `${image}${ending}`,
       );

@@ -13,6 +13,7 @@ import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import type { ClusterUnderTest } from "../../../scripts/lab/clusterUnderTest.ts";
 import { startProcesses } from "../../../scripts/lab/processes/start.ts";
+import { printNodeLogsOnFailure } from "../failureLogs.ts";
 import { docker } from "../project.ts";
 import { engineSocket, listContainers, tagLocally, unique } from "./members.ts";
 
@@ -49,6 +50,7 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => counter.listen(0, host, resolve));
 
   dataDir = await mkdtemp(join(tmpdir(), "dstack-once-"));
+  printNodeLogsOnFailure(join(dataDir, "cluster"));
   // Allows for a slow leader on a busy machine: changes of leader do not matter here.
   const nodeEnvironment = { DOCKER_SOCKET: engineSocket, SUSPECT_AFTER_MS: "3000" };
   const options = {

@@ -8,6 +8,7 @@ import type { toDeploymentView } from "../../../node/src/services/deployments/vi
 import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
+import { printNodeLogsOnFailure } from "../failureLogs.ts";
 import { docker } from "../project.ts";
 
 export const engineSocket = "/var/run/docker.sock";
@@ -32,6 +33,7 @@ export async function openMembers(
   getSocket: (number: number) => string | null = () => engineSocket,
 ): Promise<Members> {
   const dataDir = await mkdtemp(join(tmpdir(), "cluster-"));
+  printNodeLogsOnFailure(dataDir);
   const basePort = await findBasePort(3, buildReservationMs);
   const frontPort = basePort + 500;
   const cluster = await startCluster({
