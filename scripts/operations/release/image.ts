@@ -36,60 +36,82 @@ const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;
 const digestSuffixPattern = /@sha256:[0-9a-f]{64}$/;
 const digestsSchema = z.array(z.string()).nullable();
 
+export type ImageRequest = {
+  readonly target: Target;
+  /** Where to write the image as an OCI archive, to be pushed; `null` to skip writing it. */
+  readonly archive: string | null;
+};
+
+export type BuiltImages = { readonly node: ImageIdentity; readonly connect: ImageIdentity | null };
+
 /**
  * Builds without cache, so that layers of an earlier build cannot hide a difference.
  *
- * @param archive where to write the image as an OCI archive, to be pushed; `null` to skip writing it
- * @param after the target that was just built from the same sources
  * @throws Error with the end of the build's log
  */
-export async function buildImage(
-  { context, baseImage, epochSeconds }: ImageSources,
-  target: Target,
-  archive: string | null,
-  after: Target | null = null,
-): Promise<ImageIdentity> {
-  const tag = `dstack-cluster:release-${randomBytes(6).toString("hex")}`;
+export async function buildImages(
+  sources: ImageSources,
+  node: ImageRequest,
+  connect: ImageRequest | null,
+): Promise<BuiltImages> {
+  const nodeTag = `dstack-cluster:release-${randomBytes(6).toString("hex")}`;
+  const connectTag = `${nodeTag}-connect`;
+  const tags = connect === null ? [nodeTag] : [nodeTag, connectTag];
   const folder = await mkdtemp(join(tmpdir(), "image-"));
   try {
-    await run("docker", [
-      ...[
-        "buildx",
-        "build",
-        ...chooseCacheOptions(target, after),
-        "--load",
-        "--platform",
-        platform,
-      ],
-      // Build attestations would be saved with the image, and they contain the time of the build.
-      ...["--provenance=false", "--sbom=false"],
-      ...["--build-arg", `NODE_IMAGE=${baseImage}`],
-      ...["--build-arg", `SOURCE_DATE_EPOCH=${epochSeconds}`],
-      ...["--target", target],
-      ...["--file", join(context, "compose/Dockerfile"), "--tag", tag, context],
-    ]);
-    return await exportAndIdentify(tag, folder, archive);
+    await buildTarget(sources, node.target, nodeTag, null);
+    if (connect !== null) await buildTarget(sources, connect.target, connectTag, node.target);
+    const saved = await saveImages(tags, folder);
+    return {
+      node: await exportImage(saved, nodeTag, node),
+      connect: connect === null ? null : await exportImage(saved, connectTag, connect),
+    };
   } finally {
-    await run("docker", ["image", "rm", "--force", tag]);
+    await run("docker", ["image", "rm", "--force", ...tags]);
     await rm(folder, { recursive: true, force: true });
   }
 }
 
-async function exportAndIdentify(
+/** @param after the target that was just built from the same sources */
+async function buildTarget(
+  { context, baseImage, epochSeconds }: ImageSources,
+  target: Target,
   tag: string,
-  folder: string,
-  archive: string | null,
-): Promise<ImageIdentity> {
-  const [file, savedFolder, layout] = [
-    join(folder, "saved.tar"),
-    join(folder, "saved"),
-    join(folder, "layout"),
-  ] as const;
-  await run("docker", ["image", "save", "--output", file, tag]);
-  await mkdir(savedFolder);
-  await run("tar", ["-xf", file, "-C", savedFolder]);
+  after: Target | null,
+): Promise<void> {
+  await run("docker", [
+    ...["buildx", "build", ...chooseCacheOptions(target, after), "--load", "--platform", platform],
+    // Build attestations would be saved with the image, and they contain the time of the build.
+    ...["--provenance=false", "--sbom=false"],
+    ...["--build-arg", `NODE_IMAGE=${baseImage}`],
+    ...["--build-arg", `SOURCE_DATE_EPOCH=${epochSeconds}`],
+    ...["--target", target],
+    ...["--file", join(context, "compose/Dockerfile"), "--tag", tag, context],
+  ]);
+}
+
+/**
+ * The images share most of their layers, which the engine packs only once for one command.
+ *
+ * @returns a new folder in `folder`, with the unpacked output
+ */
+async function saveImages(tags: readonly string[], folder: string): Promise<string> {
+  const file = join(folder, "saved.tar");
+  const saved = join(folder, "saved");
+  await run("docker", ["image", "save", "--output", file, ...tags]);
+  await mkdir(saved);
+  await run("tar", ["-xf", file, "-C", saved]);
   await rm(file);
-  const identity = await writeLayout(savedFolder, layout);
+  return saved;
+}
+
+async function exportImage(
+  saved: string,
+  tag: string,
+  { target, archive }: ImageRequest,
+): Promise<ImageIdentity> {
+  const layout = `${saved}-${target}`;
+  const identity = await writeLayout(saved, tag, layout);
   if (archive !== null) {
     const layoutEntries = ["blobs", "index.json", "oci-layout"];
     await run("tar", ["-cf", resolve(archive), "-C", layout, ...layoutEntries]);

@@ -8,7 +8,8 @@ import { buildTemplate } from "./appCompose.ts";
 import { type Commit, exportCommit, readCommit, readFileAtCommit } from "./commit.ts";
 import { computeComposeHash, findUnpinnedInputs } from "./composeHash.ts";
 import {
-  buildImage,
+  type BuiltImages,
+  buildImages,
   findBaseImage,
   isByDigest,
   parseImageDigest,
@@ -189,10 +190,7 @@ async function obtainImage(from: BuildSources, source: ImageSource): Promise<Mad
  * @param oci the path for the node image's archive; the archive of `connect` is written next to it
  * @returns `connect` is null for a commit that has no such image
  */
-export async function buildCommit(
-  from: BuildSources,
-  oci: string | null,
-): Promise<{ readonly node: ImageIdentity; readonly connect: ImageIdentity | null }> {
+export async function buildCommit(from: BuildSources, oci: string | null): Promise<BuiltImages> {
   const folder = await mkdtemp(join(tmpdir(), "release-"));
   const context = join(folder, "sources");
   try {
@@ -200,11 +198,12 @@ export async function buildCommit(
     const { baseImage, commit } = from;
     const sources = { context, baseImage, epochSeconds: commit.epochSeconds };
     const target = from.isCore ? "core" : "node";
-    const node = await buildImage(sources, target, oci);
     const dockerfile = await readFileAtCommit(from.repository, commit, "compose/Dockerfile");
-    if (!/ AS connect$/m.test(dockerfile)) return { node, connect: null };
     const archive = oci === null ? null : toConnectArchive(oci);
-    return { node, connect: await buildImage(sources, "connect", archive, target) };
+    const connect = / AS connect$/m.test(dockerfile)
+      ? ({ target: "connect", archive } as const)
+      : null;
+    return await buildImages(sources, { target, archive: oci }, connect);
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

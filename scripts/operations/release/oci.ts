@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
-import { readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { link, readFile, realpath, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
@@ -28,7 +28,9 @@ export type ImageIdentity = {
 
 type Descriptor = { readonly mediaType: string; readonly digest: string; readonly size: number };
 
-const savedSchema = z.tuple([z.object({ Config: z.string(), Layers: z.array(z.string()) })]);
+const savedSchema = z.array(
+  z.object({ Config: z.string(), RepoTags: z.array(z.string()), Layers: z.array(z.string()) }),
+);
 const configSchema = z.object({ rootfs: z.object({ diff_ids: z.array(z.string()) }) });
 
 const manifestType = "application/vnd.oci.image.manifest.v1+json";
@@ -39,13 +41,22 @@ const layerType = "application/vnd.oci.image.layer.v1.tar";
 /**
  * Writes an OCI image layout of one image.
  *
- * @param saved the folder into which the output of `docker save` was unpacked; its layers are moved
+ * @param saved the folder into which the output of `docker save` was unpacked
+ * @param tag one of the saved images
  * @param layout a folder, which is made
  * @throws Error when a layer is not the one that the image's configuration names
  */
-export async function writeLayout(saved: string, layout: string): Promise<ImageIdentity> {
+export async function writeLayout(
+  saved: string,
+  tag: string,
+  layout: string,
+): Promise<ImageIdentity> {
   await makeFolder(join(layout, "blobs/sha256"));
-  const [{ Config, Layers }] = savedSchema.parse(await readJson(join(saved, "manifest.json")));
+  const images = savedSchema.parse(await readJson(join(saved, "manifest.json")));
+  // An engine may put its default registry before the name.
+  const image = images.find(({ RepoTags }) => RepoTags.some((name) => name.endsWith(tag)));
+  if (image === undefined) throw new Error(`the engine has not saved the image ${tag}`);
+  const { Config, Layers } = image;
   const configBytes = await readFile(join(saved, Config));
   const { diff_ids } = configSchema.parse(JSON.parse(configBytes.toString())).rootfs;
   if (diff_ids.length !== Layers.length) {
@@ -55,7 +66,7 @@ export async function writeLayout(saved: string, layout: string): Promise<ImageI
   const layers = new Map<string, Descriptor>();
   for (const [position, digest] of diff_ids.entries()) {
     if (layers.has(digest)) continue;
-    const size = await moveLayer(join(saved, Layers[position] ?? ""), layout, digest);
+    const size = await addLayer(join(saved, Layers[position] ?? ""), layout, digest);
     layers.set(digest, { mediaType: layerType, digest, size });
   }
   const config = await writeBlob(layout, configType, configBytes);
@@ -76,10 +87,11 @@ export async function writeLayout(saved: string, layout: string): Promise<ImageI
 }
 
 /** @returns the layer's size in bytes, uncompressed */
-async function moveLayer(file: string, layout: string, digest: string): Promise<number> {
+async function addLayer(file: string, layout: string, digest: string): Promise<number> {
   const target = blobPath(layout, digest);
   if ((await hashFile(file)) === digest) {
-    await rename(file, target);
+    // Older engines save a layer that two images share as a symbolic link.
+    await link(await realpath(file), target);
   } else {
     // Engines with containerd's image store save layers compressed, as they were transferred.
     await pipeline(createReadStream(file), createGunzip(), createWriteStream(target)).catch(

@@ -50,7 +50,7 @@ test("no other code renames, links or syncs files, except for these reasons", ()
     "scripts/local/chain/chainState.ts": "moves a damaged file aside",
     "scripts/local/programCopies/copyProgram.ts": "moves a folder, and checks it before each use",
     "scripts/local/recovery/machines.ts": "moves folders aside",
-    "scripts/operations/release/oci.ts": "moves a file that another program wrote",
+    "scripts/operations/release/oci.ts": "links a file that another program wrote",
     "scripts/operations/worker/attempt.ts": "gives an input a second name",
   };
   const imported = /\b(?:rename|link|fsync|fdatasync)(?:Sync)?\b[\w\s,]*\} from "node:fs/;

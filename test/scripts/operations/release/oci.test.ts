@@ -11,13 +11,14 @@ const sha256 = (bytes: Uint8Array) => `sha256:${createHash("sha256").update(byte
 const config = Buffer.from(
   JSON.stringify({ os: "linux", rootfs: { type: "layers", diff_ids: layers.map(sha256) } }),
 );
+const tag = "cluster:1";
 let folder: string;
 
 beforeEach(() => {
   folder = temporaryFolder();
 });
 
-/** An unpacked image in the format of `docker save`. */
+/** Two unpacked images with the same layers, in the format of `docker save`. */
 async function save(name: string, blobs: readonly Uint8Array[]): Promise<string> {
   const saved = join(folder, name);
   await mkdir(saved);
@@ -26,14 +27,18 @@ async function save(name: string, blobs: readonly Uint8Array[]): Promise<string>
     await writeFile(join(saved, path), blobs[position] ?? "");
   }
   await writeFile(join(saved, "config"), config);
-  const manifest = [{ Config: "config", RepoTags: null, Layers: paths }];
+  await writeFile(join(saved, "other"), `${config}\n`);
+  const manifest = [
+    { Config: "other", RepoTags: [`${tag}-connect`], Layers: paths },
+    { Config: "config", RepoTags: [tag], Layers: paths },
+  ];
   await writeFile(join(saved, "manifest.json"), JSON.stringify(manifest));
   return saved;
 }
 
 test("the image digest is the digest of an OCI manifest over uncompressed layers", async () => {
   const layout = join(folder, "layout");
-  const { digest, imageId } = await writeLayout(await save("saved", layers), layout);
+  const { digest, imageId } = await writeLayout(await save("saved", layers), tag, layout);
 
   const manifest =
     '{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+json",' +
@@ -54,10 +59,18 @@ test("the image digest is the digest of an OCI manifest over uncompressed layers
   expect(index).toMatchObject({ manifests: [{ digest, size: manifest.length }] });
 });
 
+test("images that were saved together each get their own layout", async () => {
+  const saved = await save("saved", layers);
+  const first = await writeLayout(saved, tag, join(folder, "a"));
+  const second = await writeLayout(saved, `${tag}-connect`, join(folder, "b"));
+  expect(second.digest).not.toBe(first.digest);
+  await expect(writeLayout(saved, "cluster:2", join(folder, "c"))).rejects.toThrow("has not saved");
+});
+
 test("an engine that saves layers compressed gives the same digest", async () => {
-  const plain = await writeLayout(await save("plain", layers), join(folder, "a"));
+  const plain = await writeLayout(await save("plain", layers), tag, join(folder, "a"));
   const compressed = layers.map((layer, level) => gzipSync(layer, { level: level + 1 }));
-  const other = await writeLayout(await save("compressed", compressed), join(folder, "b"));
+  const other = await writeLayout(await save("compressed", compressed), tag, join(folder, "b"));
   expect(other).toEqual(plain);
 });
 
@@ -67,5 +80,5 @@ test.each<readonly [string, readonly Uint8Array[], RegExp]>([
   ["one layer of two", layers.slice(1), /^1 layers were saved; expected 2$/],
 ])("%s in place of a layer are refused", async (_, blobs, message) => {
   const saved = await save("saved", blobs);
-  await expect(writeLayout(saved, join(folder, "layout"))).rejects.toThrow(message);
+  await expect(writeLayout(saved, tag, join(folder, "layout"))).rejects.toThrow(message);
 });

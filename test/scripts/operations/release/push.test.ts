@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { buildImage } from "../../../../scripts/operations/release/image.ts";
+import { buildImages } from "../../../../scripts/operations/release/image.ts";
 import { run } from "../../../../scripts/operations/release/tools.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { digest } from "../../commands/release/samples.ts";
@@ -21,7 +21,8 @@ let failing: string | null;
 
 beforeEach(() => {
   [record, copies, failing] = [join(temporaryFolder(), "releases.json"), [], null];
-  vi.mocked(buildImage).mockReset().mockResolvedValue({ digest, imageId: digest });
+  const image = { digest, imageId: digest };
+  vi.mocked(buildImages).mockReset().mockResolvedValue({ node: image, connect: image });
   vi.mocked(run).mockImplementation(async (program, args, options) => {
     if (program !== "skopeo") return await tools.run(program, args, options);
     if (args[0] === failing) throw new Error("skopeo failed");
@@ -45,7 +46,8 @@ const release = (name = "registry.example/a") =>
 
 test("both images are pushed with their digests, as often as it is asked, but never in place of recorded ones", async () => {
   expect(await release()).toMatchObject({ code: 0 });
-  const archives = vi.mocked(buildImage).mock.calls.map(([, , archive]) => archive ?? "");
+  const [, node, connect] = vi.mocked(buildImages).mock.lastCall ?? [];
+  const archives = [node?.archive, connect?.archive];
   expect(copies).toEqual(
     ["core", "core-connect"].map((suffix, index) => [
       ...["copy", "--preserve-digests", `oci-archive:${archives[index]}`],
@@ -61,7 +63,7 @@ test("both images are pushed with their digests, as often as it is asked, but ne
 test("nothing is built without skopeo, and nothing is recorded after a failed push", async () => {
   failing = "--version";
   expect((await release()).complaint).toContain("--push needs it");
-  expect(buildImage).not.toHaveBeenCalled();
+  expect(buildImages).not.toHaveBeenCalled();
   failing = "copy";
   expect(await release()).toMatchObject({ code: 1 });
   expect(existsSync(record)).toBe(false);
