@@ -20,7 +20,8 @@ const never = new AbortController().signal;
 const hourMs = 3_600_000;
 /** Several times the interval at which nodes under test poll the chain. */
 const tooOldMs = 3_000;
-const slow = { timeout: 60_000, interval: 200 };
+/** As long as the Compose file gives a node to start. */
+const slow = { timeout: 180_000, interval: 200 };
 let dataDir: string;
 let subject: ClusterUnderTest;
 
@@ -70,7 +71,7 @@ test("a member's clone starts from a copy of its disk, and is removed completely
   expect((await cluster.observe()).nodes[0]?.marks).toEqual([clonedLabel]);
   // On a busy machine `start` returns before the clone answers.
   const output = () => docker(["logs", `${projectName()}-${cloneName(1)}`]);
-  await expect.poll(output, { ...slow, timeout: 180_000 }).toContain("the disk was read");
+  await expect.poll(output, slow).toContain("the disk was read");
   await cluster.clones.endAll();
   await cluster.nodes.start(1);
   expect((await cluster.observe()).nodes[0]?.marks).toEqual([]);
@@ -103,10 +104,12 @@ test("a node's wall clock shifts by the given offset", async () => {
 
 test("the disk-filling fault leaves no free space until it is healed", async (context) => {
   context.skip(subject.unsupported.has("mount"), subject.unsupported.get("mount"));
-  const free = await subject.fillDisk(3);
-  expect(await getFreeBytes("node3")).toBe(0);
-  await free();
-  expect(await getFreeBytes("node3")).toBeGreaterThan(0);
+  // A running node frees a block whenever it has replaced a file.
+  await whilePaused(subject.cluster, 3, async () => {
+    const free = await subject.fillDisk(3);
+    expect(await countFreeBlocks("node3").finally(free)).toBe(0);
+  });
+  expect(await countFreeBlocks("node3")).toBeGreaterThan(0);
   await allServe();
 });
 
@@ -163,8 +166,9 @@ async function chainAgeMs(position: number): Promise<number> {
   return chain.ageMs;
 }
 
-/** Free disk space in bytes, as the program in the container sees it. */
-async function getFreeBytes(service: string): Promise<number> {
-  const program = "const { bavail, bsize } = fs.statfsSync('/data'); bavail * bsize";
-  return Number(await docker(["exec", await findContainer(service), "node", "--print", program]));
+/** The free blocks of the disk that is mounted in the container, which may be paused. */
+async function countFreeBlocks(service: string): Promise<number> {
+  const run = ["run", "--rm", "--network=none", "--volumes-from", await findContainer(service)];
+  const stat = ["stat", "--file-system", "--format=%a", "/data"];
+  return Number.parseInt(await docker([...run, "debian:bookworm-slim", ...stat]), 10);
 }
