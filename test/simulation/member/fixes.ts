@@ -25,7 +25,7 @@ export type Fix = {
 export const fixes: readonly Fix[] = [
   {
     name: "a frame is not freed while the log has one of its entries",
-    foundBySeed: 30,
+    foundBySeed: 60,
     protects: "nothing throws",
     edits: [
       {
@@ -49,7 +49,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a disk that has lost data is marked",
-    foundBySeed: 11,
+    foundBySeed: 91,
     protects: "no committed write is lost",
     edits: [
       {
@@ -85,7 +85,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a lease's time stops while no quorum confirms the leader",
-    foundBySeed: 16,
+    foundBySeed: 28,
     protects: "a lease survives an outage",
     edits: [
       {
@@ -97,6 +97,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a lease expires only if a quorum has confirmed the leader after its end",
+    foundBySeed: 54,
     protects: "a lease survives an outage",
     edits: [
       {
@@ -108,6 +109,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "clients have time to reconnect after an outage",
+    foundBySeed: 229,
     protects: "a lease survives an outage",
     edits: [
       {
@@ -130,6 +132,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "deletions count as history",
+    foundBySeed: 6,
     protects: "only a full store refuses a put",
     edits: [
       {
@@ -157,6 +160,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a member verifies a snapshot's values before it gives up its own",
+    foundBySeed: 13,
     protects: "a value of which a member has an intact copy is never lost",
     edits: [
       {
@@ -221,6 +225,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "the effects of a dead webhook cannot fill the store",
+    foundBySeed: 10,
     protects: ownersAreApart,
     needsTenants: true,
     edits: [
@@ -234,6 +239,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a private service's call is committed before it runs",
+    foundBySeed: 15,
     protects: threeGuesses,
     needsTenants: true,
     edits: [
@@ -246,6 +252,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a private service's call is refused for lack of space only before it runs",
+    foundBySeed: 50,
     protects: threeGuesses,
     needsTenants: true,
     edits: [
@@ -263,6 +270,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch skips the compacted changes of other keys",
+    foundBySeed: 10,
     protects: watchResumes,
     needsTenants: true,
     edits: [
@@ -275,6 +283,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch resumes at a member that has fetched a snapshot",
+    foundBySeed: 10,
     protects: watchResumes,
     needsTenants: true,
     edits: [
@@ -287,6 +296,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch does not skip a compacted put",
+    foundBySeed: 20,
     protects: watchMissesNothing,
     needsTenants: true,
     edits: [
@@ -300,6 +310,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch does not skip a compacted deletion",
+    foundBySeed: 10,
     protects: watchMissesNothing,
     needsTenants: true,
     edits: [
@@ -312,6 +323,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch does not skip a deletion from before a snapshot",
+    foundBySeed: 10,
     protects: watchMissesNothing,
     needsTenants: true,
     edits: [
