@@ -8,12 +8,20 @@ import { compileCacheDir } from "./lib/compileCache.ts";
 endWithLauncher();
 // Node.js 20 has no such cache.
 module.enableCompileCache?.(compileCacheDir);
-const bundle = findBundle("scripts/program.ts");
-const { runAndFlush }: typeof import("./program.ts") =
-  bundle === null ? await import("./program.ts") : await import(pathToFileURL(bundle).href);
+const { runAndFlush } = (await loadBundle()) ?? (await import("./program.ts"));
 const exitCode = await runAndFlush(process.argv.slice(2));
 // A cancelled command may still wait for an answer on which nothing depends.
 process.exit(exitCode);
+
+/** @returns null if the sources must run */
+async function loadBundle(): Promise<typeof import("./program.ts") | null> {
+  const bundle = findBundle("scripts/program.ts");
+  if (bundle === null) return null;
+  const program = await import(pathToFileURL(bundle).href).catch(() => ({}));
+  if ("runAndFlush" in program) return program;
+  process.stderr.write(`warning: ${bundle} cannot be loaded; \`npm run prepare\` rebuilds it\n`);
+  return null;
+}
 
 /** If `dstack-cluster.js` is killed, the command must not go on unseen, with its locks. */
 function endWithLauncher(): void {

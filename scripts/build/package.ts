@@ -7,7 +7,7 @@
  */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { chmod, cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -32,6 +32,8 @@ const programs = [
 const template = "scripts/commands/new/template";
 /** Holds the hash of the sources from which `dist/` was built. */
 const hashFile = "sources.sha256";
+/** Has a line with the size and the path of each file that was built. */
+const sizesFile = "clone/sizes.txt";
 /** After `npm ci --omit=dev` it is missing, and the node loads its modules one by one. */
 const hasBundler = existsSync(join(root, "node_modules/rolldown"));
 
@@ -40,7 +42,8 @@ const sources = listSources();
 const stamps = JSON.stringify(sources.map((file) => [file, readStamp(join(root, file))]));
 // Skip the build if the sources are unchanged: npm triggers two when it installs from git.
 const hash = hashSources();
-if (readTextIfExists(join(output, hashFile)) !== hash) await replaceOutput();
+if (readTextIfExists(join(output, hashFile)) !== hash || (hasBundler && !isOutputIntact()))
+  await replaceOutput();
 // A clone that is up to date may be read-only.
 if (hasBundler && readTextIfExists(join(output, stampsFile)) !== stamps)
   await writeDurably(join(output, stampsFile), stamps);
@@ -63,9 +66,23 @@ async function buildInto(folder: string): Promise<void> {
   const parts = [writePrograms(folder), writeTypes(folder), writeCloneBundles(folder)];
   await Promise.allSettled(parts);
   await Promise.all(parts);
+  if (hasBundler) {
+    const lines = listFiles(folder, ["**"]).map((file) => formatSizeLine(folder, file));
+    writeFileSync(join(folder, sizesFile), lines.join("\n"));
+  }
   // After an edit during the build, it is unknown which text was built.
   if (hashSources() === hash) writeFileSync(join(folder, hashFile), hash);
   await chmod(folder, 0o755);
+}
+
+/** A build is not synced to the disk, so a power cut can leave its files empty. */
+function isOutputIntact(): boolean {
+  const lines = (readTextIfExists(join(output, sizesFile)) ?? "").split("\n");
+  return lines.every((line) => line === formatSizeLine(output, line.slice(line.indexOf(" ") + 1)));
+}
+
+function formatSizeLine(folder: string, file: string): string {
+  return `${statSync(join(folder, file), { throwIfNoEntry: false })?.size} ${file}`;
 }
 
 async function writePrograms(folder: string): Promise<void> {
@@ -97,9 +114,13 @@ async function writeCloneBundles(folder: string): Promise<void> {
 
 function listSources(): readonly string[] {
   const patterns = ["{node,scripts,simulator,compose}/**", "package*.json", "tsconfig*.json"];
-  return globSync(patterns, { cwd: root, withFileTypes: true })
+  return listFiles(root, patterns);
+}
+
+function listFiles(folder: string, patterns: string[]): readonly string[] {
+  return globSync(patterns, { cwd: folder, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => relative(root, resolve(root, parentPath, name)))
+    .map(({ parentPath, name }) => relative(folder, resolve(folder, parentPath, name)))
     .toSorted();
 }
 

@@ -57,3 +57,15 @@ test("an edit takes effect in the next command, and in the next node that starts
   expect(JSON.parse(built.stdout)).toMatchObject(contracts);
   expect(JSON.parse((await run("status", "--json")).stdout)).toMatchObject(contracts);
 });
+
+test("a command runs without its damaged bundle, which the next build repairs", async () => {
+  const { cwd, run } = await createClone();
+  const intact = await run("--version");
+  writeFileSync(join(cwd, "dist/clone/program.js"), "");
+  expect(await run("--version")).toEqual({
+    stdout: intact.stdout,
+    stderr: expect.stringContaining("`npm run prepare` rebuilds it"),
+  });
+  await execute(process.execPath, ["scripts/build/package.ts"], { cwd });
+  expect(await run("--version")).toEqual({ stdout: intact.stdout, stderr: "" });
+});
