@@ -32,9 +32,12 @@ export function findEtcd(path: string | undefined): string {
 }
 
 /** @returns null if no directory of `path` has the program */
-export function findEtcdOnPath(path: string | undefined): string | null {
+export function findEtcdOnPath(
+  path: string | undefined,
+  name: "etcd" | "etcdctl" = "etcd",
+): string | null {
   for (const directory of (path ?? "").split(delimiter)) {
-    const candidate = join(directory, "etcd");
+    const candidate = join(directory, name);
     try {
       accessSync(candidate, constants.X_OK);
       return candidate;

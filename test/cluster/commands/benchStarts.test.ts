@@ -17,3 +17,11 @@ test.skipIf(!hasEtcdctl)("--starts times each of the README's commands", async (
     })),
   );
 });
+
+test("--starts asks for etcdctl before it starts a cluster", () => {
+  const args = ["scripts/dstack-cluster.js", "bench", "--starts"];
+  const env = { ...process.env, PATH: "" };
+  const { status, stderr } = spawnSync(process.execPath, args, { env, encoding: "utf8" });
+  expect(stderr).toMatch(/^error: --starts needs the program etcdctl; /);
+  expect(status).toBe(1);
+});

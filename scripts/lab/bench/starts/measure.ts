@@ -9,8 +9,10 @@ import { createLayout } from "../../../clusterAccess/layout.ts";
 import { findBasePort } from "../../../clusterAccess/ports.ts";
 import { anyKey } from "../../../clusterAccess/tls.ts";
 import { createTransport } from "../../../clusterAccess/transport.ts";
+import { StartError } from "../../../lib/failure.ts";
 import { projectRoot } from "../../../lib/projectRoot.ts";
 import { printError } from "../../../lib/terminal.ts";
+import { findEtcdOnPath } from "../etcd.ts";
 
 export type StartTimes = { readonly what: string; readonly milliseconds: readonly number[] };
 
@@ -24,6 +26,12 @@ const launcher = existsSync(cloneLauncher)
   : join(projectRoot, "../scripts/dstack-cluster.js");
 
 export async function measureStarts(rounds: number, options: Options): Promise<StartTimes[]> {
+  const { PATH: path } = process.env;
+  if (findEtcdOnPath(path, "etcdctl") === null) {
+    throw new StartError(
+      "--starts needs the program etcdctl; on Debian: apt-get install --no-install-recommends etcd-client",
+    );
+  }
   const times = new Map<string, number[]>();
   for (let round = 1; round <= rounds; round += 1) {
     printError(`round ${round} of ${rounds}`);
