@@ -49,6 +49,8 @@ const recordSchema = z.object({
   tls: z.boolean().default(false),
   /** Whether the cluster has the production shape: TLS, a root password and three RPC providers. */
   production: z.boolean().optional(),
+  /** Whether this start can cut links, for the failure scripts. Absent before 0.6.0. */
+  faults: z.boolean().optional(),
   /** `null` means that a block is mined for each transaction. */
   blockTimeSeconds: z.number().positive().nullable(),
   /** The nodes' `CHAIN_GRACE_MS`. A cluster from before that setting has none, and keeps the nodes' default. */

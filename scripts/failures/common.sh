@@ -52,7 +52,8 @@ wait_until() {
 # --- The two kinds of cluster. Each sets `members` to one line "NAME URL" per member, or fails if it is not running.
 
 use_npm_start() {
-  cli() { DSTACK_CLUSTER_PROGRESS=off "$root/scripts/dstack-cluster.js" "$@" --data-dir "${DSTACK_CLUSTER_DATA_DIR:-$root/.cluster}"; }
+  data_dir=${DSTACK_CLUSTER_DATA_DIR:-$root/.cluster}
+  cli() { DSTACK_CLUSTER_PROGRESS=off "$root/scripts/dstack-cluster.js" "$@" --data-dir "$data_dir"; }
   fault() { cli fault --no-wait "$@"; }
   # `status` exits with 1 if a member is unhealthy, and still lists all of them.
   members=$({ cli status --json 2>/dev/null || true; } |
@@ -68,7 +69,7 @@ use_npm_start() {
   disconnect_node() {
     local output
     output=$(fault partition "$1" 2>&1) && return
-    [[ $output == *"start --faults"* ]] || fail "$output"
+    if grep -q '"faults": *true' "$data_dir/cluster.json"; then fail "$output"; fi
     say "Freezing $1 instead, which also makes it unreachable. Its links cannot be cut: ${output#error: }"
     quietly fault pause "$1"
   }

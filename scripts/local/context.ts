@@ -156,6 +156,7 @@ async function createContext(
   const supervisedBy = self === null ? null : { name: "starter", ...self };
   const { record, update } = await createRecordWriter(layout, {
     ...plan,
+    ...(faultInjection !== null && { faults: true }),
     socketDir,
     supervisor: supervisedBy,
   });

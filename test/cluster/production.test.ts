@@ -36,6 +36,10 @@ async function signInStatus(password: string): Promise<number> {
   return (await post(nodeUrl("/v3/auth/authenticate"), credentials, patienceMs)).status;
 }
 
+test("the record tells the failure scripts that links can be cut", async () => {
+  expect(await readFile(join(dataDir, "cluster.json"), "utf8")).toContain('"faults": true');
+});
+
 function callProvider(number: number, method: string, params: readonly unknown[] = []) {
   const call = { jsonrpc: "2.0", id: 1, method, params };
   return post(started.providers[number - 1] ?? "", call, patienceMs);

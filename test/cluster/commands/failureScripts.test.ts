@@ -1,8 +1,8 @@
 /** The scripts in scripts/failures, against one cluster of a plain `npm start`. */
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import {
   callScript,
@@ -44,6 +44,17 @@ test.each(failureScripts)("the failure script %s passes, and heals the cluster",
   expect(output).toMatch(/All members are healthy\.\n.*\n.*PASSED: every member reads \d+ = /);
   expect(output.includes("Freezing node")).toBe(name === "isolate-leader");
   expect(code).toBe(0);
+});
+
+test("isolate-leader fails if a cluster with fault injection refuses the partition", async () => {
+  const file = join(dataDir, "cluster.json");
+  const record = readFileSync(file, "utf8");
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(record), faults: true }, null, 2));
+  onTestFinished(() => writeFileSync(file, record));
+  const { code, output } = await runFailureScript("isolate-leader", cluster);
+  expect(output).toMatch(/Cutting the leader.*FAILED: error: /s);
+  expect(output).not.toContain("Freezing");
+  expect(code).toBe(1);
 });
 
 test("a failure script fails if an acknowledged increment is missing", async () => {
