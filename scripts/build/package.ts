@@ -14,6 +14,7 @@ import { promisify } from "node:util";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
 import { readTextIfExists } from "../../node/src/lib/textFile.ts";
 import { readStamp, stampsFile } from "../lib/bundles.ts";
+import { startProgress, withProgress } from "../lib/progress.ts";
 import { vendorPackages } from "./vendor.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -42,8 +43,10 @@ const sources = listSources();
 const stamps = JSON.stringify(sources.map((file) => [file, readStamp(join(root, file))]));
 // Skip the build if the sources are unchanged: npm triggers two when it installs from git.
 const hash = hashSources();
-if (readTextIfExists(join(output, hashFile)) !== hash || (hasBundler && !isOutputIntact()))
-  await replaceOutput();
+if (readTextIfExists(join(output, hashFile)) !== hash || (hasBundler && !isOutputIntact())) {
+  startProgress();
+  await withProgress("Building dist/", replaceOutput());
+}
 // A clone that is up to date may be read-only.
 if (hasBundler && readTextIfExists(join(output, stampsFile)) !== stamps)
   await writeDurably(join(output, stampsFile), stamps);

@@ -2,7 +2,7 @@
  * In a clone, `npm ci` bundles the programs into `dist/`, because loading a thousand modules one by one is half of a start.
  * The bundles run only while every source file is as it was then. After an edit the sources run, until the next build.
  */
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "./projectRoot.ts";
 
@@ -19,6 +19,11 @@ export const stampsFile = "clone/stamps.json";
 /** @returns null if the program's sources must run, as they do in the npm package and in the images */
 export function findBundle(program: keyof typeof bundles, root = projectRoot): string | null {
   return isBuildCurrent(root) ? join(root, "dist", bundles[program]) : null;
+}
+
+/** Whether this is a clone whose sources have changed since its build. */
+export function isBuildOutdated(): boolean {
+  return existsSync(join(projectRoot, "dist", stampsFile)) && !isBuildCurrent(projectRoot);
 }
 
 /** Changes whenever the file is saved. To read and hash all sources would take longer than most commands. */

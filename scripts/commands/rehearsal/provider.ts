@@ -155,7 +155,7 @@ async function adaptOptions(
   if (unused.length > 0) printLine(`The simulated machines do not use your ${unused.join(", ")}.`);
   if (!("CHAIN_POLL_MS" in options.values))
     printLine(
-      "These members read the chain every few seconds, so they make far more RPC calls than real ones.",
+      "A rehearsal's members read the chain every few seconds, so they make far more RPC calls than real ones.",
     );
   const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
   return {

@@ -9,6 +9,7 @@ import { createLayout } from "../../clusterAccess/layout.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { formatDataDirOption, stopCommand } from "../../clusterAccess/runningCluster.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { isBuildOutdated } from "../../lib/bundles.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -103,6 +104,8 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket, CHECKPOINT_MS } = process.env;
   // `app` and `verify` need a checkpoint, and would wait five seconds for the first.
   const nodeEnvironment = { CHECKPOINT_MS: CHECKPOINT_MS || "1000" };
+  if (isBuildOutdated())
+    report("sources    have changed, so starts are slower until you run `npm run prepare`");
   let faultInjection: FaultInjectionHandle | null = null;
   let runningCluster: Cluster | null = null;
   try {

@@ -39,7 +39,8 @@ test("an edit takes effect in the next command, and in the next node that starts
   const readLog = () => readFileSync(join(cwd, ".cluster/logs/node1.log"), "utf8");
   mark("dist/clone/program.js");
   mark("dist/node/src/runNode.js");
-  await run("start", "--detach", "--nodes", "1", "--base-port", `${await findBasePort(1)}`);
+  const start = ["start", "--detach", "--nodes", "1", "--base-port", `${await findBasePort(1)}`];
+  expect((await run(...start)).stdout).not.toContain("npm run prepare");
   const built = await run("status", "--json");
   expect(built.stderr).toBe("ran dist/clone/program.js\n");
   expect(readLog()).toContain("ran dist/node/src/runNode.js");
@@ -56,6 +57,9 @@ test("an edit takes effect in the next command, and in the next node that starts
   writeFileSync(recordFile, JSON.stringify(earlierRecord));
   expect(JSON.parse(built.stdout)).toMatchObject(contracts);
   expect(JSON.parse((await run("status", "--json")).stdout)).toMatchObject(contracts);
+
+  await run("stop");
+  expect((await run(...start)).stdout).toContain("slower until you run `npm run prepare`");
 });
 
 test("a command runs without its damaged bundle, which the next build repairs", async () => {
