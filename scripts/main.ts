@@ -19,7 +19,8 @@ async function loadBundle(): Promise<typeof import("./program.ts") | null> {
   if (bundle === null) return null;
   const program = await import(pathToFileURL(bundle).href).catch(() => ({}));
   if ("runAndFlush" in program) return program;
-  process.stderr.write(`warning: ${bundle} cannot be loaded; \`npm run prepare\` rebuilds it\n`);
+  const { printError } = await import("./lib/terminal.ts");
+  printError(`warning: ${bundle} cannot be loaded; \`npm run prepare\` rebuilds it`);
   return null;
 }
 
