@@ -20,8 +20,7 @@ const never = new AbortController().signal;
 const hourMs = 3_600_000;
 /** Several times the interval at which nodes under test poll the chain. */
 const tooOldMs = 3_000;
-/** As long as the Compose file gives a node to start. */
-const slow = { timeout: 180_000, interval: 200 };
+const slow = { timeout: 60_000, interval: 200 };
 let dataDir: string;
 let subject: ClusterUnderTest;
 
@@ -71,7 +70,7 @@ test("a member's clone starts from a copy of its disk, and is removed completely
   expect((await cluster.observe()).nodes[0]?.marks).toEqual([clonedLabel]);
   // On a busy machine `start` returns before the clone answers.
   const output = () => docker(["logs", `${projectName()}-${cloneName(1)}`]);
-  await expect.poll(output, slow).toContain("the disk was read");
+  await expect.poll(output, { ...slow, timeout: 180_000 }).toContain("the disk was read");
   await cluster.clones.endAll();
   await cluster.nodes.start(1);
   expect((await cluster.observe()).nodes[0]?.marks).toEqual([]);

@@ -9,8 +9,6 @@ import { callScript, increment } from "../scripts/commands/start/command.ts";
 import { failureScripts, runFailureScript } from "../scripts/failures/run.ts";
 import { openProject, type Project } from "./project.ts";
 
-/** As long as the Compose file gives a node to start. On a busy machine, a container gets a few percent of a core. */
-const settleSecondsMax = 180;
 let project: Project;
 
 beforeAll(async () => {
@@ -23,8 +21,7 @@ afterAll(async () => {
 });
 
 async function fault(...words: readonly string[]): Promise<FaultResult> {
-  const options = ["--compose", project.name, "--timeout", `${settleSecondsMax}`];
-  const { code, output } = await callScript("fault", [...options, ...words]);
+  const { code, output } = await callScript("fault", ["--compose", project.name, ...words]);
   expect(output).toMatch(/settled [\d.]+ s after the command\n$/);
   expect(code).toBe(0);
   return { after: parseNodeRows(output), output };
