@@ -4,6 +4,7 @@
  * `npm start`, the cluster tests and the benchmark all use this launcher. Only the TDX hardware is simulated.
  */
 
+import { setImmediate } from "node:timers/promises";
 import { listRpcUrls, localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
 import { controlSocket, removeTemporarySockets } from "../clusterAccess/layout.ts";
 import { nodeNumbers } from "../clusterAccess/record.ts";
@@ -81,17 +82,13 @@ async function startAll(
   const { report, record } = context;
   const allNumbers = nodeNumbers(record());
   report(`console    ${nodeUrl(record(), allNumbers[0] ?? 1)}, once its node is running`);
-  const [{ setUp }, { createChanges }, { replaceAbandonedMachines }, providers] = await Promise.all(
-    [
-      // Loading these modules takes as long as starting the chain and the agents, so do both in parallel.
-      import("./chain/setup.ts"),
-      import("./members/changes.ts"),
-      import("./recovery/machines.ts"),
-      startingProviders,
+  const [, , providers, [{ setUp }, { createChanges }, { replaceAbandonedMachines }]] =
+    await Promise.all([
       startChain(context),
       startAgents(context, agentsName, allNumbers),
-    ],
-  );
+      startingProviders,
+      loadLaterSteps(context),
+    ]);
   report(`chain      anvil is listening at ${localRpcUrl(record().basePort)}`);
   if (providers !== null) report(`providers  ${listRpcUrls(record(), "clients").join("  ")}`);
   report(`simulator  ${formatCount(allNumbers.length, "guest agent")} in ${record().socketDir}`);
@@ -119,6 +116,20 @@ async function startAll(
   cleanups.push(control.close, changes.close);
   changes.resume();
   return cluster;
+}
+
+/**
+ * Runs while the chain and the agents start, which takes about as long. Loading blocks this process, so their process
+ * ids are written first. Otherwise `stop` could not find them if this process were killed meanwhile.
+ */
+async function loadLaterSteps({ supervisor, update }: Context) {
+  await setImmediate();
+  await update({ processes: supervisor.processes() });
+  return Promise.all([
+    import("./chain/setup.ts"),
+    import("./members/changes.ts"),
+    import("./recovery/machines.ts"),
+  ]);
 }
 
 /**
