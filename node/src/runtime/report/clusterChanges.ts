@@ -119,7 +119,7 @@ function describeReason({ reason, voterNames }: MandateStart): string | null {
     case "hand-over":
       return "the new leader: the previous leader handed over";
     case "cold-start":
-      return "the leader again: too few members stayed up, and it asked the contract for a cold start";
+      return "the leader again: the restarted members resume from their disks in a cold start";
     default:
       return null;
   }
