@@ -2,7 +2,7 @@
  * The common part of all `dstack-cluster` commands: how they read options, show help, report
  * errors, and end.
  */
-import { Command, type Option } from "commander";
+import { Command, Help, type Option } from "commander";
 import { describeError } from "./failure.ts";
 import { optionOrder } from "./optionGroups.ts";
 import { startProgress, stopProgress } from "./progress.ts";
@@ -132,7 +132,7 @@ export function newCommand({
     .helpOption("-h, --help", "show this help")
     .helpCommand(false)
     .allowExcessArguments(false)
-    .configureHelp(optionOrder)
+    .configureHelp({ ...optionOrder, optionDescription: describeOption })
     .configureOutput({ writeOut: captureHelp, writeErr: captureHelp, outputError: () => undefined })
     .addHelpText("after", `\n${helpFooter.join("\n")}`)
     .exitOverride(({ exitCode, code, message }) => {
@@ -147,6 +147,21 @@ export function newCommand({
       printError(help);
       throw new UsageError("expected one of these commands");
     });
+}
+
+/** Commander would add `(default: null, preset: "5")`. A default that only means "not given" tells a user nothing. */
+function describeOption(option: Option): string {
+  const { defaultValue, defaultValueDescription, presetArg } = option;
+  const isAbsent =
+    defaultValueDescription === undefined && (defaultValue === null || defaultValue === false);
+  const shown: Option = Object.assign(Object.create(option), {
+    defaultValue: isAbsent ? undefined : defaultValue,
+    presetArg: undefined,
+  });
+  const text = new Help().optionDescription(shown);
+  return option.optional && presetArg !== undefined
+    ? `${text} (without a value: ${presetArg})`
+    : text;
 }
 
 /** @returns the texts that `newCommand` was given; undefined for an ordinary subcommand */

@@ -1,3 +1,4 @@
+import { Option } from "commander";
 import { expect, test } from "vitest";
 import { newCommand } from "../../../scripts/lib/command.ts";
 import { groupOptions } from "../../../scripts/lib/optionGroups.ts";
@@ -38,4 +39,15 @@ test("a group cannot name an option that the command lacks", () => {
   expect(() => groupOptions(createCommand(), { Drink: ["--coffee"] })).toThrow(
     '"Drink" lists --coffee, which is not an option of dstack-cluster brew',
   );
+});
+
+test("the help shows real defaults, and what an option means without its value", () => {
+  const help = newCommand({ name: "brew", description: "Brews.", examples: [] })
+    .option("--cups <count>", "how many", "2")
+    .option("--milk", "add milk", false)
+    .addOption(new Option("--stir [times]", "stir it").preset("5").default(null))
+    .helpInformation();
+  expect(help).toContain('how many (default: "2")\n');
+  expect(help).toContain("add milk\n");
+  expect(help).toContain("stir it (without a value: 5)\n");
 });
