@@ -35,6 +35,9 @@ const template = "scripts/commands/new/template";
 const hashFile = "sources.sha256";
 /** Has a line with the size and the path of each file that was built. */
 const sizesFile = "clone/sizes.txt";
+const stagingPrefix = "dist.building-";
+/** A younger folder may belong to a build that still runs. */
+const abandonedAfterMs = 3_600_000;
 /** After `npm ci --omit=dev` it is missing, and the node loads its modules one by one. */
 const hasBundler = existsSync(join(root, "node_modules/rolldown"));
 
@@ -53,7 +56,8 @@ if (hasBundler && readTextIfExists(join(output, stampsFile)) !== stamps)
 
 /** Builds in a temporary folder, because programs may be reading the old output, and then swaps the new output in. */
 async function replaceOutput(): Promise<void> {
-  const staging = await mkdtemp(`${output}.`);
+  await removeAbandonedBuilds();
+  const staging = await mkdtemp(join(root, stagingPrefix));
   const previous = `${staging}.former`;
   try {
     await buildInto(staging);
@@ -61,6 +65,16 @@ async function replaceOutput(): Promise<void> {
     await rename(staging, output);
   } finally {
     for (const folder of [staging, previous]) await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/** A build that is killed leaves its folder behind. */
+async function removeAbandonedBuilds(): Promise<void> {
+  for (const name of globSync(`${stagingPrefix}*`, { cwd: root })) {
+    const folder = join(root, name);
+    const changedMs = statSync(folder, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Date.now() - changedMs > abandonedAfterMs)
+      await rm(folder, { recursive: true, force: true });
   }
 }
 

@@ -3,9 +3,11 @@ import { execFile } from "node:child_process";
 import {
   appendFileSync,
   globSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -62,7 +64,7 @@ test("an edit takes effect in the next command, and in the next node that starts
   expect((await run(...start)).stdout).toContain("slower until you run `npm run prepare`");
 });
 
-test("a command runs without its damaged bundle, which the next build repairs", async () => {
+test("a command runs without its damaged bundle, and the next build repairs it and cleans up", async () => {
   const { cwd, run } = await createClone();
   const intact = await run("--version");
   writeFileSync(join(cwd, "dist/clone/program.js"), "");
@@ -70,6 +72,12 @@ test("a command runs without its damaged bundle, which the next build repairs", 
     stdout: intact.stdout,
     stderr: expect.stringContaining("`npm run prepare` rebuilds it"),
   });
+  for (const name of ["dist.backup", "dist.building-killed"]) {
+    mkdirSync(join(cwd, name));
+    utimesSync(join(cwd, name), 0, 0);
+  }
+  mkdirSync(join(cwd, "dist.building-running"));
   await execute(process.execPath, ["scripts/build/package.ts"], { cwd });
   expect(await run("--version")).toEqual({ stdout: intact.stdout, stderr: "" });
+  expect(globSync("dist.*", { cwd }).toSorted()).toEqual(["dist.backup", "dist.building-running"]);
 });
