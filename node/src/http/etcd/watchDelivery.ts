@@ -177,7 +177,8 @@ function* deliver(
         : yield* collectEvents(cursor, { data, revision, pendingChanges });
       if (batch === null) return 1;
     }
-    if (!isLong(batch) && batch.events.some(hasUnreadValue)) {
+    const isReadWhileSent = isLong(batch) && responses.sendLong !== undefined;
+    if (!isReadWhileSent && batch.events.some(hasUnreadValue)) {
       const values = readValues(batch.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
       const position = { store: { data }, at: { data: readRevision } };
       if ((yield* runUnlessCompacted(values, position)) === null) return 1;
