@@ -12,7 +12,7 @@ import { openProject, type Project } from "./project.ts";
 let project: Project;
 
 beforeAll(async () => {
-  project = await openProject();
+  project = await openProject("test/containers/patientMembers.yaml");
   await project.compose("up", "--build", "--wait");
 });
 
