@@ -111,24 +111,32 @@ export const buildReservationMs = 900_000;
 
 /** The blocks lie below the range from which kernels assign ephemeral ports. */
 const [firstBlockPort, blockCount, blockSize] = [16_000, 16, 1_000];
+/** No node uses these ports of a block. Other processes that search can see whether one listens on them. */
+const reservationOffset = 999;
+const markOffset = 998;
 
+/**
+ * A cluster may be stopped and started again long after its reservation has ended. So a process also marks its blocks
+ * until it exits, and a marked block is taken only if no other is free.
+ */
 async function findFreeBlock(nodeCount: number, reservationMs: number): Promise<number | null> {
-  const firstBlockIndex = Math.floor(Math.random() * blockCount);
-  for (let attempt = 0; attempt < blockCount; attempt += 1) {
-    const basePort = firstBlockPort + ((firstBlockIndex + attempt) % blockCount) * blockSize;
-    // No node uses this port. Listening on it reserves the block against other processes that are searching at the same
-    // time.
-    const reservation = await listenOn(basePort + blockSize - 1);
-    if (reservation === null) continue;
-    if (
-      (await findBusyPorts(listPorts(getPorts(basePort, getInitialNodeNumbers(nodeCount)))))
-        .length === 0
-    ) {
-      reservation.unref();
-      setTimeout(() => reservation.close(), reservationMs).unref();
-      return basePort;
+  const firstIndex = Math.floor(Math.random() * blockCount);
+  for (const mayBeMarked of [false, true]) {
+    for (let attempt = 0; attempt < blockCount; attempt += 1) {
+      const basePort = firstBlockPort + ((firstIndex + attempt) % blockCount) * blockSize;
+      const reservation = await listenOn(basePort + reservationOffset);
+      if (reservation === null) continue;
+      const mark = await listenOn(basePort + markOffset);
+      const ports = listPorts(getPorts(basePort, getInitialNodeNumbers(nodeCount)));
+      if ((mark !== null || mayBeMarked) && (await findBusyPorts(ports)).length === 0) {
+        mark?.unref();
+        reservation.unref();
+        setTimeout(() => reservation.close(), reservationMs).unref();
+        return basePort;
+      }
+      mark?.close();
+      reservation.close();
     }
-    reservation.close();
   }
   return null;
 }
