@@ -17,6 +17,7 @@ import type { Handlers } from "../../node/src/stateMachine/handlerTypes.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";
+import type { ValueWriter } from "../../node/src/store/storedValues.ts";
 import { storeOptions } from "./storeCommands.ts";
 
 /** The member's URL. */
@@ -47,6 +48,7 @@ export function loneStore(
     readonly quotaBytes?: number;
     readonly handlers?: Handlers;
     readonly nowMs?: () => number;
+    readonly values?: ValueWriter;
   } = {},
   others: readonly AnyService[] | null = null,
 ): StoreAccess {
