@@ -8,12 +8,17 @@ import { runCliJson } from "../../support/commandLine.ts";
 
 const { PATH: path } = process.env;
 const canRun = canFindSocketOwners && findEtcdOnPath(path) !== null;
+/**
+ * Sidecars choose their members at random, and the time to reconnect is measured only if the killed follower had one.
+ * With this many, the chance that it has none is below one in a million.
+ */
+const sidecarCount = 40;
 
 test.runIf(canRun)(
   "--production --vs-etcd measures each kind of row in one run",
   async () => {
     const loads = ["range", "private-multiplexed", "large-20"];
-    const args = `bench --production --vs-etcd --rows idle,${loads},sidecars --sidecars 3 --rounds 1 --seconds 1 --warm-up 1`;
+    const args = `bench --production --vs-etcd --rows idle,${loads},sidecars --sidecars ${sidecarCount} --rounds 1 --seconds 1 --warm-up 1`;
     const { file, production } = await runCliJson<{ file: string; production: Comparison }>(
       args.split(" "),
       // On a busy machine, an election could fail all calls of such a short round.
@@ -31,8 +36,10 @@ test.runIf(canRun)(
       }
     }
     const table = tabulateComparison(production);
-    expect(table.map(([load]) => load)).toContain("3 sidecars, each with a lease and a watch");
-    expect(table.map(([, , ours]) => ours)).not.toContain("-");
+    expect(table.map(([load]) => load)).toContain(
+      `${sidecarCount} sidecars, each with a lease and a watch`,
+    );
+    expect(table.filter(([, , ours]) => ours === "-")).toEqual([]);
   },
   600_000,
 );
