@@ -116,6 +116,18 @@ test.each([{ "a\nHOME": "" }, { "#a": "" }, { "": "a" }, { a: "b\nHOME" }])(
   },
 );
 
+test("a job's container pauses and resumes", async () => {
+  const { owner, start } = await prepareJob();
+  const running = await start();
+  onTestFinished(() => running.stop());
+  const readState = () => docker(["ps", "--filter", `name=${owner}`, "--format", "{{.State}}"]);
+  await expect.poll(readState).toContain("running");
+  await running.pause(true);
+  expect(await readState()).toContain("paused");
+  await running.pause(false);
+  expect(await readState()).toContain("running");
+});
+
 test("a job stopped before its container exists leaves no container", async () => {
   const { owner, start } = await prepareJob();
   const running = await start();

@@ -8,6 +8,7 @@ import {
   type NodeContainer,
 } from "../../clusterAccess/docker/clusterContainers.ts";
 import { readContractAddress } from "../../clusterAccess/docker/contract.ts";
+import { pauseContainer } from "../../clusterAccess/docker/pause.ts";
 import { findContracts } from "../../contracts/contracts.ts";
 import { handOver } from "../../local/chain/blocks.ts";
 import {
@@ -19,7 +20,7 @@ import {
 import { containerAgents } from "./agents.ts";
 import { containerChain } from "./chain.ts";
 import { containerClones } from "./clones.ts";
-import { kill, pause, start, unpause } from "./containers.ts";
+import { kill, start, unpause } from "./containers.ts";
 import type { FaultExtensions } from "./extras.ts";
 import { createContainerNetworkFaults } from "./networkFaults.ts";
 import { observe } from "./observe.ts";
@@ -96,7 +97,7 @@ function containerNodes(node: FindNode, log: Log): NodeFaults {
       if (networkOwner !== undefined) await start(networkOwner);
       await withLogging(start, "started")(number);
     },
-    pause: withLogging(pause, "paused"),
+    pause: withLogging(pauseContainer, "paused"),
     resume: withLogging(unpause, "resumed"),
   };
 }

@@ -32,11 +32,6 @@ export async function stop(container: string, graceSeconds: number): Promise<voi
   await docker(["stop", "--time", String(graceSeconds), container]);
 }
 
-/** Freezes all of the container's processes at once, between any two instructions. */
-export async function pause(container: string): Promise<void> {
-  await runIdempotent("pause", container, ["paused", ...stoppedStatuses]);
-}
-
 export async function unpause(container: string): Promise<void> {
   await runIdempotent("unpause", container, ["running", ...stoppedStatuses]);
 }

@@ -12,6 +12,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { z } from "zod";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
+import { pauseContainer } from "../../clusterAccess/docker/pause.ts";
 import { describeError } from "../../lib/failure.ts";
 import { spawnJobProcess } from "./child.ts";
 import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
@@ -155,7 +156,7 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
     ended: ended.then((end) => explainKill(end, memoryMb)),
     progress,
     async pause(isPaused) {
-      await docker([isPaused ? "pause" : "unpause", name]).catch(() => undefined);
+      await (isPaused ? pauseContainer(name) : docker(["unpause", name])).catch(() => undefined);
     },
     async stop() {
       // Keep removing the container until the docker client has exited, and once more after that: the client may not
