@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { eventsVariable } from "./scripts/build/steps/events.ts";
-import { createStepReporter } from "./scripts/build/steps/vitestReporter.ts";
+import { createStepReporter, earlyFailureReporter } from "./scripts/build/steps/vitestReporter.ts";
 import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
 import { coreFiles, slowUnitFiles } from "./test/levels/levels.ts";
 import { searchFlags } from "./test/simulation/workers/processRunner.ts";
@@ -29,7 +29,9 @@ const workerFlags = [
 const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns, FUZZ_SEED: fuzzSeed } = process.env;
 
 /** In a step of `npm test`, only failures are printed. */
-const reporters = process.env[eventsVariable] ? ["minimal", createStepReporter()] : ["default"];
+const reporters = process.env[eventsVariable]
+  ? ["minimal", createStepReporter()]
+  : ["default", earlyFailureReporter];
 // Programs that tests start are not steps.
 delete process.env[eventsVariable];
 

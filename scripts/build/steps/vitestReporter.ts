@@ -1,4 +1,4 @@
-/** Reports Vitest's progress and failures to `together.ts`. Vitest's own reporter prints the details. */
+/** Reports Vitest's progress and failures while it runs. Vitest's own reporter prints the details. */
 import { stripVTControlCharacters } from "node:util";
 import type { Reporter, TestCase, TestModule } from "vitest/node";
 import { shellWord } from "../../lib/shellWord.ts";
@@ -6,6 +6,7 @@ import { formatEvent, type StepEvent } from "./events.ts";
 
 type ReportedError = { readonly message: string; readonly VITEST_TEST_PATH?: unknown };
 
+/** Reports to `together.ts`. */
 export function createStepReporter(): Reporter {
   let testsDone = 0;
   return {
@@ -42,6 +43,16 @@ export function createStepReporter(): Reporter {
     },
   };
 }
+
+/** Prints why a test has failed at once. Vitest does so only at its end, which may be an hour later. */
+export const earlyFailureReporter: Reporter = {
+  onTestCaseResult(test: TestCase): void {
+    const { state, errors } = test.result();
+    if (state !== "failed") return;
+    console.log(` FAIL  ${test.module.relativeModuleId} > ${test.fullName}`);
+    for (const { message, stack = message, diff = "" } of errors) console.log(`${stack}\n${diff}`);
+  },
+};
 
 /** The rerun command runs the whole file, because many tests depend on the tests before them. */
 function emitFailure(name: string, error: ReportedError | undefined, file: string): void {
