@@ -51,7 +51,7 @@ export function createViews(
   }
 
   async function read(turn?: number): Promise<ChainView> {
-    const { state, text } = await readContractWithQuorum(endpoints, quorum, {
+    const agreed = await readContractWithQuorum(endpoints, quorum, {
       query,
       getReader,
       split: (snapshot) => ({ snapshot, rest: "" }),
@@ -64,6 +64,7 @@ export function createViews(
       hasFailed = true;
       throw error;
     });
+    const { state, text } = raiseToQuorumHeight(agreed);
     if (hasFailed || text !== newest?.text) changeCount += 1;
     hasFailed = false;
     const confirmed = await isConfirmed(mandateKey(state.view));
@@ -73,6 +74,19 @@ export function createViews(
       return previousView;
     newest = { text, chainView: { ...state, view: { ...state.view, confirmed } } };
     return newest.chainView;
+  }
+
+  /**
+   * A quorum agrees on the state, but the block is that of the last response, which may come from a stuck endpoint.
+   * The newest block of all would not do, because a single endpoint can make it up.
+   */
+  function raiseToQuorumHeight(agreed: Snapshot): Snapshot {
+    const height = progress(Date.now())?.height ?? 0n;
+    if (agreed.state.block.number >= height) return agreed;
+    const atHeight = endpoints
+      .map((endpoint) => getReader(endpoint).latest())
+      .find((latest) => latest?.text === agreed.text && latest.state.block.number === height);
+    return atHeight ?? agreed;
   }
 
   function progress(dateMs: number): ChainProgress | null {

@@ -1,8 +1,11 @@
 /** The running app and its cluster, with the means to fail their providers and to let hours pass. */
 import { expect } from "vitest";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { renewalPath } from "../../../../node/src/http/credentials/connectionId.ts";
+import { listRpcUrls } from "../../../../scripts/clusterAccess/addresses.ts";
 import { openChain, readRunningRehearsal } from "../../../../scripts/local/rehearsal/running.ts";
 import type { CollateralFault } from "../../../../simulator/src/faults.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { openClock } from "../clock/clock.ts";
 import type { Reader } from "../reader.ts";
 import type { Shop } from "../shop.ts";
@@ -76,6 +79,12 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
     await Promise.all(numbers.map((number) => fault(`provider ${number} ${how} --no-wait`)));
   }
 
+  function readMembersProviderHeads(): Promise<number[]> {
+    const urls = listRpcUrls({ basePort: rehearsal.basePort, production: true }, "members");
+    const providers = urls.map((rpcUrl) => createRpcEndpoint(rpcUrl, 0, patienceMs));
+    return Promise.all(providers.map((each) => each.call("eth_blockNumber", []).then(Number)));
+  }
+
   return {
     reader,
     shop,
@@ -88,6 +97,7 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
     passHours,
     setPccsFaults,
     setProviders,
+    readMembersProviderHeads,
     /** The sidecar's log since this scene began. */
     readLog: () => cvm.terminal.output().slice(logStart),
     async heal(): Promise<void> {

@@ -61,12 +61,14 @@ export async function stickEndpoints(scene: Scene): Promise<void> {
   await scene.passHours(5);
   await scene.setProviders([1, 2, 3], "stuck --only members");
   await scene.passHours(outageHours - 5);
-  const blocks = await readBlocks();
+  // The providers may be stuck at different blocks. Two of them are a quorum.
+  const heads = (await scene.readMembersProviderHeads()).toSorted((a, b) => b - a).slice(0, 2);
+  for (const block of await readBlocks()) expect(heads).toContain(block);
   await scene.setProviders([1, 2, 3], "healthy --only clients");
   await scene.passHours(5);
-  expect(await readBlocks()).toEqual(blocks);
+  for (const block of await readBlocks()) expect(heads).toContain(block);
   await endOutage(scene);
-  expect(await readBlocks()).not.toEqual(blocks);
+  for (const block of await readBlocks()) expect(block).toBeGreaterThan(Math.max(...heads));
 }
 
 /**
