@@ -2,7 +2,12 @@
  * How commands use `searchLogs`. Some endpoints drop old events without saying so. A search that reaches the first block
  * is therefore not complete, unless it has seen its last page, which usually has the creation of a contract.
  */
-import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import {
+  type Endpoint,
+  hexNumber,
+  parseResult,
+  RpcRefusal,
+} from "../../../node/src/chain/endpoints/rpc.ts";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import { type LogQuery, searchLogs } from "../../../node/src/runtime/contract/logRanges.ts";
 
@@ -17,6 +22,17 @@ const requestsMax = 50;
 
 export const oldEventsRemedy =
   "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/move.md";
+
+/**
+ * Endpoints agree on the contract's state, but its block may come from one that is stuck. The others have later events.
+ *
+ * @throws ChainError, RpcRefusal
+ */
+export async function readSearchStart(rpc: Endpoint, stateBlock: bigint): Promise<bigint> {
+  const response = await rpc.call("eth_blockNumber", []);
+  const head = BigInt(parseResult(hexNumber, response, "eth_blockNumber"));
+  return head > stateBlock ? head : stateBlock;
+}
 
 /** @param oldestBlock where an earlier search has ended */
 export async function searchBackwards<Item>(

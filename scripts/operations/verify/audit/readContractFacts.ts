@@ -21,6 +21,7 @@ import { createViemActions, nullIfLacking } from "../../../lib/viem.ts";
 import type { Address, Bytes32 } from "../../deploy/deployment.ts";
 import { readGuardian } from "../../deploy/guardian.ts";
 import { readAllowlists } from "../../deploy/membership.ts";
+import { readSearchStart } from "../searchBackwards.ts";
 import { type AddedComposeHashes, findAddedComposeHashes } from "./addedComposeHashes.ts";
 import { compareWithKms } from "./compareWithKms.ts";
 import type { ContractFacts, Controller } from "./facts.ts";
@@ -90,9 +91,9 @@ async function searchEvents(
   const searches: EndpointSearch[] = [];
   await readWithQuorum(endpoints, quorum, {
     async query(rpc) {
-      // A search cannot tell an endpoint that is down from one that refuses every range.
-      await rpc.call("eth_chainId", []);
-      const found = await findAddedComposeHashes(rpc, contract, newestBlock, oldestBlock);
+      // This fails if the endpoint is down. The search alone would take that for a refusal of every range.
+      const start = await readSearchStart(rpc, newestBlock);
+      const found = await findAddedComposeHashes(rpc, contract, start, oldestBlock);
       searches.push({ ...found, name: rpc.name });
     },
     toKey: () => "searched",

@@ -14,7 +14,7 @@ import {
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import type { BlockRange, Page } from "../../../../node/src/runtime/contract/logRanges.ts";
 import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
-import { searchBackwards } from "../searchBackwards.ts";
+import { readSearchStart, searchBackwards } from "../searchBackwards.ts";
 
 type GrantEvent = { readonly appId: string; readonly composeHash: string; readonly block: number };
 export type GrantEvents = { readonly items: readonly GrantEvent[]; readonly isComplete: boolean };
@@ -34,12 +34,12 @@ const logsSchema = z.array(
 export async function findGrantEvents(
   rpc: Endpoint,
   contract: string,
-  newestBlock: bigint,
+  stateBlock: bigint,
   upgradeBlock: number | undefined,
 ): Promise<GrantEvents> {
   const search = (from: bigint) =>
     searchBackwards((range) => fetchPage(rpc, contract, range), from);
-  const recent = await search(newestBlock);
+  const recent = await search(await readSearchStart(rpc, stateBlock));
   if (recent.isComplete || upgradeBlock === undefined) return recent;
   const hasGap = upgradeBlock < recent.nextBlock;
   const earlier = await search(hasGap ? BigInt(upgradeBlock) : recent.nextBlock);

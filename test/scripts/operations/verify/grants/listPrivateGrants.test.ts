@@ -131,7 +131,7 @@ test("the record alone gives a complete list, after a bounded number of queries"
   const list = await listAfterYear({ grants });
   expect(list).toMatchObject({ apps: both, isComplete: true, hasAllEvents: false });
   expect(findGrantWarnings(list)).toEqual([]);
-  expect(proxy.calls.length - before).toBe(51);
+  expect(proxy.calls.length - before).toBe(52);
 });
 
 test("one endpoint with all events completes the list, and is named", async () => {

@@ -1,0 +1,73 @@
+/** A stuck endpoint agrees with the others on the cluster's state, so its old block can be the one that a command reads. */
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { stuckAtHead } from "../../../../scripts/local/network/stuckProvider.ts";
+import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
+import { planRoleChange } from "../../../../scripts/operations/deploy/workloadRoles.ts";
+import { buildContractQuery } from "../../../../scripts/operations/verify/audit/audit.ts";
+import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
+import {
+  type ClusterOnChain,
+  openContract,
+} from "../../../../scripts/operations/verify/contract.ts";
+import { listPrivateGrants } from "../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { deployMembership, transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { type RpcProxy, startRpcProxy } from "../../../support/rpcProxy.ts";
+
+const laterHash = Hex.padLeft("0xc1");
+const laterApp = "a1".repeat(20);
+let anvil: Anvil;
+let proxy: RpcProxy;
+let endpoints: readonly Endpoint[];
+let cluster: ClusterOnChain;
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+  proxy = await startRpcProxy(anvil.url);
+  const healthy = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const stuck = createRpcEndpoint(proxy.url, 1, patienceMs);
+  endpoints = [healthy, stuck, createRpcEndpoint(anvil.url, 2, patienceMs)];
+  const [owner = "0x"] = await anvil.rpc<readonly Address[]>("eth_accounts");
+  // This release's contract has its compose hashes only in events.
+  const settings = { kmsRoot: owner, appId: owner, genesisSize: 3, release: "0082f1d0" } as const;
+  const contract = (await deployMembership(anvil, settings)).contract as Address;
+
+  async function grantAndRevoke(appId: string): Promise<void> {
+    const user = `${appId}/${"c0".repeat(32)}`;
+    for (const role of ["private", null]) {
+      for (const { to, data } of await planRoleChange(healthy, { contract, owner, user, role }))
+        await transact(anvil, { from: owner, to, data });
+    }
+  }
+
+  await grantAndRevoke("a0".repeat(20));
+  proxy.tamper(stuckAtHead(anvil.url));
+  cluster = await openContract([stuck], contract).read();
+  await grantAndRevoke(laterApp);
+  const data = AbiFunction.encodeData(membershipAbi, "addComposeHash", [laterHash]);
+  await transact(anvil, { from: owner, to: contract, data });
+});
+afterAll(() => Promise.all([proxy?.stop(), anvil?.stop()]));
+
+test("the cluster's state does not show that an endpoint is stuck", async () => {
+  const agreed = await openContract(endpoints, cluster.contract).read();
+  expect(agreed.view).toEqual(cluster.view);
+});
+
+test("a compose hash that was allowed later is found, or the endpoints are disputed", async () => {
+  const query = buildContractQuery({ cluster, members: [], composeHashes: [] });
+  expect(await readContractFacts(endpoints, query, 2)).toMatchObject({
+    composeHashes: [laterHash],
+  });
+  await expect(readContractFacts(endpoints, query, 3)).rejects.toThrow("disputed");
+});
+
+test("a grant that was made and revoked later is listed", async () => {
+  const list = await listPrivateGrants({ endpoints, cluster, members: [], timeoutMs: patienceMs });
+  expect(list.apps.map(({ appId }) => appId)).toContain(laterApp);
+});
