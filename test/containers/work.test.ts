@@ -12,6 +12,7 @@ import {
   requireDocker,
 } from "../../scripts/operations/worker/container.ts";
 import { openFolders, removeLeftFolders } from "../../scripts/operations/worker/folders.ts";
+import { createPauseControl } from "../../scripts/operations/worker/pauseControl.ts";
 import { docker } from "./project.ts";
 
 const memoryMb = 64;
@@ -116,15 +117,20 @@ test.each([{ "a\nHOME": "" }, { "#a": "" }, { "": "a" }, { a: "b\nHOME" }])(
   },
 );
 
-test("a job's container pauses and resumes", async () => {
+test("a job's container pauses, even if that was requested before its start, and resumes", async () => {
   const { owner, start } = await prepareJob();
   const running = await start();
   onTestFinished(() => running.stop());
   const readState = () => docker(["ps", "--filter", `name=${owner}`, "--format", "{{.State}}"]);
-  await expect.poll(readState).toContain("running");
-  await running.pause(true);
+  const control = createPauseControl(() => undefined);
+  onTestFinished(control.end);
+  control.request("owner", true);
+  control.begin(running, 1);
+  await expect.poll(control.cpu).toBe(0);
   expect(await readState()).toContain("paused");
-  await running.pause(false);
+  await expect(running.pause(true)).resolves.toBeUndefined();
+  control.request("owner", false);
+  await expect.poll(control.cpu).toBe(1);
   expect(await readState()).toContain("running");
 });
 

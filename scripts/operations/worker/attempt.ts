@@ -65,7 +65,7 @@ const outputFailure = `the result could not be submitted: expected at most ${out
 
 export function startAttempt(id: string, options: AttemptOptions): Attempt {
   const abortController = new AbortController();
-  const pauseControl = createPauseControl();
+  const pauseControl = createPauseControl((text) => options.log(`${id}: ${text}`));
   return {
     job: id,
     ended: runAttempt(id, options, { abortController, pauseControl }).catch((error: unknown) => {

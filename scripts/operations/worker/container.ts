@@ -12,7 +12,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { z } from "zod";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { pauseContainer } from "../../clusterAccess/docker/pause.ts";
 import { describeError } from "../../lib/failure.ts";
 import { spawnJobProcess } from "./child.ts";
 import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
@@ -155,9 +154,7 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
   return {
     ended: ended.then((end) => explainKill(end, memoryMb)),
     progress,
-    async pause(isPaused) {
-      await (isPaused ? pauseContainer(name) : docker(["unpause", name])).catch(() => undefined);
-    },
+    pause: (isPaused) => setPaused(name, isPaused),
     async stop() {
       // Keep removing the container until the docker client has exited, and once more after that: the client may not
       // have created the container yet, or may leave it behind.
@@ -167,6 +164,16 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
       }
     },
   };
+}
+
+async function setPaused(name: string, isPaused: boolean): Promise<void> {
+  try {
+    await docker([isPaused ? "pause" : "unpause", name]);
+  } catch (error) {
+    // Docker also refuses if the container is in that state already.
+    const state = await docker(["container", "inspect", "--format={{.State.Paused}}", name]);
+    if (state !== String(isPaused)) throw error;
+  }
 }
 
 /**

@@ -30,7 +30,10 @@ export type RunningProgram = {
   readonly ended: Promise<ProgramExit>;
   /** The last percentage that the program printed; undefined: none. */
   progress(): number | undefined;
-  /** @param isPaused whether the program should pause now */
+  /**
+   * @param isPaused whether the program should pause now
+   * @throws Error if that has not taken effect
+   */
   pause(isPaused: boolean): Promise<void>;
   stop(): Promise<void>;
 };
