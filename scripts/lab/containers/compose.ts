@@ -82,7 +82,7 @@ export async function openCompose(
 
 type FindNode = (number: number) => NodeContainer;
 
-function containerNodes(node: FindNode, log: Log): NodeFaults {
+export function containerNodes(node: FindNode, log: Log): NodeFaults {
   const withLogging =
     (action: (container: string) => Promise<void>, pastTenseVerb: string) =>
     async (number: number) => {

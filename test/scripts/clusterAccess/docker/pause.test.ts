@@ -2,7 +2,9 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
+import type { NodeContainer } from "../../../../scripts/clusterAccess/docker/clusterContainers.ts";
 import { pauseContainer } from "../../../../scripts/clusterAccess/docker/pause.ts";
+import { containerNodes } from "../../../../scripts/lab/containers/compose.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 afterEach(() => vi.unstubAllEnvs());
@@ -26,9 +28,9 @@ function stubDocker(failures: number, status: string | null) {
   };
 }
 
-test("a container is paused although the runtime gives up at first", async () => {
+test("`fault` pauses a container although the runtime gives up at first", async () => {
   const engine = stubDocker(2, "running");
-  await pauseContainer("node1");
+  await containerNodes(() => ({ name: "node1" }) as NodeContainer, vi.fn()).pause(1);
   expect(engine.isPaused()).toBe(true);
 });
 
