@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { shellWord } from "../../scripts/lib/shellWord.ts";
 import { program } from "../support/commandLine.ts";
@@ -99,7 +99,7 @@ async function expectTakeover(bots: readonly Terminal[]): Promise<void> {
   const readRoles = () =>
     bots.map(({ read }) =>
       read()
-        .match(/the leader|on standby/g)
+        .match(/(?<=this replica is )(?:the leader|on standby)/g)
         ?.at(-1),
     );
   let roles = readRoles();
@@ -166,5 +166,6 @@ function openTerminal(command: string) {
     await closed;
   }
   onTestFinished(stop);
+  onTestFailed(() => console.error(`$ ${command}${output}`));
   return { read: () => output, signal: (name: NodeJS.Signals) => child.kill(name), stop };
 }
