@@ -10,7 +10,7 @@ import { anyVersionHash } from "../../../../node/src/stateMachine/etcd/anyVersio
 import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
 import type { Controller, Unknown } from "../audit/facts.ts";
-import type { ClusterOnChain } from "../contract.ts";
+import { type ClusterOnChain, openContract } from "../contract.ts";
 import { type FetchedRecord, fetchGrantRecord, type RecordSource } from "./fetchGrantRecord.ts";
 import { findGrantEvents, type GrantEvents } from "./grantEvents.ts";
 import { readAppOwner } from "./readAppOwner.ts";
@@ -85,7 +85,12 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
       ? ["private state came from a backup, and the earlier cluster may have had further grants"]
       : []),
   ];
-  const apps = groupByApp([...events, ...(record?.grants ?? [])], cluster);
+  const sightings = [...events, ...(record?.grants ?? [])];
+  const hasLaterGrant = sightings.some(
+    (each) => each.contract === contract && each.block > block.number,
+  );
+  const laterStates = hasLaterGrant ? await readEachState(endpoints, contract) : [];
+  const apps = groupByApp(sightings, cluster, laterStates);
   // The owner chooses a role's text, so only what can be a permit is printed.
   const dropPermits = cluster.workloads
     .filter(({ user, role }) => user === permitHolder && /^drop:[a-z0-9:/-]+$/.test(role))
@@ -98,6 +103,19 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
     gaps,
     dropPermits,
   };
+}
+
+/** The agreed state cannot tell whether a later grant was revoked. It may be as old as a stuck endpoint's last block. */
+async function readEachState(
+  endpoints: readonly Endpoint[],
+  contract: string,
+): Promise<readonly ClusterOnChain[]> {
+  const reads = endpoints.map((rpc) =>
+    openContract([rpc], contract)
+      .read()
+      .catch(() => []),
+  );
+  return (await Promise.all(reads)).flat();
 }
 
 /** Reads one app at a time, to stay within the endpoints' rate limits. */
@@ -139,6 +157,7 @@ function findRecordGaps(
 function groupByApp(
   sightings: readonly Sighting[],
   cluster: GrantSources["cluster"],
+  laterStates: readonly ClusterOnChain[],
 ): PrivateGrants["apps"] {
   const newestBlock = Number(cluster.block.number);
   const present = cluster.workloads.flatMap(({ user, role }) => {
@@ -149,14 +168,17 @@ function groupByApp(
   });
   const toKey = ({ contract, appId, composeHash }: Sighting) =>
     `${contract}/${appId}/${composeHash}`;
-  const presentKeys = new Set(present.map(toKey));
 
   function toGrant(sighting: Sighting): Grant {
-    const { composeHash, contract, block } = sighting;
+    const { appId, composeHash, contract, block } = sighting;
     if (contract !== cluster.contract)
       return { composeHash, standing: "restored", contract, block };
-    // The members may have recorded a grant after the contract was read.
-    const isPresent = presentKeys.has(toKey(sighting)) || block > newestBlock;
+    // A grant counts as present unless some state is new enough to have it, and none of those does.
+    const states = [cluster, ...laterStates].filter((state) => state.block.number >= block);
+    const isListed = states
+      .flatMap(({ workloads }) => workloads)
+      .some(({ user, role }) => user === `${appId}/${composeHash}` && role === privateRole);
+    const isPresent = isListed || states.length === 0;
     return { composeHash, standing: isPresent ? "present" : "removed", contract, block };
   }
 

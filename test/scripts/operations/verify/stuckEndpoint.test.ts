@@ -20,11 +20,12 @@ import { patienceMs } from "../../../support/patience.ts";
 import { type RpcProxy, startRpcProxy } from "../../../support/rpcProxy.ts";
 
 const laterHash = Hex.padLeft("0xc1");
-const laterApp = "a1".repeat(20);
+const [revokedApp, grantedApp] = ["a1".repeat(20), "a2".repeat(20)];
 let anvil: Anvil;
 let proxy: RpcProxy;
 let endpoints: readonly Endpoint[];
 let cluster: ClusterOnChain;
+let agreed: ClusterOnChain;
 
 beforeAll(async () => {
   anvil = await startAnvil();
@@ -37,25 +38,26 @@ beforeAll(async () => {
   const settings = { kmsRoot: owner, appId: owner, genesisSize: 3, release: "0082f1d0" } as const;
   const contract = (await deployMembership(anvil, settings)).contract as Address;
 
-  async function grantAndRevoke(appId: string): Promise<void> {
+  async function setRoles(appId: string, roles: readonly (string | null)[]): Promise<void> {
     const user = `${appId}/${"c0".repeat(32)}`;
-    for (const role of ["private", null]) {
+    for (const role of roles) {
       for (const { to, data } of await planRoleChange(healthy, { contract, owner, user, role }))
         await transact(anvil, { from: owner, to, data });
     }
   }
 
-  await grantAndRevoke("a0".repeat(20));
+  await setRoles("a0".repeat(20), ["private", null]);
   proxy.tamper(stuckAtHead(anvil.url));
   cluster = await openContract([stuck], contract).read();
-  await grantAndRevoke(laterApp);
+  await setRoles(revokedApp, ["private", null]);
   const data = AbiFunction.encodeData(membershipAbi, "addComposeHash", [laterHash]);
   await transact(anvil, { from: owner, to: contract, data });
+  agreed = await openContract(endpoints, contract).read();
+  await setRoles(grantedApp, ["private"]);
 });
 afterAll(() => Promise.all([proxy?.stop(), anvil?.stop()]));
 
-test("the cluster's state does not show that an endpoint is stuck", async () => {
-  const agreed = await openContract(endpoints, cluster.contract).read();
+test("the cluster's state does not show that an endpoint is stuck", () => {
   expect(agreed.view).toEqual(cluster.view);
 });
 
@@ -67,7 +69,10 @@ test("a compose hash that was allowed later is found, or the endpoints are dispu
   await expect(readContractFacts(endpoints, query, 3)).rejects.toThrow("disputed");
 });
 
-test("a grant that was made and revoked later is listed", async () => {
+test("later grants are listed, and only a revoked one counts as removed", async () => {
   const list = await listPrivateGrants({ endpoints, cluster, members: [], timeoutMs: patienceMs });
-  expect(list.apps.map(({ appId }) => appId)).toContain(laterApp);
+  expect(list.apps.slice(1)).toMatchObject([
+    { appId: revokedApp, grants: [{ standing: "removed" }] },
+    { appId: grantedApp, grants: [{ standing: "present" }] },
+  ]);
 });
