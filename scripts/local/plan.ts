@@ -41,7 +41,9 @@ export function planCluster(
   const basePort = options.basePort ?? existing?.basePort ?? defaults.basePort;
   const production = options.production ?? existing?.production ?? false;
   if (production) requireProductionSettings(options, basePort);
-  const tls = production || (options.tls ?? existing?.tls ?? defaults.tls);
+  // The TLS of the production shape ends with that shape.
+  const keptTls = existing?.production ? undefined : existing?.tls;
+  const tls = production || (options.tls ?? keptTls ?? defaults.tls);
   const tlsVariable = ["TLS_CERT", "CLIENT_CA"].find((name) => process.env[name]);
   if (tlsVariable !== undefined && !tls)
     throw new StartError(`${tlsVariable} is set, but the cluster has no TLS; expected --tls`);

@@ -22,3 +22,14 @@ test("a local cluster of an earlier release keeps the node's default until CHAIN
   expect(plan(plan(released, "7200000")).chainGraceMs).toBe(7_200_000);
   expect(() => plan(released, "3d")).toThrow(/CHAIN_GRACE_MS is 3d; expected .* 3600000 to/);
 });
+
+test.each([
+  [{ production: true }, {}, true],
+  [{ production: true }, { production: false }, false],
+  [{ production: true }, { production: false, tls: true }, true],
+  [{ tls: true }, { production: false }, true],
+])("after a start with %j, one with %j has TLS: %s", (first, second, hasTls) => {
+  const layout = createLayout(temporaryFolder());
+  const existing = { ...planCluster(first, null, layout), socketDir: "" };
+  expect(planCluster(second, existing, layout).tls).toBe(hasTls);
+});
