@@ -47,6 +47,6 @@ export async function signIn(
     namespace,
     times: { retryMs: isGranted ? retryMs.granted : retryMs.other },
   });
-  const { server } = await withProgress("Waiting for a verified quorum, to sign in", opening);
+  const { server } = await withProgress("Verifying the members and signing in", opening);
   return `http://${host}:${(server.address() as AddressInfo).port}`;
 }

@@ -26,7 +26,7 @@ import { printError } from "../../lib/terminal.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import { computeSpreadMs } from "./crowd.ts";
 import { createExplainer, waitingForMembers } from "./explainRefusal.ts";
-import { createMemberHealth } from "./memberHealth.ts";
+import { createMemberHealth, type MemberHealth } from "./memberHealth.ts";
 import { createStandingReader, type Standing } from "./obstacles.ts";
 import type { AttestOptions, ConnectOptions } from "./options.ts";
 import { createOwnResponses } from "./ownResponses.ts";
@@ -51,6 +51,13 @@ export type SidecarOptions = {
   /** Makes the program's whole key space its private one. The sidecar then waits for the role `private`. */
   readonly namespace?: boolean;
   readonly times?: Partial<typeof defaultTimes>;
+};
+
+type SignInResponses = {
+  readonly accepting: Member[];
+  /** The members that do not know the workload or its roles. */
+  readonly unaware: Member[];
+  readonly errors: unknown[];
 };
 
 const defaultTimes = {
@@ -154,17 +161,17 @@ export async function openSidecar(
     return await explainer.explain(error);
   }
 
-  /** The leader checks each write against its own view of the contract, so one member's consent is not enough. */
   async function signIn(): Promise<void> {
     if (performance.now() - verifiedMs > trusted.reverifyAfterMs) await reverify(trusted.members);
-    const { isAccepted, errors } = await confirmAtAll(login, trusted.members, options.roles);
+    const responses = await confirmAtAll(login, trusted.members, options.roles);
+    const { errors } = responses;
+    const isAccepted = responses.accepting.length > 0;
     if (isAccepted && firstAcceptedMs === null) {
       firstAcceptedMs = performance.now();
       explainer.reset();
     }
     const isOverdue = performance.now() - (firstAcceptedMs ?? 0) > times.agreementMs;
-    const isUnanimous = !errors.some((error) => error instanceof NotAllowedError);
-    if (isAccepted && (isUnanimous || isOverdue)) return;
+    if (isAccepted && (isOverdue || (await haveServingAgreed(responses, memberHealth)))) return;
     const isStale = performance.now() - verifiedMs > calmRounds * times.retryMs;
     if (mayHaveOtherMembers(errors, isStale)) await reverify(trusted.members);
     // The reports say how many other sidecars are waiting.
@@ -261,12 +268,38 @@ async function confirmAtAll(
   login: WorkloadLogin,
   members: readonly Member[],
   roles: readonly string[] | undefined,
-) {
-  const errors: unknown[] = [];
+): Promise<SignInResponses> {
+  const responses: SignInResponses = { accepting: [], unaware: [], errors: [] };
   for (const member of rotateRandomly(members)) {
-    await login.confirm(member, roles).catch((error: unknown) => errors.push(error));
+    try {
+      await login.confirm(member, roles);
+      responses.accepting.push(member);
+    } catch (error) {
+      responses.errors.push(error);
+      if (error instanceof NotAllowedError) responses.unaware.push(member);
+    }
   }
-  return { isAccepted: errors.length < members.length, errors };
+  return responses;
+}
+
+/**
+ * The leader checks each write against its own view of the contract, so one member's consent is not enough. A member that
+ * is cut off from a healthy cluster does not count. During an election all are unhealthy, and any may become the leader.
+ */
+async function haveServingAgreed(
+  { accepting, unaware }: SignInResponses,
+  memberHealth: MemberHealth,
+): Promise<boolean> {
+  async function isAnyHealthy(members: readonly Member[]): Promise<boolean> {
+    const checks = members.map((member) =>
+      memberHealth.check(member, () => null).catch(describeError),
+    );
+    return (await Promise.all(checks)).includes(null);
+  }
+
+  if (unaware.length === 0) return true;
+  // In this order, because an election may end between the two checks.
+  return (await isAnyHealthy(accepting)) && !(await isAnyHealthy(unaware));
 }
 
 /** @returns null if a member accepts the certificate, and otherwise each member's error */

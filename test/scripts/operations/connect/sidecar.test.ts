@@ -40,7 +40,7 @@ async function startMember(roles = ["root"]) {
   const contractRoles = (name: string) => (name === user ? roles : []);
   const store = loneStore({ rootPassword: "", contractRoles });
   const quotes: unknown[] = [];
-  const state = { isBlind: false, appraisal: {} };
+  const state = { isBlind: false, hasLeader: true, appraisal: {} };
   const admit: NodeApi["admit"] = async (proof, isUser) => {
     quotes.push(proof);
     if (state.isBlind) throw new CallError({ code: "node.unavailable", reason: blind }, blind);
@@ -52,7 +52,9 @@ async function startMember(roles = ["root"]) {
   const { certificate, privateKey, tlsKey } = await createTlsIdentity(host);
   const clientAuthorities = [certifyClientAuthority()];
   const tls = { certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities } as const;
-  const { server } = await start({ store, admit }, { tls, drainMs: 0 });
+  const health: NodeApi["health"] = () =>
+    state.hasLeader ? { ok: true } : { ok: false, condition: "noLeader", reason: "no leader" };
+  const { server } = await start({ store, admit, health }, { tls, drainMs: 0 });
   const member = { endpoint: `https://${host}:${server.port}`, pin: formatPin(tlsKey) };
   return { member, quotes, server, state, asRoot: client({ store }, "root").ask };
 }
@@ -111,6 +113,27 @@ test("the sidecar waits for the cluster and for its role, and prints the owner's
   await expect.poll(() => quotes.length, patience).toBeGreaterThan(2);
   const command = `dstack-cluster workload ${user} --role private --contract ${loneCluster.contract}`;
   expect(reports.filter((report) => report.includes(command))).toHaveLength(1);
+  roles.push("root");
+  expect(await put()).toBe("stored");
+});
+
+test("a member that is cut off and lacks the grant does not delay the first sign-in", async () => {
+  const [healthy, cutOff] = [await startMember(), await startMember([])];
+  cutOff.state.hasLeader = false;
+  const { put } = startSidecar([healthy.member, cutOff.member], { agreementMs: never });
+  expect([await put(), await put()]).toEqual(["stored", "stored"]);
+});
+
+test.each([
+  ["that is healthy", true],
+  ["during an election", false],
+])("the first sign-in waits for the grant to reach a member %s", async (_, hasLeader) => {
+  const roles: string[] = [];
+  const [early, late] = [await startMember(), await startMember(roles)];
+  for (const { state } of [early, late]) state.hasLeader = hasLeader;
+  const { opened, put } = startSidecar([early.member, late.member], { agreementMs: never });
+  await expect.poll(() => late.quotes.length, patience).toBeGreaterThan(2);
+  expect(await Promise.race([opened, "waiting"])).toBe("waiting");
   roles.push("root");
   expect(await put()).toBe("stored");
 });
