@@ -1,6 +1,7 @@
 /** `app`: runs a program beside the local cluster or a rehearsal, behind a sidecar with a simulated identity of its own. */
 import { once } from "node:events";
 import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
+import { requireFreePorts } from "../../clusterAccess/ports.ts";
 import {
   formatCommand,
   formatDataDirOption,
@@ -22,6 +23,9 @@ import type { RunningApp } from "./signIn.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppOptions(args);
+  const { port } = options;
+  if (port !== 0)
+    await requireFreePorts([{ port, purpose: "the sidecar" }], "choose another with --port");
   const rehearsal = options.dataDirIsDefault ? findRunningRehearsal() : null;
   const starting =
     rehearsal === null

@@ -1,4 +1,5 @@
 /** `app` refuses bad input before it starts anything. */
+import { createServer } from "node:net";
 import { expect, test } from "vitest";
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
@@ -6,6 +7,7 @@ import { parseAppOptions } from "../../../scripts/commands/app/cli.ts";
 import { main } from "../../../scripts/commands/app/main.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { listenLocally } from "../../support/servers.ts";
 
 test("the arguments after -- belong to the program", () => {
   const options = parseAppOptions("bot --role a --role b -- python3 --role c".split(" "));
@@ -18,6 +20,12 @@ test.each([
   ["../bot", "Expected a name such as bot"],
 ])("app %s is refused", (line, problem) => {
   expect(() => parseAppOptions(line.split(" "))).toThrow(problem);
+});
+
+test("a port that is in use is refused before the cluster is contacted", async () => {
+  const port = await listenLocally(createServer());
+  const running = main(["bot", "--data-dir", temporaryFolder(), "--port", `${port}`]);
+  await expect(running).rejects.toThrow(`port is in use: ${port} (the sidecar)`);
 });
 
 test("without a cluster that has TLS, app names the commands to run", async () => {
