@@ -5,7 +5,7 @@ import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
-import { stopProgress } from "../../lib/progress.ts";
+import { startProgress, stopProgress, withProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { createAccount } from "../../operations/jobs/account.ts";
 import {
@@ -81,7 +81,8 @@ export async function main(args: readonly string[]): Promise<Result> {
       ...(wasm && { wasm: createWasmProgram(content) }),
     },
   }).finally(() => settlementAbort.abort());
-  await settled;
+  startProgress();
+  await withProgress("Settling the last earnings", settled);
   const countOutcomes = (outcome: string) => outcomes.filter((each) => each === outcome).length;
   const document = {
     worker: market.address,

@@ -56,6 +56,8 @@ export async function settleEarnings(
     isLast = ending.aborted;
     await settleDecided({ ...earnings, log }).catch((error: unknown) => {
       log(`could not fetch earnings: ${describeError(error)}`);
+      // Another attempt would only delay the worker's exit by the same timeout.
+      isLast = ending.aborted;
     });
     if (!isLast) await pause(pollIntervalMs, undefined, { signal: ending }).catch(() => undefined);
   }

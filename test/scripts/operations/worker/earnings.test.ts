@@ -1,7 +1,10 @@
 /** When a worker settles its earnings, with a fake market and a fake chain. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { settleEarnings } from "../../../../scripts/operations/worker/earnings.ts";
+import {
+  type EarningsContext,
+  settleEarnings,
+} from "../../../../scripts/operations/worker/earnings.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 
 const worker = `0x${"a1".repeat(20)}`;
@@ -62,6 +65,17 @@ test("a worker settles the jobs that it is owed a reward for, or reports why it 
   expect(await settleAndCollectReports({ reward: "1" }, cost)).toEqual([
     'c5: settling it would cost more than the reward; anyone can settle it, by "job settle c5"',
   ]);
+});
+
+test("a worker that stops does not ask an unreachable cluster a second time", async () => {
+  const ending = new AbortController();
+  const call = vi.fn(async () => {
+    ending.abort();
+    throw new Error("no member responds");
+  });
+  const context = { market: { call }, log: vi.fn() } as unknown as EarningsContext;
+  await settleEarnings(context, ending.signal);
+  expect(call).toHaveBeenCalledOnce();
 });
 
 test("a worker does not settle jobs that it did not earn", async () => {
