@@ -146,6 +146,7 @@ function formatWeaknesses(warnings: readonly Warning[]): string {
 
 type Reading = {
   readonly facts: ContractFacts;
+  /** Events have been searched up to this block. */
   readonly block: bigint;
   readonly ageMs: () => number;
   /** What the members ran at that time. */
@@ -162,13 +163,16 @@ function createFactsReader(options: VerifyOptions, sources: AuditSources) {
     const { cluster } = verdict;
     const composeHashes = last?.facts.composeHashes ?? [];
     const query = buildContractQuery({ ...sources, cluster, members, composeHashes });
-    const oldestBlock =
-      last !== null && last.block > overlapBlocks ? last.block - overlapBlocks : 0n;
+    let block = last?.block ?? 0n;
+    const oldestBlock = block > overlapBlocks ? block - overlapBlocks : 0n;
+    const onSearched = (searchedBlock: bigint) => {
+      if (searchedBlock > block) block = searchedBlock;
+    };
     const endpoints = target.endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
     const quorum = chooseRpcQuorum(options, endpoints.length);
     const facts = await readContractFacts(
       withRepeatedViews(endpoints),
-      { ...query, oldestBlock },
+      { ...query, oldestBlock, onSearched },
       quorum,
     );
     if (!facts.hasAllComposeHashes && last?.facts.hasAllComposeHashes !== false) {
@@ -177,7 +181,7 @@ function createFactsReader(options: VerifyOptions, sources: AuditSources) {
       );
     }
     const measurements = listMeasurements(members);
-    last = { facts, block: cluster.block.number, ageMs: startAge(), measurements };
+    last = { facts, block, ageMs: startAge(), measurements };
     return last;
   }
 

@@ -24,14 +24,14 @@ export const oldEventsRemedy =
   "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/move.md";
 
 /**
- * Endpoints agree on the contract's state, but its block may come from one that is stuck. The others have later events.
+ * Each endpoint is searched from its own newest block. They agree on the contract's state, but the state's block may come
+ * from one that is stuck, or lies.
  *
  * @throws ChainError, RpcRefusal
  */
-export async function readSearchStart(rpc: Endpoint, stateBlock: bigint): Promise<bigint> {
+export async function readSearchStart(rpc: Endpoint): Promise<bigint> {
   const response = await rpc.call("eth_blockNumber", []);
-  const head = BigInt(parseResult(hexNumber, response, "eth_blockNumber"));
-  return head > stateBlock ? head : stateBlock;
+  return BigInt(parseResult(hexNumber, response, "eth_blockNumber"));
 }
 
 /** @param oldestBlock where an earlier search has ended */

@@ -71,10 +71,27 @@ export async function readContractWithQuorum<Value>(
       (await Promise.race([agreed, findCommon(read.isPreferred)]));
     return (early ?? (await agreed)).value;
   } catch (error) {
-    const common = error instanceof ChainError ? await findCommon() : null;
-    if (common === null) throw error;
+    if (!(error instanceof ChainError)) throw error;
+    const common = await findCommon();
+    if (common === null) throw nameStuckEndpoints(error, results);
     return common.value;
   }
+}
+
+/** The message has no block numbers, because it is logged again whenever it changes. */
+function nameStuckEndpoints(error: ChainError, results: readonly Result<unknown>[]): ChainError {
+  const getBlockMs = ({ snapshot }: Result<unknown>) => snapshot.state.block.timestampMs;
+  const newestMs = Math.max(...results.map(getBlockMs));
+  const stuck = results.filter((result) => newestMs - getBlockMs(result) > lagMsMax);
+  if (error.fault.code !== "chain.disputed" || stuck.length === 0) return error;
+  const names = stuck
+    .map(({ endpoint }) => endpoint.name)
+    .sort()
+    .join(", ");
+  return new ChainError(
+    error.fault,
+    `${error.message}; more than ${lagMsMax / 1_000} s behind another endpoint: ${names}. Compare their newest blocks with a block explorer, and replace the endpoint that is wrong`,
+  );
 }
 
 /** True if honest endpoints could have returned both, while only anchors were written. */

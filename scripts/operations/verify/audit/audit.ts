@@ -74,7 +74,6 @@ export function buildContractQuery(
   ];
   return {
     contract: cluster.contract as Address,
-    newestBlock: cluster.block.number,
     kms: options.kms ?? phalaKmsContracts[cluster.chainId],
     composeHashes: [...members.map(({ composeHash }) => composeHash), ...options.composeHashes],
     osImages: [...new Set(osImages)],

@@ -28,9 +28,10 @@ import type { ContractFacts, Controller } from "./facts.ts";
 
 export type ContractQuery = {
   readonly contract: Address;
-  readonly newestBlock: bigint;
   /** Events before this block are not searched. */
   readonly oldestBlock?: bigint;
+  /** Called after a search for events, with the newest block that a quorum of the endpoints has. */
+  readonly onSearched?: (block: bigint) => void;
   /** undefined if the chain's KMS contract is not known. */
   readonly kms: Address | undefined;
   /** Hashes to ask about, besides those in the contract's events. */
@@ -85,19 +86,22 @@ async function readAbilities(
 /** @returns what the first `quorum` endpoints have found. They need not agree, because each hash is looked up afterwards. */
 async function searchEvents(
   endpoints: readonly Endpoint[],
-  { contract, newestBlock, oldestBlock }: ContractQuery,
+  { contract, oldestBlock, onSearched }: ContractQuery,
   quorum: number,
 ): Promise<readonly EndpointSearch[]> {
   const searches: EndpointSearch[] = [];
+  const starts: bigint[] = [];
   await readWithQuorum(endpoints, quorum, {
     async query(rpc) {
       // This fails if the endpoint is down. The search alone would take that for a refusal of every range.
-      const start = await readSearchStart(rpc, newestBlock);
+      const start = await readSearchStart(rpc);
+      starts.push(start);
       const found = await findAddedComposeHashes(rpc, contract, start, oldestBlock);
       searches.push({ ...found, name: rpc.name });
     },
     toKey: () => "searched",
   });
+  onSearched?.(starts.toSorted((a, b) => Number(b - a))[quorum - 1] ?? 0n);
   return [...searches];
 }
 

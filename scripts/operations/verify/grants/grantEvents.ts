@@ -30,16 +30,35 @@ const logsSchema = z.array(
   z.object({ topics: z.array(word), data: hexText, blockNumber: hexNumber }),
 );
 
-/** @param upgradeBlock where the members' record begins. Only events show earlier grants, so these get a search of their own. */
+/** What the members have recorded under this contract. */
+type Recorded = {
+  readonly grants: readonly GrantEvent[];
+  /** Where the record begins. Only events show earlier grants, so these get a search of their own. */
+  readonly upgradeBlock: number | undefined;
+};
+
 export async function findGrantEvents(
   rpc: Endpoint,
   contract: string,
-  stateBlock: bigint,
+  { grants, upgradeBlock }: Recorded,
+): Promise<GrantEvents> {
+  const start = await readSearchStart(rpc);
+  const { items, isComplete } = await searchGrants(rpc, contract, start, upgradeBlock);
+  const isFound = ({ appId, composeHash }: GrantEvent) =>
+    items.some((item) => item.appId === appId && item.composeHash === composeHash);
+  const isBehindMembers = grants.some((grant) => grant.block > start && !isFound(grant));
+  return { items, isComplete: isComplete && !isBehindMembers };
+}
+
+async function searchGrants(
+  rpc: Endpoint,
+  contract: string,
+  start: bigint,
   upgradeBlock: number | undefined,
 ): Promise<GrantEvents> {
   const search = (from: bigint) =>
     searchBackwards((range) => fetchPage(rpc, contract, range), from);
-  const recent = await search(await readSearchStart(rpc, stateBlock));
+  const recent = await search(start);
   if (recent.isComplete || upgradeBlock === undefined) return recent;
   const hasGap = upgradeBlock < recent.nextBlock;
   const earlier = await search(hasGap ? BigInt(upgradeBlock) : recent.nextBlock);

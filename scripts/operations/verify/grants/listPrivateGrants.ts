@@ -66,10 +66,12 @@ export async function listPrivateGrants(sources: GrantSources): Promise<PrivateG
   const copies = await Promise.all(
     endpoints.map((rpc) => readPublishedGrants(rpc, contract).catch(() => noEvents)),
   );
+  const recorded = {
+    grants: record?.grants.filter((grant) => grant.contract === contract) ?? [],
+    upgradeBlock: record?.upgrade?.block,
+  };
   const searches = await Promise.all(
-    endpoints.map((rpc) =>
-      findGrantEvents(rpc, contract, block.number, record?.upgrade?.block).catch(() => noEvents),
-    ),
+    endpoints.map((rpc) => findGrantEvents(rpc, contract, recorded).catch(() => noEvents)),
   );
   const events = [...searches, ...copies].flatMap(({ items }) =>
     items.map((item) => ({ ...item, contract })),

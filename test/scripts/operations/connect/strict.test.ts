@@ -58,6 +58,18 @@ test("--strict leaves out only the member whose new file does not arrive, but re
   expect((await check()).refusal).toContain("it is private");
 });
 
+test("--strict resumes its search for events shortly before the block that the last one reached", async () => {
+  const { members, check } = createAudit();
+  vi.mocked(readContractFacts).mockImplementationOnce(async (_, { onSearched }) => {
+    onSearched?.(100n);
+    return createFacts({}).contract as ContractFacts;
+  });
+  await check();
+  Object.assign(members[0] ?? {}, { osImageHash: "0xff" });
+  await check();
+  expect(vi.mocked(readContractFacts).mock.lastCall?.[1].oldestBlock).toBe(70n);
+});
+
 test("--strict keeps the contract's facts only for the grace period", async () => {
   vi.useFakeTimers({ toFake: ["Date"] });
   onTestFinished(() => void vi.useRealTimers());

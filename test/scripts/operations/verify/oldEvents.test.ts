@@ -61,11 +61,9 @@ async function openLimited(): Promise<Endpoint> {
   return createRpcEndpoint((await startFreeProvider(anvil.url)).url, 0, patienceMs);
 }
 
-async function readFacts(contract: Address, ...endpoints: readonly Endpoint[]) {
-  const newestBlock = BigInt(await anvil.rpc<string>("eth_blockNumber"));
+function readFacts(contract: Address, ...endpoints: readonly Endpoint[]) {
   return readContractFacts(endpoints, {
     contract,
-    newestBlock,
     kms: undefined,
     composeHashes: [],
     osImages: [],

@@ -1,7 +1,7 @@
 /** A stuck endpoint agrees with the others on the cluster's state, so its old block can be the one that a command reads. */
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { stuckAtHead } from "../../../../scripts/local/network/stuckProvider.ts";
@@ -53,6 +53,7 @@ beforeAll(async () => {
   const data = AbiFunction.encodeData(membershipAbi, "addComposeHash", [laterHash]);
   await transact(anvil, { from: owner, to: contract, data });
   agreed = await openContract(endpoints, contract).read();
+  await anvil.rpc("evm_increaseTime", [60]);
   await setRoles(grantedApp, ["private"]);
 });
 afterAll(() => Promise.all([proxy?.stop(), anvil?.stop()]));
@@ -67,6 +68,22 @@ test("a compose hash that was allowed later is found, or the endpoints are dispu
     composeHashes: [laterHash],
   });
   await expect(readContractFacts(endpoints, query, 3)).rejects.toThrow("disputed");
+});
+
+test("a dispute names the endpoint that is behind", async () => {
+  await expect(openContract(endpoints, cluster.contract).read()).rejects.toThrow(
+    `behind another endpoint: ${endpoints[1]?.name}. Compare`,
+  );
+});
+
+test("one endpoint cannot raise the block at which the next search resumes", async () => {
+  const honest = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const call: Endpoint["call"] = async (method, ...rest) =>
+    method === "eth_blockNumber" ? "0xffffff" : await honest.call(method, ...rest);
+  const query = buildContractQuery({ cluster, members: [], composeHashes: [] });
+  const onSearched = vi.fn();
+  await readContractFacts([honest, { name: "liar", call }], { ...query, onSearched });
+  expect(onSearched.mock.calls).toEqual([[BigInt(await anvil.rpc<string>("eth_blockNumber"))]]);
 });
 
 test("later grants are listed, and only a revoked one counts as removed", async () => {

@@ -75,6 +75,8 @@ beforeAll(async () => {
   // The blocks of the year that follows are empty.
   proxy.tamper((call, forward) =>
     gate(call, async () => {
+      if (call.method === "eth_blockNumber")
+        return `{"jsonrpc":"2.0","id":1,"result":"0x${blocksPerYear.toString(16)}"}`;
       if (call.method !== "eth_getLogs") return forward();
       const [{ fromBlock }] = call.params as [{ fromBlock: string }];
       return BigInt(fromBlock) > cluster.block.number
@@ -124,6 +126,19 @@ test("the events alone give a complete list, without other roles and other clust
     hasAllEvents: true,
   });
 });
+
+test.each([
+  ["lacks", "c2".repeat(32), false],
+  ["has", newHash, true],
+])(
+  "an endpoint that is behind the members and %s their last grant",
+  async (_, composeHash, hasAllEvents) => {
+    const grants = [
+      { contract: cluster.contract, appId, composeHash, timeMs: 1, block: 1_000_000 },
+    ];
+    expect(await listWithAllEvents({ grants })).toMatchObject({ hasAllEvents });
+  },
+);
 
 test("the record alone gives a complete list, after a bounded number of queries", async () => {
   const before = proxy.calls.length;
