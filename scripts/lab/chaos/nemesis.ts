@@ -6,7 +6,7 @@ import { pollUntil } from "../../lib/wait.ts";
 import type { ClusterUnderTest } from "../clusterUnderTest.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
 import type { FaultContext, InjectedFault } from "./faults/fault.ts";
-import type { Recorder } from "./history.ts";
+import type { Operation, Recorder } from "./history.ts";
 import type { HealthCheck } from "./observe/health.ts";
 import type { Watch } from "./observe/watch.ts";
 import { describeTarget, type PlannedFault } from "./schedule/schedule.ts";
@@ -46,7 +46,7 @@ export type NemesisOptions = {
   readonly watch: Watch;
   readonly health: HealthCheck;
   readonly recorder: Recorder;
-  readonly write: (node: number) => void;
+  readonly write: (node: number) => Promise<Operation>;
   readonly longReads: LongReadClient;
   /** Called before each fault, because a restarted node no longer returns the entries before its last snapshot. */
   readonly readLogs: () => Promise<void>;

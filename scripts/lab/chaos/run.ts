@@ -21,7 +21,7 @@ import { runLockClients } from "./clients/lockClients.ts";
 import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
 import { startStoreClients } from "./clients/storeClients.ts";
 import { startWatches } from "./clients/watches.ts";
-import { createRecorder, type Recorder } from "./history.ts";
+import { createRecorder, type Operation, type Recorder } from "./history.ts";
 import type { Evidence, FinalState, NodeFinalState } from "./judge/evidence.ts";
 import { type NemesisOutcome, runNemesis } from "./nemesis.ts";
 import {
@@ -182,7 +182,7 @@ type Observers = {
   readonly onFault: (planned: PlannedFault | null) => void;
   readonly recorder: Recorder;
   readonly watch: Watch;
-  readonly write: (node: number) => void;
+  readonly write: (node: number) => Promise<Operation>;
   readonly longReads: LongReadClient;
   readonly readLogs: () => Promise<void>;
   readonly deployment: DeploymentClient | null;
@@ -250,12 +250,14 @@ async function keepReadingLogs(logs: Logs, signal: AbortSignal): Promise<void> {
 
 /** Makes the writes that faults request. Each write is recorded as if it came from a separate client. */
 function createWriter({ testCluster, clientCount }: RunOptions, recorder: Recorder) {
-  const pending: Promise<void>[] = [];
+  const pending: Promise<Operation>[] = [];
   return {
-    begin(node: number): void {
+    begin(node: number): Promise<Operation> {
       const client = clientCount + pending.length;
       const caller = { client, nodes: testCluster.nodes, isBehindSidecars: false, recorder };
-      pending.push(incrementOnce(caller, node));
+      const operation = incrementOnce(caller, node);
+      pending.push(operation);
+      return operation;
     },
     settled: async () => void (await Promise.all(pending)),
   };

@@ -92,9 +92,10 @@ function drawOperation(
 }
 
 /** Sends one increment with an idempotency key to the given node. */
-export async function incrementOnce(options: Caller, node: number): Promise<void> {
+export async function incrementOnce(options: Caller, node: number): Promise<Operation> {
   const by = options.recorder.nextId();
-  await execute(options, { kind: "increment", by, key: `chaos-${by}` }, node);
+  const { operation } = await execute(options, { kind: "increment", by, key: `chaos-${by}` }, node);
+  return operation;
 }
 
 async function execute(

@@ -49,7 +49,7 @@ const chainStopAndKill: Fault = {
   },
 };
 
-function slowBlocks(
+export function slowBlocks(
   seconds: number,
   { holdMs, writesContinue }: Pick<Fault, "holdMs" | "writesContinue">,
 ): Fault {

@@ -5,6 +5,7 @@ import type { Random } from "../../../lib/random.ts";
 import type { EnvironmentFaultRequest } from "../../../local/control/messages.ts";
 import type { Capability, ClusterUnderTest } from "../../clusterUnderTest.ts";
 import type { LongReadClient } from "../clients/longReadClient.ts";
+import type { Operation } from "../history.ts";
 
 /**
  * Which node a fault targets, relative to the leader at the time of injection. In reports, `follower 1` is the node
@@ -22,8 +23,8 @@ export type FaultContext = {
   readonly leader: number;
   /** Duration of the fault, counted from its injection. */
   readonly holdMs: number;
-  /** Starts a write at that node, without waiting for it to complete. */
-  readonly write: (node: number) => void;
+  /** Starts a write at that node, and retries it at the others. The run waits for its end, so the caller need not. */
+  readonly write: (node: number) => Promise<Operation>;
   readonly longReads: LongReadClient;
   /** Resolves once the nodes report `node` as the leader, or after a few seconds. */
   readonly waitForLeader: (node: number) => Promise<void>;

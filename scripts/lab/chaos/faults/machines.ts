@@ -88,7 +88,7 @@ async function pauseLeaderAtAcks({ testCluster, target, write }: FaultContext): 
         .then(() => resolve("stopped as the acks arrived"), reject);
     }),
   );
-  write(target);
+  void write(target);
   const timeout = delay(ackTimeoutMs, "no acks were seen: stopped anyway");
   const detail = await Promise.race([stopped, timeout]);
   for (const unsubscribe of unsubscribes) unsubscribe();
