@@ -3,14 +3,9 @@ import { afterAll, expect, test } from "vitest";
 import { localRpcUrl } from "../../../scripts/clusterAccess/addresses.ts";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
-import {
-  expectWrites,
-  fetchHealth,
-  fetchStatus,
-  rankMembers,
-  waitForNewestVersion,
-} from "./support.ts";
+import { expectWrites, fetchHealth, rankMembers, waitForNewestVersion } from "./support.ts";
 
 const basePort = await findBasePort(3);
 const endpoints = await Promise.all([1, 2, 3].map(() => startRpcProxy(localRpcUrl(basePort))));
@@ -40,6 +35,7 @@ test("a follower whose endpoint stays at an old block follows a handover, and re
   await expect.poll(() => fetchHealth(cluster, frozen)).not.toMatch(behind);
   await cluster.restart(leader);
   await expectWrites(cluster, [leader]);
+  await cluster.waitUntilServing(patienceMs);
 });
 
 test("a member that reads the chain rejoins two members whose endpoints stay at an old block", async () => {
@@ -52,9 +48,7 @@ test("a member that reads the chain rejoins two members whose endpoints stay at 
     await cluster.kill(position, signal);
     await cluster.restart(position);
     await expectWrites(cluster, cluster.positions());
-    await expect
-      .poll(() => fetchStatus(cluster, position))
-      .toHaveProperty("commitIndex", expect.any(Number));
+    await cluster.waitUntilServing(patienceMs);
   };
 
   await restart(reader, "SIGTERM");

@@ -93,7 +93,10 @@ export async function callEtcd<Result>(url: string, path: string, body: object):
   return (await response.json()) as Result;
 }
 
-/** Repeats a put at each of these members until it succeeds. */
+/**
+ * Repeats a put at each of these members until it succeeds. A member forwards puts before it has rejoined, so call
+ * `waitUntilServing` too before another one stops.
+ */
 export async function expectWrites(cluster: Cluster, positions: readonly number[]): Promise<void> {
   for (const position of positions) {
     const put = () => callEtcd(getUrl(cluster, position), "kv/put", { key: btoa("probe") });
