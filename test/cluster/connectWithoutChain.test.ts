@@ -1,7 +1,10 @@
 /** `connect` serves its clients while RPC providers fail, in the production shape. */
 import { afterEach, expect, test } from "vitest";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { resolveAccess } from "../../scripts/commands/shared/openStore.ts";
+import { openContract } from "../../scripts/operations/verify/contract.ts";
 import { leaderSeenBy } from "../support/clients.ts";
-import { setProvider, useCluster } from "../support/cluster.ts";
+import { leaderPosition, setProvider, useCluster } from "../support/cluster.ts";
 import { startConnect } from "../support/connect.ts";
 import { patienceMs } from "../support/patience.ts";
 import { serveHttp } from "../support/servers.ts";
@@ -74,4 +77,26 @@ test("connect fills in its key, and follows an election that only the members ca
   await expect.poll(() => countReachable(url)).toBe(3);
   expect(output()).toContain("status 401");
   expect(output()).not.toContain(key);
+});
+
+test("connect follows an election that the contract has recorded and the members cannot read", async () => {
+  const endpoint = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const contract = openContract([endpoint], cluster.deployment.contract);
+  const readMandate = async () => (await contract.read()).view.mandate;
+  const running = await connect();
+  await expect.poll(() => countReachable(running.url)).toBe(3);
+  // The third provider is no quorum, but it still delivers the members' votes.
+  for (const number of [1, 2])
+    await cluster.faults.execute({ kind: "provider", number, behaviour: "503", only: "members" });
+  const mandate = await readMandate();
+  const leader = await leaderPosition(cluster);
+  await cluster.kill(leader, "SIGKILL");
+  await expect.poll(readMandate).toBeGreaterThan(mandate);
+  await cluster.restart(leader);
+
+  await expect.poll(() => countReachable(running.url)).toBe(3);
+  const started = await connect();
+  await expect.poll(() => countReachable(started.url)).toBe(3);
+  // `store` and the other commands verify the members of a local cluster themselves.
+  expect((await resolveAccess({ dataDir: cluster.layout.dataDir })).others).toHaveLength(2);
 });

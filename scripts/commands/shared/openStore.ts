@@ -70,6 +70,7 @@ async function findVerifiedMembers(
   const { verdict } = await examineCluster(
     { ...localVerifyOptions(), ...local },
     {
+      acceptsUnreadElections: true,
       openContract: ({ endpoints, contract }) =>
         openContract(endpoints, contract, quorumSize(endpoints.length)),
     },

@@ -66,6 +66,7 @@ export function createVerifier(options: VerifyOptions): Verifier {
     const report = await examineCluster(options, {
       ...method,
       isLean: true,
+      acceptsUnreadElections: true,
       memory: { ...members, ...collateral },
       openContract({ endpoints, contract }) {
         const patient = endpoints.map((rpc) =>

@@ -56,6 +56,7 @@ export type Examination = {
   readonly attestationPolicy: AttestationPolicy;
   readonly cluster: ClusterOnChain;
   readonly nodeUrl: string | null;
+  readonly acceptsUnreadElections?: boolean;
   /** The signed checkpoints that were collected in earlier rounds. `examine` appends the checkpoints of this round. */
   readonly signedCheckpoints: MemberCheckpoint[];
 };
@@ -203,7 +204,8 @@ async function examineResponse(
   { listedMembers, examination, logs, certified }: ExaminationContext,
 ): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
   const { member, nonce } = responses;
-  const { attestationPolicy, cluster } = examination;
+  const { attestationPolicy, cluster, acceptsUnreadElections } = examination;
+  const lag = { isRecheck: attestationPolicy.isRecheck, acceptsUnreadElections };
   const appraised = await appraise({ member, nonce, response }, attestationPolicy);
   const { proof } = appraised;
   const keyFindings =
@@ -217,7 +219,7 @@ async function examineResponse(
   const findings = [
     ...appraised.findings,
     ...keyFindings,
-    ...checkRoster(member, responses, cluster, certified, attestationPolicy.isRecheck),
+    ...checkRoster(member, responses, cluster, certified, lag),
     ...(logs.findings.get(member.id) ?? []),
   ];
   return { findings, ownRoot: appraised.ownRoot };

@@ -12,32 +12,57 @@ export type NodeResponses = {
   readonly members: Fetched<MembersResponse>;
 };
 
+/** Which side may be behind. By default, a member must report what the contract says. */
+export type Lag = {
+  /** Whether the verifier has accepted the cluster before, and so goes on while its endpoints are stuck. */
+  readonly isRecheck?: boolean | undefined;
+  /** Whether a member passes that has not read the contract's latest elections. */
+  readonly acceptsUnreadElections?: boolean | undefined;
+};
+
 /**
  * A report that differs from the contract says nothing against the member, because either side may be behind.
  *
  * @param certified the result of verifying the certificates in the member's status, if it has any
- * @param isRecheck whether the verifier has accepted the cluster before, and so goes on while its endpoints are stuck
  */
 export function checkRoster(
   member: MemberRecord,
   reported: NodeResponses,
   cluster: ClusterOnChain,
   certified: CertifiedLeader | null = null,
-  isRecheck = false,
+  { isRecheck = false, acceptsUnreadElections = false }: Lag = {},
 ): readonly Finding[] {
   const findings = [
     ...checkStatus(reported.status, cluster, certified),
     checkMemberList(reported.members, cluster),
   ].map((finding) => asUnjudged("members", finding));
-  const memberBlock = reported.status.kind === "answer" ? reported.status.value.chain.block : null;
-  const isBehind = cluster.isLastView || (isRecheck && (memberBlock ?? 0) > cluster.block.number);
-  return [checkStanding(member), ...(isBehind ? findings.map(skipIfChangeable) : findings)];
+  const all = [checkStanding(member), ...findings];
+  const status = reported.status.kind === "answer" ? reported.status.value : null;
+  // The contract may have recorded elections and changes of members since the verifier has read it.
+  if (cluster.isLastView || (isRecheck && (status?.chain.block ?? 0) > cluster.block.number))
+    return skipChecks(all, ["mandate", "leader", "members"], "the chain cannot be read");
+  if (acceptsUnreadElections && lacksOnlyElections(status?.mandate ?? 0, cluster))
+    return skipChecks(all, ["mandate", "leader"], "it has not read the last election");
+  return all;
 }
 
-/** The contract may have recorded elections and changes of members since the last view was read. */
-function skipIfChangeable(finding: Finding): Finding {
-  const isChangeable = ["mandate", "leader", "members"].includes(finding.check);
-  return isChangeable ? skipped("roster", finding.check, "the chain cannot be read") : finding;
+/**
+ * Members whose endpoints are no quorum can still get their votes recorded, and go on serving. An election continues the
+ * same log, but a cold start begins another, so a member that has missed one may belong to a former cluster.
+ */
+function lacksOnlyElections(reportedMandate: number, { view }: ClusterOnChain): boolean {
+  const firstMandateOfLog = Math.max(1, view.coldMandate);
+  return reportedMandate >= firstMandateOfLog && reportedMandate < view.mandate;
+}
+
+function skipChecks(
+  findings: readonly Finding[],
+  checks: readonly string[],
+  reason: string,
+): readonly Finding[] {
+  return findings.map((finding) =>
+    checks.includes(finding.check) ? skipped("roster", finding.check, reason) : finding,
+  );
 }
 
 export function checkStanding({ revoked, departing }: MemberRecord): Finding {

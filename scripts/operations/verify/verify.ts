@@ -24,6 +24,8 @@ export type VerifyMethod = {
   readonly silenceMsMax?: number;
   /** Reaches the same verdict at a lower cost for the members and the RPC endpoints. The findings have less detail. */
   readonly isLean?: boolean;
+  /** For a client, which needs a member that serves, even if that member cannot read who leads according to the chain. */
+  readonly acceptsUnreadElections?: boolean;
   readonly memory?: Memory;
 };
 
@@ -95,7 +97,7 @@ async function verifyOnce(
   sources: Sources,
   nodeUrl: string | null,
   signedCheckpoints: MemberCheckpoint[],
-  { silenceMsMax, isLean = false, memory }: VerifyMethod,
+  { silenceMsMax, isLean = false, acceptsUnreadElections = false, memory }: VerifyMethod,
 ): Promise<Verdict> {
   const { timeoutMs } = sources.options;
   const cluster = await sources.contract.read();
@@ -111,6 +113,7 @@ async function verifyOnce(
     attestationPolicy,
     cluster,
     nodeUrl,
+    acceptsUnreadElections,
     signedCheckpoints,
   });
   return (await memory?.review(verdict, responses, attestationPolicy)) ?? verdict;

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { mandate } from "../../../../node/src/consensus/state/ids.ts";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import type {
   MembersResponse,
@@ -54,6 +55,37 @@ test.each(wrongStatus)(
     expect(failures.map((failure) => failure.check)).toEqual([check]);
   },
 );
+
+test.for([
+  { what: "two elections", reported: 3, coldMandate: 0, failures: [] },
+  { what: "the election after a cold start", reported: 4, coldMandate: 4, failures: [] },
+  { what: "a cold start", reported: 3, coldMandate: 4, failures: ["mandate", "leader"] },
+  { what: "the genesis", reported: 0, coldMandate: 0, failures: ["mandate", "leader"] },
+  { what: "anything", reported: null, coldMandate: 0, failures: ["mandate", "leader"] },
+])("a client finds $failures in a member that has not read $what", (example) => {
+  const view = { ...onChain.view, mandate: mandate(5), coldMandate: mandate(example.coldMandate) };
+  const responses = {
+    status: toResponse(statusResponse(0, { mandate: example.reported, leader: null })),
+    members: toResponse(membersResponse()),
+  };
+  const listFailedChecks = (acceptsUnreadElections: boolean) =>
+    checkRoster(record, responses, { ...onChain, view }, null, { acceptsUnreadElections })
+      .filter(({ result }) => result === "failed")
+      .map(({ check }) => check);
+  expect(listFailedChecks(true)).toEqual(example.failures);
+  expect(listFailedChecks(false)).toEqual(["mandate", "leader"]);
+});
+
+test("a member that has not read an election must still have the contract's members", () => {
+  const responses = {
+    status: toResponse(statusResponse(0, { mandate: 1 })),
+    members: toResponse(membersResponse().slice(1)),
+  };
+  const findings = checkRoster(record, responses, onChain, null, { acceptsUnreadElections: true });
+  expect(findings.filter(({ result }) => result === "failed")).toMatchObject([
+    { check: "members" },
+  ]);
+});
 
 const altered = (change: Partial<MembersResponse[number]>): MembersResponse =>
   membersResponse().map((row) => (row.slot === 5 ? { ...row, ...change } : row));
