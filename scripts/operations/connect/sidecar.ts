@@ -183,13 +183,12 @@ export async function openSidecar(
 
   /** Logs why no member accepts the workload, and when one does again. */
   async function keepSignedIn(server: Server): Promise<void> {
-    const place = Math.random();
+    const refresh = createRefresh(login, trusted.members, times.renewAfterMs, memberHealth);
     for (let round = randomInt(calmRounds); ; round += 1) {
       await pause(times.checkEveryMs, undefined, { ref: false });
       if (!server.listening) return;
       if (lastProblem === null && !login.hasFailed() && round % calmRounds !== 0) continue;
-      const earlyMs = place * computeSpreadMs("routine", memberHealth.crowdSize());
-      const errors = await refreshAtAny(login, trusted.members, times.renewAfterMs - earlyMs);
+      const errors = await refresh(trusted.members);
       if (errors !== null) {
         reportOnce(await describeProblem(selectError(errors)));
         await pause(Math.random() * signInSpreadMs(), undefined, { ref: false });
@@ -300,6 +299,37 @@ async function haveServingAgreed(
   if (unaware.length === 0) return true;
   // In this order, because an election may end between the two checks.
   return (await isAnyHealthy(accepting)) && !(await isAnyHealthy(unaware));
+}
+
+/**
+ * Renews the certificate when it is old, and after all members have restarted. They keep only in memory whom they may sign
+ * in without the chain, so an outage right after a cold start would otherwise lock the app out within an hour.
+ *
+ * @returns a function that resolves like `refreshAtAny`
+ */
+function createRefresh(
+  login: WorkloadLogin,
+  initialMembers: readonly Member[],
+  renewAfterMs: number,
+  { crowdSize }: MemberHealth,
+) {
+  /** This sidecar's place among all, from 0 to 1. */
+  const place = Math.random();
+  let formerMembers = initialMembers;
+  return async (members: readonly Member[]): Promise<readonly unknown[] | null> => {
+    const isSurvivor = ({ pin }: Member) => formerMembers.some((former) => former.pin === pin);
+    const haveAllRestarted = members.length > 0 && !members.some(isSurvivor);
+    if (haveAllRestarted)
+      await pause(place * computeSpreadMs("signIn", crowdSize()), undefined, { ref: false });
+    const earlyMs = place * computeSpreadMs("routine", crowdSize());
+    const errors = await refreshAtAny(
+      login,
+      members,
+      haveAllRestarted ? 0 : renewAfterMs - earlyMs,
+    );
+    if (errors === null) formerMembers = members;
+    return errors;
+  };
 }
 
 /** @returns null if a member accepts the certificate, and otherwise each member's error */

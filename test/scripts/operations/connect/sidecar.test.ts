@@ -38,7 +38,11 @@ afterAll(() => simulator.stop());
 /** A member with a store of its own, which believes every quote. `roles` are those that the contract grants. */
 async function startMember(roles = ["root"]) {
   const contractRoles = (name: string) => (name === user ? roles : []);
-  const store = loneStore({ rootPassword: "", contractRoles });
+  return await startBoot(loneStore({ rootPassword: "", contractRoles }));
+}
+
+/** Each boot has its own TLS key. All boots on one store accept the same certificates. */
+async function startBoot(store: ReturnType<typeof loneStore>) {
   const quotes: unknown[] = [];
   const state = { isBlind: false, hasLeader: true, appraisal: {} };
   const admit: NodeApi["admit"] = async (proof, isUser) => {
@@ -56,7 +60,7 @@ async function startMember(roles = ["root"]) {
     state.hasLeader ? { ok: true } : { ok: false, condition: "noLeader", reason: "no leader" };
   const { server } = await start({ store, admit, health }, { tls, drainMs: 0 });
   const member = { endpoint: `https://${host}:${server.port}`, pin: formatPin(tlsKey) };
-  return { member, quotes, server, state, asRoot: client({ store }, "root").ask };
+  return { member, quotes, server, state, store, asRoot: client({ store }, "root").ask };
 }
 
 /** @param members what verification finds; it may change */
@@ -208,6 +212,20 @@ test("an old certificate is renewed although no client connects", async () => {
   const { member, quotes } = await startMember();
   startSidecar([member], { checkEveryMs: 10, renewAfterMs: 0 });
   await expect.poll(() => quotes.length, patience).toBeGreaterThan(2);
+});
+
+test("after a cold start the sidecar shows its quote once more, although its certificate is valid", async () => {
+  const before = await startMember();
+  const after = await startBoot(before.store);
+  const members = [before.member];
+  const { put } = startSidecar(members, { checkEveryMs: 10 });
+  expect(await put()).toBe("stored");
+  await before.server.close();
+  members[0] = after.member;
+  expect(await put()).toBe("stored");
+  await expect.poll(() => after.quotes.length, patience).toBe(1);
+  for (let count = 0; count < 20; count += 1) expect(await put()).toBe("stored");
+  expect(after.quotes).toHaveLength(1);
 });
 
 test("a workload that loses its role is told what the owner has to run, and recovers", async () => {
