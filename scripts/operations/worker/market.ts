@@ -19,7 +19,12 @@ export type Market = Domain & {
   /** Calls without a signature. */
   call<Result>(
     route: string,
-    options?: { readonly params?: Params; readonly query?: Params; readonly body?: unknown },
+    options?: {
+      readonly params?: Params;
+      readonly query?: Params;
+      readonly body?: unknown;
+      readonly signal?: AbortSignal;
+    },
   ): Promise<Result>;
   /** Returns the members' signed proof of what a key holds. */
   proof(key: string): Promise<string>;

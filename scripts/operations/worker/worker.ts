@@ -88,12 +88,12 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
   return outcomes;
 }
 
-async function fetchOffers({ market, log }: WorkerOptions): Promise<readonly Offer[]> {
-  const query = { worker: market.address };
+async function fetchOffers({ market, log, drainSignal }: WorkerOptions): Promise<readonly Offer[]> {
+  const request = { query: { worker: market.address }, signal: drainSignal };
   try {
-    return await market.call<readonly Offer[]>("GET /api/v1/jobs/available", { query });
+    return await market.call<readonly Offer[]>("GET /api/v1/jobs/available", request);
   } catch (error) {
-    log(`could not fetch offers: ${describeError(error)}`);
+    if (!drainSignal.aborted) log(`could not fetch offers: ${describeError(error)}`);
     return [];
   }
 }

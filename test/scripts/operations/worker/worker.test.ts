@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { expect, test } from "vitest";
 import { RefusedError } from "../../../../node/client/index.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
@@ -6,7 +7,14 @@ import { runWorker, type WorkerOptions } from "../../../../scripts/operations/wo
 const capabilities = { cpu: 1, memoryMb: 64, docker: false, wasm: true, network: false };
 
 /** Offers two jobs, which somebody else has already taken. */
-function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" | "drainSignal">) {
+function runTestWorker(
+  calls: unknown[],
+  options: Pick<WorkerOptions, "jobsMax" | "drainSignal">,
+  call = async (_route: string, _request: { readonly signal: AbortSignal }) => [
+    { id: "c1" },
+    { id: "c2" },
+  ],
+) {
   const signedCall = async (route: string, body: { readonly free?: boolean }) => {
     const [act = ""] = route.split("/").slice(-1);
     calls.push(body.free === undefined ? act : { free: body.free });
@@ -14,7 +22,7 @@ function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" 
     const taken = { status: 409, code: "job.taken", title: "Taken", outcome: "definite" } as const;
     throw new RefusedError(taken, { outcome: "definite", idempotencyKey: null });
   };
-  const market = { signedCall, call: async () => [{ id: "c1" }, { id: "c2" }] };
+  const market = { signedCall, call };
   return runWorker({
     market: market as unknown as Market,
     programs: {},
@@ -41,4 +49,16 @@ test("a worker that is shutting down reports itself as busy", async () => {
   const finishing = AbortSignal.abort();
   expect(await runTestWorker(calls, { jobsMax: null, drainSignal: finishing })).toEqual([]);
   expect(calls).toEqual(["register", { free: false }]);
+});
+
+test("a worker that is asked to stop does not wait for offers from a silent cluster", async () => {
+  const stop = new AbortController();
+  const options = { jobsMax: null, drainSignal: stop.signal };
+  const outcomes = await runTestWorker([], options, async (_route, { signal }) => {
+    setImmediate(() => stop.abort());
+    await once(signal, "abort");
+    throw signal.reason;
+  });
+  expect(outcomes).toEqual([]);
+  expect(stop.signal.aborted).toBe(true);
 });
