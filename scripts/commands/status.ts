@@ -15,6 +15,7 @@ import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { setProgress } from "../lib/progress.ts";
 import { printError } from "../lib/terminal.ts";
 import { fetchIdentities } from "../local/members/identities.ts";
+import { lacksChain } from "../local/members/status.ts";
 
 type ParsedOptions = { readonly dataDir: string; readonly compose?: string };
 
@@ -63,6 +64,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     const { tokenId = null, wallet = null } = identities.get(node.url) ?? {};
     return { ...node, name: nodeName(node.number), tokenId, wallet };
   });
+  const blind = nodes.filter((node) => lacksChain(node.status)).map(({ name }) => name);
   const text = [
     formatStatusTable(observation, identities),
     "",
@@ -70,6 +72,9 @@ export async function main(args: readonly string[]): Promise<Result> {
       (row) => `  ${row}`,
     ),
     ...(problemLines.length === 0 ? [] : ["", ...problemLines]),
+    ...(blind.length === 0
+      ? []
+      : ["", `Note: ${blind.join(", ")} cannot follow the chain. /status says why, in "away".`]),
     ...(awaitedRecovery === null
       ? []
       : ["", `Note: ${describeAwaitedRecovery(awaitedRecovery)}; ${localRecoveryRemedy}.`]),

@@ -5,6 +5,7 @@ import { resolveAccess } from "../../scripts/commands/shared/openStore.ts";
 import { openContract } from "../../scripts/operations/verify/contract.ts";
 import { leaderSeenBy } from "../support/clients.ts";
 import { leaderPosition, setProvider, useCluster } from "../support/cluster.ts";
+import { tryCli } from "../support/commandLine.ts";
 import { startConnect } from "../support/connect.ts";
 import { patienceMs } from "../support/patience.ts";
 import { serveHttp } from "../support/servers.ts";
@@ -99,4 +100,6 @@ test("connect follows an election that the contract has recorded and the members
   await expect.poll(() => countReachable(started.url)).toBe(3);
   // `store` and the other commands verify the members of a local cluster themselves.
   expect((await resolveAccess({ dataDir: cluster.layout.dataDir })).others).toHaveLength(2);
+  const { stdout } = await tryCli(["status", "--data-dir", cluster.layout.dataDir]);
+  expect(stdout).toMatch(/Note: node.* cannot follow the chain/);
 });

@@ -24,6 +24,8 @@ const statusSchema = z.object({
   suspended: z.array(z.object({ endpoint: z.string() })).optional(),
   missingValues: z.number().optional(),
   waitingFor: z.string().optional(),
+  /** The dependencies that the node cannot use, such as "chain". */
+  away: z.array(z.object({ part: z.string() })).optional(),
 });
 const logSchema = z.object({
   entries: z.array(z.object({ term: z.number(), kind: z.string() })),
@@ -64,6 +66,10 @@ export async function hasCommittedInMandate(url: string, mandate: number): Promi
 /** Whether the node reports itself as a leader or a follower. */
 export function isLive(status: NodeStatus | null): status is NodeStatus {
   return status?.role === "leader" || status?.role === "follower";
+}
+
+export function lacksChain(status: NodeStatus | null): boolean {
+  return status?.away?.some(({ part }) => part === "chain") ?? false;
 }
 
 async function fetchJson(url: string, timeoutMs = defaultTimeoutMs): Promise<unknown> {
