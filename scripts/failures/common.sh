@@ -122,7 +122,7 @@ advise() {
     401 | 403)
       echo "Permissions are on, as after \`start --production\`, and this script does not sign in."
       echo "  To cause a fault in this cluster:         npx dstack-cluster fault kill leader"
-      echo "  To check writes under faults, in another: npx dstack-cluster chaos --production"
+      echo "  To check writes in a separate cluster:    npx dstack-cluster chaos --production"
       ;;
     404) echo "This script needs the service \`counter\`. Restart the cluster without SERVICES_ON and SERVICES_OFF." ;;
     *) echo "To find the cause, run \`npx dstack-cluster doctor\`. The response was: $2" ;;
