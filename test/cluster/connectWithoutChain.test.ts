@@ -86,10 +86,10 @@ test("connect follows an election that the contract has recorded and the members
   const readMandate = async () => (await contract.read()).view.mandate;
   const running = await connect();
   await expect.poll(() => countReachable(running.url)).toBe(3);
-  // The third provider is no quorum, but it still delivers the members' votes.
+  const mandate = await readMandate();
+  // The third provider is no quorum, but it still delivers the votes of the next election.
   for (const number of [1, 2])
     await cluster.faults.execute({ kind: "provider", number, behaviour: "503", only: "members" });
-  const mandate = await readMandate();
   const leader = await leaderPosition(cluster);
   await cluster.kill(leader, "SIGKILL");
   await expect.poll(readMandate).toBeGreaterThan(mandate);
