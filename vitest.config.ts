@@ -94,16 +94,22 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|image|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
-const longestFile = /\/(guides|containers\/(image|upgrade))\.test\.ts$/;
+  /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
+const longestFile = /\/(guides|containers\/upgrade)\.test\.ts$/;
 
-const isolationTest = "test/containers/deployments/isolation.test.ts";
+/** The container tests that run one at a time, after the others. */
+const aloneTests = [
+  // Its builds run in containers. Beside nodes on the host they starve, until npm loses its connections.
+  "test/containers/image.test.ts",
+  // Whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
+  "test/containers/deployments/isolation.test.ts",
+];
 /**
  * The container tests whose nodes do not run in containers. Linux may give all containers together the processor share
  * of one such node, so a Compose cluster would starve beside them.
  */
 const hostTests = [
-  ...globSync("test/containers/{connect,image,node,work}.test.ts"),
+  ...globSync("test/containers/{connect,node,work}.test.ts"),
   ...globSync("test/containers/deployments/!(composed|isolation).test.ts"),
 ];
 
@@ -173,7 +179,7 @@ export default defineConfig({
       ...defineLevels("cluster", 300_000, { ...ownProcess, maxWorkers: 2 }),
       // An engine has networks for a few clusters only.
       ...defineLevels("containers", 600_000, { ...ownProcess, maxWorkers: 3 }, [
-        isolationTest,
+        ...aloneTests,
         ...hostTests,
       ]),
       // They mostly wait for the fixed periods of deployments.
@@ -182,9 +188,9 @@ export default defineConfig({
         maxWorkers: 4,
         sequence: { groupOrder: 3 },
       }),
-      // Afterwards: whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
-      define("containers-alone", [isolationTest], 600_000, {
+      define("containers-alone", aloneTests, 600_000, {
         ...ownProcess,
+        maxWorkers: 1,
         sequence: { groupOrder: 4 },
       }),
     ],
