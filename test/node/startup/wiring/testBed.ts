@@ -16,6 +16,7 @@ import { type Adapters, realAdapters } from "../../../../node/src/startup/adapte
 import { readFiles } from "../../../../node/src/startup/configuredFiles.ts";
 import { openProcessRecord } from "../../../../node/src/startup/processRecord.ts";
 import { loadConfiguredServices } from "../../../../node/src/startup/services.ts";
+import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
 import { openRecentLog } from "../../../../node/src/telemetry/recentLog.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -141,7 +142,12 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
       );
       return node;
     },
-    /** Resolves once all members are healthy. The first one leads. */
+    /**
+     * Resolves once all members are healthy and the cluster has the newest version. The first one leads.
+     *
+     * The leader raises the version only while it reaches every member, so a test that stopped one sooner would go on
+     * without private keys.
+     */
     async serveAll(
       variables: Variables = {},
       getAdapters: (instance: number) => Partial<Adapters> = () => ({}),
@@ -152,6 +158,10 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
         await until(() => expect(chain.listings.size).toBe(instance + 1));
       }
       for (const node of nodes) await node.waitUntilHealthy();
+      await until(async () => {
+        const { text } = await (nodes.at(-1) ?? expect.unreachable()).request("GET /metrics");
+        expect(text).toContain(`dstack_cluster_version ${newestVersion}\n`);
+      });
       return nodes;
     },
   };
