@@ -80,7 +80,8 @@ test("an at-most-once deployment starts one replica", async () => {
     env: { COUNTER: `http://${host}:${port}/` },
     egress: true,
     resources: { cpu: 0.1 },
-    policy: { atMostOnce: true, stopAfterDisconnectMs: 5_000 },
+    // With a limit below the default, a slow leader would end a replica whose member has no fault.
+    policy: { atMostOnce: true },
   };
   const headers = { "content-type": "application/json" };
   const asked = { method: "POST", headers, body: JSON.stringify(writer) };

@@ -112,7 +112,7 @@ test("a replica with a published port is updated, although the nodes share one e
 });
 
 test("the guard process stops an at-most-once replica that has lost its node, and then exits", async () => {
-  const policy = { atMostOnce: true, stopAfterDisconnectMs: 5_000 };
+  const policy = { atMostOnce: true };
   const status = await fetch(`${project.urls[0]}/status`);
   const { node } = (await status.json()) as { readonly node: { readonly wallet: string } };
   await deploy({ ...server, name: single, policy, constraints: { members: [node.wallet] } });
