@@ -79,12 +79,12 @@ test("a lock has one holder at a time, and an election picks the next candidate 
 });
 
 test("keys expire with their lease, while a live client keeps its lease", async () => {
-  const short = await promisify(setImmediate)().then(() =>
-    client(0).lease(2, { autoKeepAlive: false }),
-  );
-  await short.put("session/short").value("x");
-  const kept = client(1).lease(2);
+  // Long enough for a busy machine. The kept lease is the older one, so without renewals it would end first.
+  const ttlSeconds = 15;
+  const kept = client(1).lease(ttlSeconds);
   await kept.put("session/kept").value("x");
+  const short = client(0).lease(ttlSeconds, { autoKeepAlive: false });
+  await short.put("session/short").value("x");
   await expect.poll(() => client(2).get("session/short").string(), patience).toBeNull();
   expect(await client(2).get("session/kept").string()).toBe("x");
   await kept.revoke();
