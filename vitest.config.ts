@@ -182,10 +182,10 @@ export default defineConfig({
         ...aloneTests,
         ...hostTests,
       ]),
-      // They mostly wait for the fixed periods of deployments.
+      // Three keep two cores busy. A fourth starves the tests' own processes, which relay their members' traffic.
       define("containers-host", hostTests, 600_000, {
         ...ownProcess,
-        maxWorkers: 4,
+        maxWorkers: 3,
         sequence: { groupOrder: 3 },
       }),
       define("containers-alone", aloneTests, 600_000, {
