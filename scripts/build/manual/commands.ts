@@ -5,19 +5,28 @@ import { findCommandHelp } from "../../lib/command.ts";
 import type { Pages } from "./files.ts";
 import { formatHelpBlocks, formatHelpLine } from "./helpText.ts";
 import { formatPage, formatTable } from "./markdown.ts";
+import { OptionTables } from "./optionTables.ts";
 
 const folder = "docs/reference/commands";
 const source = "scripts/commands";
 
 export async function generateCommandPages(): Promise<Pages> {
-  const pages = new Map([[`${folder}/README.md`, formatIndex()]]);
-  for (const [name, { options }] of commands) {
-    pages.set(`${folder}/${name}.md`, formatCommandPage((await options()).command()));
-  }
-  return pages;
+  const modules = await Promise.all([...commands.values()].map(({ options }) => options()));
+  return formatCommandPages(modules.map(({ command }) => command()));
 }
 
-function formatIndex(): string {
+/** @throws Error unless `newCommand` has declared each command */
+export function formatCommandPages(declared: readonly Command[]): Pages {
+  const tables = new OptionTables(
+    declared.map((command) => [command, ...listSubcommands(command)]),
+  );
+  return new Map([
+    [`${folder}/README.md`, formatIndex(tables)],
+    ...declared.map((command) => formatCommandPage(command, tables)),
+  ]);
+}
+
+function formatIndex(tables: OptionTables): string {
   return formatPage("Commands", source, [
     "These pages have the same content as `dstack-cluster COMMAND --help`. [Command line](../../command-line.md) explains\n" +
       "how commands find a cluster, fail over and report errors.",
@@ -31,85 +40,81 @@ function formatIndex(): string {
         ]),
       ]),
     ]),
+    "## Shared options",
+    "Each command's page names the shared options that it takes. If a page describes an option itself, that description applies.",
+    tables.formatShared(),
   ]);
 }
 
-/** @throws Error unless `newCommand` has declared the command */
-export function formatCommandPage(command: Command): string {
+function formatCommandPage(command: Command, tables: OptionTables): [path: string, text: string] {
   const declared = findCommandHelp(command);
   if (declared === undefined) throw new Error(`Declare ${command.name()} with newCommand().`);
   const { name, description, notes, examples, exitMeanings } = declared;
   const exampleLines = examples.map(([usage, effect]) => `# ${effect}\ndstack-cluster ${usage}`);
-  const exitRows = [...exitMeanings, "wrong usage"].map((meaning, code) => [
-    String(code),
-    formatHelpLine(meaning),
-  ]);
-  return formatPage(command.name(), source, [
+  const argumentRows = listArguments(command);
+  const subcommands = listSubcommands(command);
+  const text = formatPage(command.name(), source, [
     ...formatHelpBlocks(description),
-    ...formatUsage(command),
+    formatCode("text", command.createHelp().commandUsage(command)),
+    argumentRows.length === 0 ? "" : formatTable([["argument", "meaning"], ...argumentRows]),
     ...formatHelpBlocks(notes),
+    formatHelpLine(`Exit codes: 0 ${exitMeanings[0]}; 1 ${exitMeanings[1]}; 2 wrong usage.`),
     "## Examples",
     formatCode("sh", exampleLines.join("\n\n")),
-    ...listOptionTables(command).flatMap(({ heading, table }) => [`## ${heading}`, table]),
-    ...formatSubcommands(command, name),
-    "## Exit codes",
-    formatTable([["code", "meaning"], ...exitRows]),
-    "See also [the other commands](README.md), and [what all commands share](../../command-line.md).",
+    ...formatSubcommands(subcommands),
+    ...tables.format(command, { page: name, title: name }),
+    ...subcommands.flatMap((each) => tables.format(each, { page: name, title: formatName(each) })),
   ]);
+  return [`${folder}/${name}.md`, text];
 }
 
-function formatSubcommands(parent: Command, parentName: string): readonly string[] {
-  const help = parent.createHelp();
-  return help.visibleCommands(parent).flatMap((command) => {
-    const name = `${parentName} ${command.name()}`;
-    const head = [`## ${name}`, formatSentence(help.subcommandDescription(command))];
+/** Lists the subcommands at every depth. */
+function listSubcommands(parent: Command): readonly Command[] {
+  const children = parent.createHelp().visibleCommands(parent);
+  return children.flatMap((command) => [command, ...listSubcommands(command)]);
+}
+
+function formatSubcommands(subcommands: readonly Command[]): readonly string[] {
+  if (subcommands.length === 0) return [];
+  const lines = subcommands.flatMap(formatArguments);
+  const common = new Set(lines.filter((line) => lines.filter((each) => each === line).length > 2));
+  const rows = subcommands.map((command) => {
+    const usage = `\`${formatName(command)} ${command.usage()}\``.replace(" [options]", "");
+    const summary = formatHelpLine(command.createHelp().subcommandDescription(command));
     // An alias of another command refers to that command's page.
     const original = findCommandHelp(command)?.name;
-    if (original !== undefined) return [...head, `See [\`${original}\`](${original}.md).`];
-    const tables = listOptionTables(command);
-    return [
-      ...head,
-      ...formatUsage(command),
-      ...tables.flatMap(({ heading, table }) =>
-        tables.length === 1 ? [table] : [`### ${heading}`, table],
-      ),
-      ...formatSubcommands(command, name),
-    ];
+    const details =
+      original === undefined
+        ? formatArguments(command).filter((line) => !common.has(line))
+        : [`see [\`${original}\`](${original}.md)`];
+    return [usage, [summary, ...details].join("<br>")];
   });
+  return [
+    "## Subcommands",
+    formatTable([["subcommand", "use it to"], ...rows]),
+    common.size === 0 ? "" : "Unless a row says otherwise, the arguments are:",
+    [...common].map((line) => `- ${line}`).join("\n"),
+  ];
 }
 
-function formatUsage(command: Command): readonly string[] {
+function formatArguments(command: Command): readonly string[] {
+  return listArguments(command).map((row) => row.join(": "));
+}
+
+function listArguments(command: Command): readonly (readonly string[])[] {
   const help = command.createHelp();
-  const rows = command.registeredArguments
+  return command.registeredArguments
     .map((argument) => [
       `\`${argument.name()}\``,
       formatHelpLine(help.argumentDescription(argument)),
     ])
     .filter(([, meaning]) => meaning !== "");
-  const usage = formatCode("text", help.commandUsage(command));
-  return rows.length === 0 ? [usage] : [usage, formatTable([["argument", "meaning"], ...rows])];
 }
 
-type OptionTable = { readonly heading: string; readonly table: string };
-
-function listOptionTables(command: Command): readonly OptionTable[] {
-  const help = command.createHelp();
-  const options = help.visibleOptions(command).filter(({ long }) => long !== "--help");
-  const groups = Map.groupBy(options, ({ helpGroupHeading = "Options:" }) => helpGroupHeading);
-  return [...groups].map(([heading, group]) => ({
-    heading: formatHelpLine(heading.replace(/:$/, "")),
-    table: formatTable([
-      ["option", "meaning"],
-      ...group.map((option) => [
-        `\`${option.flags}\`${option.mandatory ? " (required)" : ""}`,
-        formatHelpLine(help.optionDescription(option)),
-      ]),
-    ]),
-  }));
-}
-
-function formatSentence(phrase: string): string {
-  return formatHelpLine(`${phrase.charAt(0).toUpperCase()}${phrase.slice(1).replace(/\.$/, "")}.`);
+/** @returns the words after `dstack-cluster`, such as "fault chain stop" */
+function formatName(command: Command): string {
+  if (command.parent === null) return command.name().replace("dstack-cluster ", "");
+  return `${formatName(command.parent)} ${command.name()}`;
 }
 
 function formatCode(language: string, code: string): string {

@@ -3,12 +3,14 @@ import os from "node:os";
 import { type Command, Option } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
-  formatCommandPage,
+  formatCommandPages,
   generateCommandPages,
 } from "../../../../scripts/build/manual/commands.ts";
 import { formatHelpBlocks, formatHelpLine } from "../../../../scripts/build/manual/helpText.ts";
 import { commands } from "../../../../scripts/commands/table.ts";
-import { newCommand } from "../../../../scripts/lib/command.ts";
+import { findCommandHelp, newCommand } from "../../../../scripts/lib/command.ts";
+
+const folder = "docs/reference/commands";
 
 async function listCommands(): Promise<readonly Command[]> {
   const modules = await Promise.all([...commands.values()].map(({ options }) => options()));
@@ -31,19 +33,54 @@ test("a page has the command's notes, examples, options and subcommands, and not
     .description("fill a cup")
     .argument("<cup>", "its name")
     .requiredOption("--ml <n>", "the amount");
-  const page = formatCommandPage(brew);
+  const page = formatCommandPages([brew]).get(`${folder}/brew.md`) ?? "";
   expect(page.split("\n")).toEqual(
     expect.arrayContaining([
       "Mind the steam.",
       "dstack-cluster brew pour",
       '| `--tea <kind>` | the leaves (default: "green", env: TEA) |',
-      "## brew pour",
-      "| `cup` | its name |",
+      "## Options of brew pour",
+      "| `brew pour <cup>` | fill a cup<br>`cup`: its name |",
       "| `--ml <n>` (required) | the amount |",
-      "| 1 | spilled |",
+      "Exit codes: 0 brewed; 1 spilled; 2 wrong usage.",
     ]),
   );
   expect(page).not.toContain("internal");
+});
+
+test("the index describes an option that many commands share, but not a namesake with another meaning", () => {
+  const pages = formatCommandPages(
+    ["a", "b", "c", "d", "other"].map((name) =>
+      newCommand({ name, description: "Brews.", examples: [] }).option(
+        "--tea <kind>",
+        name === "other" ? "the meal" : "the leaves",
+      ),
+    ),
+  );
+  expect(pages.get(`${folder}/README.md`)).toContain("| `--tea <kind>` | the leaves |");
+  expect(pages.get(`${folder}/a.md`)).toMatch(/README.md#shared-options\): .*`--tea`/);
+  expect(pages.get(`${folder}/a.md`)).not.toContain("the leaves");
+  expect(pages.get(`${folder}/other.md`)).toContain("| `--tea <kind>` | the meal |");
+});
+
+test("an option of several subcommands is described at the first, and named at the others", () => {
+  const brew = newCommand({ name: "brew", description: "Brews.", examples: [] });
+  for (const name of ["pour", "refill"]) brew.command(name).option("--ml <n>", "the amount");
+  expect(formatCommandPages([brew]).get(`${folder}/brew.md`)).toContain(
+    "| `--ml <n>` | the amount |\n\n## Options of brew refill\n\nAs for [`brew pour`](#options-of-brew-pour): `--ml`.\n",
+  );
+});
+
+test("each command's page names every option of the command and of its subcommands", async () => {
+  const pages = await generateCommandPages();
+  const missing = (await listCommands()).flatMap((command) => {
+    const name = (findCommandHelp(command) ?? findCommandHelp(command.parent ?? command))?.name;
+    const page = pages.get(`${folder}/${name}.md`) ?? "";
+    return command.options
+      .filter(({ hidden, long }) => !hidden && !new RegExp(`${long}[ \`]`).test(page))
+      .map(({ long }) => `${name} ${long}`);
+  });
+  expect(missing).toEqual([]);
 });
 
 test("the pages do not depend on the machine, the environment or chance", async () => {

@@ -1,0 +1,109 @@
+/**
+ * Formats the options on the commands' pages. An option that many commands share is described once, in the index. An option
+ * that subcommands share is described where it first appears. Everywhere else it is only named, with a link.
+ */
+import type { Command } from "commander";
+import { findCommandHelp } from "../../lib/command.ts";
+import { formatHelpLine } from "./helpText.ts";
+import { formatTable } from "./markdown.ts";
+
+type Row = {
+  readonly name: string;
+  readonly heading: string;
+  readonly cells: readonly string[];
+  /** Equal for options that have the same flags and description. */
+  readonly key: string;
+};
+
+/** A command's page, and its name there. The two are equal unless it is a subcommand. */
+type Place = { readonly page: string; readonly title: string };
+
+/** An option moves to the index if it is on this many pages. */
+const sharingPagesMin = 4;
+
+export class OptionTables {
+  /** By name. A name has one meaning in the index: the most frequent one. */
+  readonly #shared = new Map<string, Row>();
+  /** By key: the latest place that describes an option. */
+  readonly #described = new Map<string, Place>();
+
+  /** @param pages the commands on each page */
+  constructor(pages: readonly (readonly Command[])[]) {
+    const rows = pages.flatMap((page) => [
+      ...new Map(page.flatMap(listRows).map((row) => [row.key, row])).values(),
+    ]);
+    const frequent = [...Map.groupBy(rows, ({ key }) => key).values()]
+      .filter(({ length }) => length >= sharingPagesMin)
+      .toSorted((a, b) => a.length - b.length);
+    for (const row of frequent.flat()) this.#shared.set(row.name, row);
+  }
+
+  formatShared(): string {
+    return formatRows([...this.#shared.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1)));
+  }
+
+  /** Call it in the order of the pages, because later commands link to earlier ones. */
+  format(command: Command, place: Place): readonly string[] {
+    const links: (readonly [link: string, row: Row])[] = [];
+    const own: Row[] = [];
+    for (const group of Map.groupBy(listRows(command), ({ heading }) => heading).values()) {
+      const isRepeated = group.length > 2 && group.every(({ key }) => this.#described.has(key));
+      for (const row of group) {
+        const link = this.#findLink(row, place, isRepeated);
+        if (link === undefined) own.push(row);
+        else links.push([link, row]);
+      }
+    }
+    if (links.length + own.length === 0) return [];
+    for (const { key } of own) this.#described.set(key, place);
+
+    const groups = Map.groupBy(own, ({ heading }) => heading);
+    return [
+      `## ${formatHeading(place)}`,
+      ...[...Map.groupBy(links, ([link]) => link)].map(
+        ([link, rows]) => `${link}: ${rows.map(([, { name }]) => name).join(", ")}.`,
+      ),
+      ...[...groups].flatMap(([heading, rows]) =>
+        heading === "Options" ? [formatRows(rows)] : [`### ${heading}`, formatRows(rows)],
+      ),
+    ];
+  }
+
+  /** @param isRepeated whether the option's whole group is described already; only then may the link lead to another command's page */
+  #findLink({ name, key }: Row, place: Place, isRepeated: boolean): string | undefined {
+    if (this.#shared.get(name)?.key === key) return "[Shared](README.md#shared-options)";
+    const home = this.#described.get(key);
+    if (home === undefined || (home.page !== place.page && !isRepeated)) return undefined;
+    const file = home.page === place.page ? "" : `${home.page}.md`;
+    const anchor = formatHeading(home).toLowerCase().replaceAll(" ", "-");
+    return `As for [\`${home.title}\`](${file}#${anchor})`;
+  }
+}
+
+function listRows(command: Command): readonly Row[] {
+  // An alias of another command has its options on that command's page.
+  if (command.parent !== null && findCommandHelp(command) !== undefined) return [];
+  const help = command.createHelp();
+  const options = help.visibleOptions(command).filter(({ long }) => long !== "--help");
+  return options.map((option) => {
+    const required = option.mandatory ? " (required)" : "";
+    const cells = [
+      `\`${option.flags}\`${required}`,
+      formatHelpLine(help.optionDescription(option)),
+    ];
+    return {
+      name: `\`${option.long}\`${required}`,
+      heading: formatHelpLine((option.helpGroupHeading ?? "Options").replace(/:$/, "")),
+      cells,
+      key: cells.join(" "),
+    };
+  });
+}
+
+function formatHeading({ page, title }: Place): string {
+  return title === page ? "Options" : `Options of ${title}`;
+}
+
+function formatRows(rows: readonly Row[]): string {
+  return formatTable([["option", "meaning"], ...rows.map(({ cells }) => cells)]);
+}
