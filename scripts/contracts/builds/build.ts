@@ -17,9 +17,7 @@ import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
 import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
 import { release as release030 } from "./90b2704d.ts";
-import { release as release040 } from "./0082f1d0.ts";
 import { release as release020 } from "./4838b3b4.ts";
-import { release as release050 } from "./d88a4d09.ts";
 import { release as release010 } from "./e48c7c7e.ts";
 
 type Contract =
@@ -84,15 +82,10 @@ export const currentBuild: Build = {
 };
 
 /**
- * The builds of the releases, oldest first. Each file is named after the release's commit.
+ * What each release after the first changed in the build before it, oldest first. Each file is named after the release's
+ * commit. A release that changed nothing has no file.
  */
-const released: readonly PackedBuild[] = [
-  release010,
-  release020,
-  release030,
-  release040,
-  release050,
-];
+const releasedChanges: readonly BuildChanges[] = [release020, release030];
 
 /**
  * @param getCreation returns the contract's address and creation data for a given build
@@ -104,7 +97,7 @@ export async function findDeployedBuild(
   rpc: Endpoint,
   getCreation: (build: Build) => Creation,
 ): Promise<Build> {
-  // Most releases did not change these contracts, and each address costs a hash of the whole bytecode.
+  // The current build often equals the last released one, and each address costs a hash of the whole bytecode.
   const builds = [...releasedBuilds(), currentBuild].filter(
     (build, index, all) => !isDeepStrictEqual(build, all[index - 1]),
   );
@@ -113,12 +106,19 @@ export async function findDeployedBuild(
   return builds.find((_, index) => !missing.includes(creations[index] as Creation)) ?? currentBuild;
 }
 
-/** Oldest first. */
+/** Oldest first. Releases with the same build share an entry. */
 export function releasedBuilds(): readonly Build[] {
-  return released.map(unpack);
+  let packed: PackedBuild = release010;
+  const builds = [unpack(packed)];
+  for (const changes of releasedChanges) {
+    packed = { ...packed, ...changes, bytecode: { ...packed.bytecode, ...changes.bytecode } };
+    builds.push(unpack(packed));
+  }
+  return builds;
 }
 
 type PackedBuild = Settings & { readonly bytecode: Readonly<Record<Contract, string>> };
+type BuildChanges = Partial<Settings> & { readonly bytecode: Partial<PackedBuild["bytecode"]> };
 
 function unpack({ bytecode, ...settings }: PackedBuild): Build {
   const inflateCode = (contract: Contract): Hex.Hex =>

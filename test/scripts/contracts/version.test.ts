@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
@@ -66,6 +67,13 @@ test.for([
     }
   },
 );
+
+test("released builds never change, because the addresses of their contracts are derived from them", () => {
+  const hashes = releasedBuilds().map((build) =>
+    createHash("sha256").update(JSON.stringify(build)).digest("hex").slice(0, 16),
+  );
+  expect(hashes.slice(0, 3)).toEqual(["d66a3f1c6efafd30", "8944f99b652ad815", "75e71f42c177c444"]);
+});
 
 test("a contract of a later release is refused, with a remedy", async () => {
   const later = `0x${"1a".repeat(20)}`;
