@@ -65,7 +65,7 @@ export const memberRules: readonly Rule[] = [
         replace: "",
       },
       {
-        file: "leadership/noConfidence.ts",
+        file: "leadership/leaderMonitor.ts",
         find: "!isWaitingForChain(replica, view)",
         replace: "true",
       },

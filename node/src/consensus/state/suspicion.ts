@@ -1,4 +1,4 @@
-/** This member's suspicion of the leader. noConfidence.ts starts it, sends it to the other members, and ends it. */
+/** This member's suspicion of the leader. leaderMonitor.ts finds its cause, and noConfidence.ts votes on it. */
 
 import type { NoConfidence } from "../message.ts";
 import type { Mandate, MemberId } from "./ids.ts";
@@ -11,6 +11,15 @@ export type Vote = { readonly message: NoConfidence; readonly heardAwakeMs: numb
  * little for a cold start that is needed. `resigned`: it votes against itself.
  */
 export type Cause = "silent" | "not-serving" | "endpoint-unreachable" | "cannot-pay" | "resigned";
+
+/** This member's own vote on the chain, in the current mandate. */
+export type ChainVote =
+  | { readonly kind: "none" }
+  | { readonly kind: "cast"; readonly atMs: number }
+  /** The member has restarted in this mandate, and does not know whether it voted before. */
+  | { readonly kind: "maybe-by-earlier-boot" }
+  /** The withdrawal is still to be repeated, in case the vote itself was in flight. */
+  | { readonly kind: "withdrawn"; readonly atMs: number };
 
 /** Whether this replica suspects the current leader, and the votes of other members. */
 export type Suspicion = {
@@ -43,14 +52,10 @@ export type Suspicion = {
   /** Since when a quorum of matching votes has been available. */
   readonly quorumMs: number | null;
   readonly submittedMs: number;
-  /** When this replica last voted on the chain. */
-  readonly castMs: number | null;
-  /**
-   * When this replica withdrew its on-chain vote. It repeats the withdrawal later, in case the vote itself was still in
-   * flight.
-   */
-  readonly withdrawnMs: number | null;
+  readonly chainVote: ChainVote;
 };
+
+export type IdleHistory = Pick<Suspicion, "idleMandates" | "idleLeaders">;
 
 /** The timeout for a leader that is not active doubles at most this many times, to 32 times its initial value. */
 const doublingsMax = 5;
@@ -65,7 +70,7 @@ export function leaderTimeoutMs(suspectAfterMs: number, { idleMandates }: Suspic
 export function noSuspicion(
   mandate: Mandate,
   clocks: { readonly nowMs: number; readonly awakeMs: number },
-  { idleMandates, idleLeaders }: Pick<Suspicion, "idleMandates" | "idleLeaders">,
+  { idleMandates, idleLeaders }: IdleHistory,
 ): Suspicion {
   return {
     mandate: mandate,
@@ -82,7 +87,6 @@ export function noSuspicion(
     votes: new Map(),
     quorumMs: null,
     submittedMs: Number.NEGATIVE_INFINITY,
-    castMs: null,
-    withdrawnMs: null,
+    chainVote: { kind: "none" },
   };
 }
