@@ -1,6 +1,8 @@
 /**
  * NFT registration: registers this node's wallet with the membership contract, using its membership NFT. Reports when
- * someone else has to act first, for example to mint the token.
+ * someone else has to act first, for example to mint the token. The contract's side is `register` in Roster.sol.
+ *
+ * Next, as a member, the node watches its leader in consensus/leadership/leaderMonitor.ts.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { BootKey } from "../../consensus/state/ids.ts";

@@ -1,4 +1,9 @@
-/** A number that only grows: the shortest example of a service. */
+/**
+ * A number that only grows: the shortest example of a service.
+ *
+ * Only the elected leader runs a command's handler, in stateMachine/stateMachine.ts. The other members forward commands
+ * to it, and apply the writes that it replicates in consensus/replication/replicate.ts.
+ */
 import { service, value, z } from "../../framework/service.ts";
 import { originalFields } from "./originalFields.ts";
 

@@ -1,4 +1,10 @@
-/** Creates this boot's proof: a quote that binds wallet, keys, cluster and a recent block. */
+/**
+ * Gets this boot's attestation quote, which binds its wallet, its keys, the cluster and a recent block to the code that
+ * runs. `proveStatement` makes one such proof, and `createBootProver` keeps it fresh.
+ *
+ * Peers check the proof in ../verifyBoot.ts. Next, runtime/contract/nftRegistration.ts registers the wallet with the
+ * quote's hash.
+ */
 import { bytesToHex } from "@noble/hashes/utils";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
@@ -56,6 +62,43 @@ type CachedProof = {
   readonly hadChain: boolean;
   isChecked: boolean;
 };
+
+/**
+ * Gets a quote from the guest agent, and signs its statement with the wallet.
+ *
+ * @throws EnclaveError
+ */
+export async function proveStatement(
+  {
+    enclave,
+    bootKey,
+    tlsKey,
+    cluster,
+  }: Pick<BootProver, "enclave" | "bootKey" | "tlsKey" | "cluster">,
+  block: Pick<Block, "number" | "hash">,
+): Promise<BootProof> {
+  const { wallet } = enclave;
+  const statement = {
+    ...cluster,
+    wallet: wallet.address,
+    bootKey,
+    tlsKey,
+    blockNumber: block.number,
+    blockHash: block.hash,
+  };
+  const { quote, eventLog } = await enclave.quote(bootReportData(statement));
+  return {
+    wallet: wallet.address,
+    bootKey,
+    tlsKey,
+    blockNumber: block.number.toString(),
+    blockHash: block.hash,
+    quote,
+    eventLog,
+    signature: proofSignature(wallet.sign(personalHash(bootHash(statement)))),
+    keyProof: enclave.keyProof,
+  };
+}
 
 /**
  * One proof serves all peers until it is `renewAfterMs` old (default 5 minutes). Whether its block is still on the
@@ -145,39 +188,6 @@ export function createBootProver(prover: BootProver): ProveBoot {
   }
 
   return proveBoot;
-}
-
-/** @throws EnclaveError */
-export async function proveStatement(
-  {
-    enclave,
-    bootKey,
-    tlsKey,
-    cluster,
-  }: Pick<BootProver, "enclave" | "bootKey" | "tlsKey" | "cluster">,
-  block: Pick<Block, "number" | "hash">,
-): Promise<BootProof> {
-  const { wallet } = enclave;
-  const statement = {
-    ...cluster,
-    wallet: wallet.address,
-    bootKey,
-    tlsKey,
-    blockNumber: block.number,
-    blockHash: block.hash,
-  };
-  const { quote, eventLog } = await enclave.quote(bootReportData(statement));
-  return {
-    wallet: wallet.address,
-    bootKey,
-    tlsKey,
-    blockNumber: block.number.toString(),
-    blockHash: block.hash,
-    quote,
-    eventLog,
-    signature: proofSignature(wallet.sign(personalHash(bootHash(statement)))),
-    keyProof: enclave.keyProof,
-  };
 }
 
 /** @returns at least one block */
