@@ -6,7 +6,8 @@ import { printError } from "../lib/terminal.ts";
 import { createViemActions } from "../lib/viem.ts";
 import { confirmAndSend, printPending } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
-import { encodeSetGuardian, planGuardian, readGuardian } from "../operations/deploy/guardian.ts";
+import { encodeSetGuardian, planGuardian } from "../operations/deploy/guardian.ts";
+import { readGuardian } from "../operations/deploy/membership.ts";
 import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 

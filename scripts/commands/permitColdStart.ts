@@ -4,7 +4,7 @@ import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { printLine } from "../lib/terminal.ts";
 import { planColdStartPermit } from "../operations/deploy/coldStartPermit.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
-import { readGuardian } from "../operations/deploy/guardian.ts";
+import { readGuardian } from "../operations/deploy/membership.ts";
 import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 

@@ -1,9 +1,9 @@
 /** `permit-drop`: lets root drop an owner's private or guarded data once. The contract's owner signs. */
 import { Argument, type Command, InvalidArgumentError } from "commander";
+import { permitHolder } from "../../node/src/stateMachine/etcd/reservedNames.ts";
 import {
   type DropScope,
   dropScopes,
-  permitHolder,
   toPermitRole,
 } from "../../node/src/stateMachine/owners/dropRecord.ts";
 import { isTenant, type Tenant } from "../../node/src/stateMachine/owners/rowKinds.ts";

@@ -11,7 +11,7 @@ import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils";
 import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
 import type { WorkloadProof } from "../runtime/attestation.ts";
-import { ownApp } from "../stateMachine/etcd/rights.ts";
+import { ownApp } from "../stateMachine/etcd/reservedNames.ts";
 import { formatKeyPurpose, proveKey } from "./keyProof.ts";
 import { createGuestAgent } from "./own/agent.ts";
 import { createWallet, personalHash } from "./own/wallet.ts";

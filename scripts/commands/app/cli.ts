@@ -1,6 +1,6 @@
 /** The options of `app`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import { parseRole, warnOfMistypedRole } from "../shared/roleName.ts";

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import { editDistance } from "../../../node/src/config/unknownVariables.ts";
 import { splitList } from "../../../node/src/lib/list.ts";
-import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { printError } from "../../lib/terminal.ts";
 
 /** @throws InvalidArgumentError */

@@ -23,7 +23,7 @@ import {
   chooseWorkloadUser,
   isAnyVersionUser,
 } from "../../../node/src/stateMachine/etcd/anyVersion.ts";
-import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { readEventLog } from "../../../node/src/tee/eventLog.ts";
 import { recoverKeyIssuer } from "../../../node/src/tee/keyProof.ts";
 import { readPck } from "../../../node/src/tee/quote/pck.ts";

@@ -12,7 +12,7 @@
 import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { admit } from "../../clusterAccess/admit.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { host } from "../../clusterAccess/ports.ts";

@@ -13,7 +13,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { retainTickShape } from "../../../node/src/lib/tickShape.ts";
-import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";

@@ -7,7 +7,7 @@ import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { permitHolder } from "../../../node/src/stateMachine/owners/dropRecord.ts";
+import { permitHolder } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { readController } from "../verify/audit/readContractFacts.ts";
 import { decodeCall } from "../verify/timelock/describeCall.ts";

@@ -1,12 +1,13 @@
 /** The guardian: the one account besides the owner that may give and withdraw permits for a cold start. */
+
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { contractRevision } from "../../../node/src/chain/contract/version.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
-import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
+import { readGuardian } from "./membership.ts";
 import type { Step } from "./planTypes.ts";
 
 export type GuardianRequest = {
@@ -17,16 +18,6 @@ export type GuardianRequest = {
 };
 
 const nobody: Address = `0x${"00".repeat(20)}`;
-
-/**
- * @returns null if there is none, also if the contract is too old to have one
- * @throws ChainError, RpcRefusal
- */
-export async function readGuardian(rpc: Endpoint, contract: Address): Promise<Address | null> {
-  const read = { address: contract, abi: membershipAbi, functionName: "guardian" } as const;
-  const guardian = await createViemActions(rpc).readContract(read).catch(nullIfLacking);
-  return guardian === null || guardian === nobody ? null : (guardian.toLowerCase() as Address);
-}
 
 /**
  * @returns no step if the contract has that guardian already

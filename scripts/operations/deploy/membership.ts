@@ -8,7 +8,7 @@ import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { DeclaredRecovery } from "../../../node/src/stateMachine/backup/recovery.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
-import { createViemActions } from "../../lib/viem.ts";
+import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 
@@ -168,4 +168,14 @@ export function newMembership(owner: Address, kmsRoot: Address, contract: Addres
     tokens: [],
     nodes: new Map(),
   };
+}
+
+/**
+ * @returns null if there is none, also if the contract is too old to have one
+ * @throws ChainError, RpcRefusal
+ */
+export async function readGuardian(rpc: Endpoint, contract: Address): Promise<Address | null> {
+  const read = { address: contract, abi: membershipAbi, functionName: "guardian" } as const;
+  const guardian = await createViemActions(rpc).readContract(read).catch(nullIfLacking);
+  return guardian === null || BigInt(guardian) === 0n ? null : (guardian.toLowerCase() as Address);
 }

@@ -8,7 +8,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
 import { workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { privateRole } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { decodeCall } from "../verify/timelock/describeCall.ts";
 import { describeCancel, isGoverned, listNotices } from "../verify/timelock/describePending.ts";
 import { listPending } from "../verify/timelock/listPending.ts";

@@ -3,10 +3,9 @@ import { readAppEpochs } from "../../../node/src/chain/contract/appEpochs.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
-import { readGuardian } from "../deploy/guardian.ts";
 import { type KmsReader, kmsReader } from "../deploy/kms.ts";
 import { fixedRootRemedy } from "../deploy/kmsRoots.ts";
-import { type Membership, readMembership } from "../deploy/membership.ts";
+import { type Membership, readGuardian, readMembership } from "../deploy/membership.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 export const deployRemedy = "`dstack-cluster deploy` fixes it";

@@ -2,7 +2,7 @@
 import { contractRevision } from "../../../node/src/chain/contract/version.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address } from "../deploy/deployment.ts";
-import { readGuardian } from "../deploy/guardian.ts";
+import { readGuardian } from "../deploy/membership.ts";
 import { hasTimelock, listNotices } from "../verify/timelock/describePending.ts";
 import { listPending, unreadOperations } from "../verify/timelock/listPending.ts";
 import type { PendingOperations } from "../verify/timelock/pendingTypes.ts";

@@ -4,9 +4,15 @@ import { dirname, join } from "node:path";
 import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { readCommit } from "./commit.ts";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
-import { isByDigest, parseImageDigest } from "./image.ts";
+import { parseImageDigest } from "./image.ts";
 import { buildCommit } from "./make.ts";
-import { isCoreVersion, type Release, readReleases, requireRelease } from "./records.ts";
+import {
+  isByDigest,
+  isCoreVersion,
+  type Release,
+  readReleases,
+  requireRelease,
+} from "./records.ts";
 
 export type Check = { readonly what: string; readonly expected: string; readonly found: string };
 

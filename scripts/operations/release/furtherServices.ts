@@ -11,7 +11,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { composeFields } from "./composeFields.ts";
 import { parseComposeYaml } from "./composeYaml.ts";
-import { isByDigest } from "./image.ts";
+import { isByDigest } from "./records.ts";
 
 const nodePorts = [8_080, 8_181];
 const sharedPort = z

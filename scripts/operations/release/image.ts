@@ -1,10 +1,12 @@
 /** Builds the project's images so that another build of the same sources gives the same digest. */
+
 import { randomBytes } from "node:crypto";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { z } from "zod";
 import { type ImageIdentity, writeLayout } from "./oci.ts";
+import { isByDigest } from "./records.ts";
 import { run } from "./tools.ts";
 
 /** TDX exists only on this platform. */
@@ -22,18 +24,7 @@ export type ImageSources = {
 /** The targets of the Dockerfile that are released. */
 export type Target = "node" | "core" | "connect";
 
-/** `connect` is built last, and reuses the packages that an uncached build has just installed. */
-function chooseCacheOptions(target: Target, after: Target | null): readonly string[] {
-  if (target !== "connect") return ["--no-cache"];
-  const packages = after === "node" ? [] : ["node-packages"];
-  return [
-    "--no-cache-filter",
-    [...packages, "connect-packages", "connect-program", "connect"].join(),
-  ];
-}
-
 const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;
-const digestSuffixPattern = /@sha256:[0-9a-f]{64}$/;
 const digestsSchema = z.array(z.string()).nullable();
 
 export type ImageRequest = {
@@ -59,8 +50,8 @@ export async function buildImages(
   const tags = connect === null ? [nodeTag] : [nodeTag, connectTag];
   const folder = await mkdtemp(join(tmpdir(), "image-"));
   try {
-    await buildTarget(sources, node.target, nodeTag, null);
-    if (connect !== null) await buildTarget(sources, connect.target, connectTag, node.target);
+    await buildTarget(sources, node.target, nodeTag);
+    if (connect !== null) await buildTarget(sources, connect.target, connectTag);
     const saved = await saveImages(tags, folder);
     return {
       node: await exportImage(saved, nodeTag, node),
@@ -72,15 +63,13 @@ export async function buildImages(
   }
 }
 
-/** @param after the target that was just built from the same sources */
 async function buildTarget(
   { context, baseImage, epochSeconds }: ImageSources,
   target: Target,
   tag: string,
-  after: Target | null,
 ): Promise<void> {
   await run("docker", [
-    ...["buildx", "build", ...chooseCacheOptions(target, after), "--load", "--platform", platform],
+    ...["buildx", "build", "--no-cache", "--load", "--platform", platform],
     // Build attestations would be saved with the image, and they contain the time of the build.
     ...["--provenance=false", "--sbom=false"],
     ...["--build-arg", `NODE_IMAGE=${baseImage}`],
@@ -91,7 +80,7 @@ async function buildTarget(
 }
 
 /**
- * The images share most of their layers, which the engine packs only once for one command.
+ * The images share the base image's layers, which the engine packs only once for one command.
  *
  * @returns a new folder in `folder`, with the unpacked output
  */
@@ -144,10 +133,6 @@ export async function pinBaseImage(image: string): Promise<string> {
     .parse(JSON.parse(digests))
     ?.find((digest) => digest.startsWith(`${repository}@`));
   return repoDigest === undefined ? image : `${image}${repoDigest.slice(repository.length)}`;
-}
-
-export function isByDigest(image: string): boolean {
-  return digestSuffixPattern.test(image);
 }
 
 /** @param image `name@sha256:…` */

@@ -11,7 +11,6 @@ import {
   type BuiltImages,
   buildImages,
   findBaseImage,
-  isByDigest,
   parseImageDigest,
   pinBaseImage,
   platform,
@@ -19,6 +18,7 @@ import {
 import type { ImageIdentity } from "./oci.ts";
 import { pushImage, requireSkopeo } from "./push.ts";
 import {
+  isByDigest,
   isCoreVersion,
   type Release,
   readReleases,

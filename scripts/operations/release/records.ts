@@ -133,3 +133,7 @@ function formatField(release: Release, field: keyof Release): string {
 export async function writeReleases(file: string, releases: readonly Release[]): Promise<void> {
   await writeDurably(file, `${JSON.stringify(releases, null, 2)}\n`);
 }
+
+export function isByDigest(image: string): boolean {
+  return /@sha256:[0-9a-f]{64}$/.test(image);
+}

@@ -12,9 +12,9 @@ import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
-import { isOutdatedName } from "../../stateMachine/etcd/anyVersion.ts";
 import {
   isEnabled,
+  isOutdatedName,
   isSelfAuthenticating,
   isWorkload,
   type Lookup,

@@ -9,11 +9,12 @@
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
-import { isAnyVersionUser, isOutdatedName } from "../../stateMachine/etcd/anyVersion.ts";
+import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   haveRolesExpired,
   isEnabled,
+  isOutdatedName,
   isWorkload,
   type Lookup,
   normalizeName,

@@ -2,10 +2,15 @@
  * The rights of a watch stream's caller, cached with the auth records that they were derived from. So a few lookups
  * show whether the rights are still current, however many watches the stream has and whatever else is written.
  */
-import { isOutdatedName } from "../../stateMachine/etcd/anyVersion.ts";
+
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { toInterval } from "../../stateMachine/etcd/range.ts";
-import { type Lookup, type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
+import {
+  isOutdatedName,
+  type Lookup,
+  type Rights,
+  resolveRights,
+} from "../../stateMachine/etcd/rights.ts";
 import type { WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { Call } from "./context.ts";

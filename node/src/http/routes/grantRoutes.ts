@@ -1,5 +1,5 @@
 /** The route that shows which code may read private state, or could earlier. Grants are public on the chain, so it needs no login. */
-import { privateRole } from "../../stateMachine/etcd/rights.ts";
+import { privateRole } from "../../stateMachine/etcd/reservedNames.ts";
 import { readGrantRecord } from "../../stateMachine/private/grants.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
 import type { AppOptions, Endpoint } from "./endpoint.ts";

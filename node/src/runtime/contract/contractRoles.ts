@@ -1,7 +1,7 @@
 /** Roles that the membership contract gives to users of the store, as this node reads it. */
 
-import { type ContractRoles, privateRole, rootRole } from "../../stateMachine/etcd/rights.ts";
-import { permitHolder } from "../../stateMachine/owners/dropRecord.ts";
+import { permitHolder, privateRole } from "../../stateMachine/etcd/reservedNames.ts";
+import { type ContractRoles, rootRole } from "../../stateMachine/etcd/rights.ts";
 import { isGrantHonoured, toGrantKey } from "../../stateMachine/private/grants.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { ChainView } from "../ports.ts";

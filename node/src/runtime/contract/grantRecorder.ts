@@ -1,6 +1,6 @@
 /** Lets the leader record each new grant of the role `private`. See stateMachine/private/grants.ts for the reason. */
 import { ownersVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
-import { privateRole } from "../../stateMachine/etcd/rights.ts";
+import { privateRole } from "../../stateMachine/etcd/reservedNames.ts";
 import {
   type GrantsCommand,
   grantsStartKey,

@@ -5,11 +5,10 @@
  * The name is not a wildcard in the lookup of roles. Otherwise root could create the user of a removed version, which
  * would inherit the role `private`.
  */
-import { haveRolesExpired, isWorkload, type Lookup, readContractRoles } from "./rights.ts";
 
 export const anyVersionHash = "0".repeat(64);
 const suffix = `/${anyVersionHash}`;
-const appIdLength = 40;
+export const appIdLength = 40;
 
 /** @param appId lower-case hex without 0x */
 export function toAnyVersionUser(appId: string): string {
@@ -33,14 +32,4 @@ export function chooseWorkloadUser(
   const exact = `${appId}/${composeHash}`;
   const isGranted = (name: string) => grants.some(({ user }) => user === name);
   return [exact, toAnyVersionUser(appId)].find(isGranted) ?? exact;
-}
-
-/**
- * Whether the grants have changed so that no workload would get a certificate for this name any more. Its certificates
- * and tokens are refused, which makes a sidecar sign in again at once, under the name that is right now.
- */
-export function isOutdatedName(lookup: Lookup, user: string): boolean {
-  const isGranted = (name: string) => readContractRoles(lookup, name) !== "[]";
-  if (!isWorkload(user) || isGranted(user) || haveRolesExpired(lookup, user)) return false;
-  return isAnyVersionUser(user) || isGranted(toAnyVersionUser(user.slice(0, appIdLength)));
 }

@@ -4,6 +4,7 @@
  * Until permissions are enabled, everybody may do everything. A user with the role `root` may always do everything. Private
  * keys are the exception to both: no role and no permission covers them.
  */
+
 import {
   type Bytes,
   hasPrefix,
@@ -20,7 +21,9 @@ import {
   encodeAwaitedRecovery,
   type KnownRecovery,
 } from "../backup/recovery.ts";
+import { appIdLength, isAnyVersionUser, toAnyVersionUser } from "./anyVersion.ts";
 import { EtcdError, type EtcdErrorName } from "./errors.ts";
+import { ownApp, ownAppPrefix, privateRole } from "./reservedNames.ts";
 
 export type PermissionType = "READ" | "WRITE" | "READWRITE";
 export type Permission = {
@@ -60,15 +63,6 @@ export type Rights = {
 };
 
 export const rootRole = "root";
-/** A workload has private keys if the contract grants it this role. A grant by root does not count. */
-export const privateRole = "private";
-/**
- * The user for programs that run next to the nodes, in the members' own CVMs. Its name contains no compose hash, so it
- * stays the same across releases. It exists in every store, and may read and write the keys that begin with
- * `ownAppPrefix`.
- */
-export const ownApp = "members/app";
-export const ownAppPrefix = `/${ownApp}/`;
 const ownAppPermission: Permission = {
   type: "READWRITE",
   key: toBytes(ownAppPrefix),
@@ -388,4 +382,14 @@ function covers(intervals: readonly Interval[], { from, to }: Interval): boolean
     if (to !== null && coveredUpTo >= to) return true;
   }
   return false;
+}
+
+/**
+ * Whether the grants have changed so that no workload would get a certificate for this name any more. Its certificates
+ * and tokens are refused, which makes a sidecar sign in again at once, under the name that is right now.
+ */
+export function isOutdatedName(lookup: Lookup, user: string): boolean {
+  const isGranted = (name: string) => readContractRoles(lookup, name) !== "[]";
+  if (!isWorkload(user) || isGranted(user) || haveRolesExpired(lookup, user)) return false;
+  return isAnyVersionUser(user) || isGranted(toAnyVersionUser(user.slice(0, appIdLength)));
 }

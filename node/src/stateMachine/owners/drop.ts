@@ -20,6 +20,7 @@ import type { Steps } from "../../store/steps.ts";
 import { toChargeKey } from "../anonymousShare.ts";
 import { readCompletedRecovery } from "../backup/recovery.ts";
 import { detach, revoke } from "../etcd/leases.ts";
+import { permitHolder } from "../etcd/reservedNames.ts";
 import { readContractRoles, requireCurrentRoles } from "../etcd/rights.ts";
 import type { Outcome } from "../handlerTypes.ts";
 import { eraseOwnerHistory } from "../private/eraseHistory.ts";
@@ -28,7 +29,6 @@ import type { Transaction } from "../transaction.ts";
 import {
   type DropRecord,
   type DropScope,
-  permitHolder,
   readDropRecord,
   toDropKey,
   toPermitRole,

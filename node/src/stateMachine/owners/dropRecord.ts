@@ -15,9 +15,6 @@ export type DropRecord = {
   readonly unfinished: DropScope | null;
 };
 
-/** The contract lists a permit as a role of this workload, which cannot exist. */
-export const permitHolder = `${"0".repeat(40)}/${"0".repeat(64)}`;
-
 /** The number lets each permit be used only once. */
 export function toPermitRole(tenant: Tenant, scope: DropScope, number: number): string {
   return `drop:${scope}:${tenant}:${number}`;

@@ -1,7 +1,7 @@
 /** Measures what many sidecars cost a cluster in the production shape. README.md has the method. */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { providerAccounts } from "../../../clusterAccess/addresses.ts";
 import { admit } from "../../../clusterAccess/admit.ts";
 import { get } from "../../../clusterAccess/request.ts";

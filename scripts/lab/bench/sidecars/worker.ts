@@ -1,7 +1,7 @@
 /** The process that runs many sidecars and their apps. It gets one task, and then reports its state again and again. */
 import { once, setMaxListeners } from "node:events";
 import type { AddressInfo } from "node:net";
-import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { openSidecar } from "../../../operations/connect/sidecar.ts";
 import { createMemberVerifier } from "../../../operations/connect/verified.ts";

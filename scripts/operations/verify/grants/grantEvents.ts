@@ -13,7 +13,7 @@ import {
   parseResult,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import type { BlockRange, Page } from "../../../../node/src/runtime/contract/logRanges.ts";
-import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { privateRole } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { readSearchStart, searchBackwards } from "../searchBackwards.ts";
 
 type GrantEvent = { readonly appId: string; readonly composeHash: string; readonly block: number };

@@ -7,8 +7,7 @@
 
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { anyVersionHash } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
-import { privateRole } from "../../../../node/src/stateMachine/etcd/rights.ts";
-import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
+import { permitHolder, privateRole } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import type { Controller, Unknown } from "../audit/facts.ts";
 import { type ClusterOnChain, openContract } from "../contract.ts";
 import { type FetchedRecord, fetchGrantRecord, type RecordSource } from "./fetchGrantRecord.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createContractRoleLookup } from "../../../../node/src/runtime/contract/contractRoles.ts";
 import type { LatestView } from "../../../../node/src/runtime/contract/contractStatus.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
-import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
+import { permitHolder } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 
 const owner = `0x${"17".repeat(20)}`;
 const user = `${"a1".repeat(20)}/${"c0".repeat(32)}`;

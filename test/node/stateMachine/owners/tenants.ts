@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { readResult, toCallCommand, toRequest } from "../../../../node/src/framework/command.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
-import { permitHolder } from "../../../../node/src/stateMachine/owners/dropRecord.ts";
+import { permitHolder } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { reportShares } from "../../../../node/src/stateMachine/owners/report.ts";
 import type { Request } from "../../../../node/src/stateMachine/request.ts";
 import { type BackupClusterOptions, createBackupCluster } from "../../../support/backupCluster.ts";
