@@ -1,4 +1,4 @@
-/** An app in a Compose project waits for the health check of its sidecar. */
+/** The sidecar's image: its files, and the health check for which an app in a Compose project waits. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -15,6 +15,20 @@ import { docker } from "./project.ts";
 
 const cluster = useCluster({ production: true, nodeCount: 1 });
 const patience = { timeout: 2 * patienceMs, interval: 1_000 };
+
+test("the image has no file of a package that the sidecar does not load", async () => {
+  const image = `dstack-cluster:test-${await freePort()}-connect`;
+  await docker(["build", "-f", "compose/Dockerfile", "--target", "connect", "-t", image, "."]);
+  onTestFinished(() => docker(["image", "rm", image]).then(() => undefined), patienceMs);
+  const tool = join(import.meta.dirname, "../../scripts/operations/release/loadedPackages.ts");
+  const listFiles = async (program: string, ...args: string[]) => {
+    const options = ["--rm", "--read-only", "--user=0", "--volume", `${tool}:/tool.mts:ro`];
+    const output = await docker(["run", ...options, "--entrypoint", program, image, ...args]);
+    return output.trim().split("\n").toSorted();
+  };
+  const loaded = await listFiles("node", "/tool.mts", ".", "scripts/commands/connect/alone.js");
+  expect(await listFiles("find", "node_modules", "-type", "f")).toEqual(loaded);
+}, 900_000);
 
 test("the app starts only once its sidecar has the grant, and the sidecar is unhealthy without members", async () => {
   const [agent, port] = [await startAppAgent("bot"), await freePort()];

@@ -28,9 +28,21 @@ export const packageLists: Readonly<
 > = {
   core,
   node: [...core, "hpke", "ipfs-unixfs-importer", "pg"],
-  /** Images copy single files or folders of these two lists. */
+  /** Images copy single files of these two lists. */
   pages: ["swagger-ui-dist"],
-  connect: ["commander", "viem", "yaml"],
+  connect: [
+    "@noble/curves",
+    "@noble/hashes",
+    "@phala/dcap-qvl",
+    "@phala/dstack-sdk",
+    "age-encryption",
+    "commander",
+    "croner",
+    "ox",
+    "viem",
+    "yaml",
+    "zod",
+  ],
   /** Only the build runs it. */
   bundler: ["rolldown"],
 };

@@ -1,7 +1,8 @@
 /** The modules and packages of the images, without building them. */
 import { execFile } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
-import { cp, symlink } from "node:fs/promises";
+import { cp, symlink, unlink } from "node:fs/promises";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
@@ -17,25 +18,35 @@ const execute = promisify(execFile);
 const root = join(import.meta.dirname, "../../../..");
 const folder = sharedFolder();
 const [core, node] = [join(folder, "core"), join(folder, "node")];
+const sidecar = join(folder, "sidecar/app");
 const lock: LockFile = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
 
 beforeAll(async () => {
   const strip = (...args: readonly string[]) =>
-    execute(
-      process.execPath,
-      ["scripts/operations/release/strip.ts", ...args, "node/src/main.ts"],
-      { cwd: root },
-    );
-  await Promise.all([strip("--core", core), strip(node)]);
+    execute(process.execPath, ["scripts/operations/release/strip.ts", ...args], { cwd: root });
+  await Promise.all([
+    strip("--core", core, "node/src/main.ts"),
+    strip(node, "node/src/main.ts"),
+    strip(sidecar, "scripts/commands/connect/alone.ts"),
+  ]);
 }, 120_000);
 
 function listImportedPackages(image: string): readonly string[] {
   const imports =
     /(?:^import |\bfrom |\bimport\(\s*|\brequire\(|\.url\)\()"((?:@[\w-]+\/)?[a-z][\w-]*)[\w/.-]*"[;,)\n]/gm;
-  const names = globSync("node/src/**/*.js", { cwd: image }).flatMap((file) =>
+  const names = globSync("{node,scripts}/**/*.js", { cwd: image }).flatMap((file) =>
     [...readFileSync(join(image, file), "utf8").matchAll(imports)].map(([, name = ""]) => name),
   );
   return [...new Set(names)].toSorted();
+}
+
+function canResolve(importer: string, name: string): boolean {
+  try {
+    createRequire(importer).resolve(name);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 test("the core has no module of an optional service", () => {
@@ -46,7 +57,45 @@ test("the core has no module of an optional service", () => {
 test("each image lists exactly the packages that its modules import", () => {
   expect(listImportedPackages(core)).toEqual(packageLists.core.toSorted());
   expect(listImportedPackages(node)).toEqual(packageLists.node.toSorted());
+  expect(listImportedPackages(sidecar)).toEqual(packageLists.connect.toSorted());
 });
+
+test("the sidecar has no module of the keyspace, of builds, or of the simulator", () => {
+  const others = ["node/src/store/keyspace.js", "scripts/operations/release/image.js", "simulator"];
+  expect(globSync(others, { cwd: sidecar })).toEqual([]);
+});
+
+test("the sidecar gets the files of packages that it loads, also those that it loads on first use", async () => {
+  const allPackages = join(sidecar, "../node_modules");
+  const tool = "scripts/operations/release/loadedPackages.ts";
+  const load = () =>
+    execute(process.execPath, [tool, sidecar, "scripts/commands/connect/alone.js"], { cwd: root });
+  await cp(join(root, "package.json"), join(sidecar, "package.json"));
+  await symlink(join(root, "node_modules"), allPackages);
+  const { stdout: copied } = await load();
+  await unlink(allPackages);
+  expect((await load()).stdout).toBe(copied);
+
+  const paths = copied.trim().split("\n");
+  for (const name of packageLists.connect)
+    expect(paths).toContain(`node_modules/${name}/package.json`);
+  expect(paths).toContain("node_modules/zod/LICENSE");
+  expect(paths.filter((path) => /\.(map|ts)$|README/.test(path))).toEqual([]);
+
+  // A package may load a file only inside a function, which importing the package does not reveal.
+  const lazyLoad = /^(?!\s*(?:\*|\/[/*])).*\b(?:require|import)\(["']([^"']+)["']\)/gm;
+  const missing = paths
+    .filter((path) => /\.[cm]?js$/.test(path))
+    // The Dockerfile bundles viem with everything that it could load.
+    .filter((path) => !path.startsWith("node_modules/viem/"))
+    .flatMap((path) => {
+      const file = join(sidecar, path);
+      const names = [...readFileSync(file, "utf8").matchAll(lazyLoad)].map(([, name = ""]) => name);
+      return names.filter((name) => !canResolve(file, name));
+    });
+  // Only browsers load this one.
+  expect(missing).toEqual(["./inherits_browser.js"]);
+}, 300_000);
 
 test("the core has no package of an optional service, of the command line or of the tests", () => {
   const paths = Object.keys(pruneLockFile(lock, packageLists.core).packages);
