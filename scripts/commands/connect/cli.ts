@@ -41,7 +41,7 @@ minutes: a member that no longer passes loses its connections.
 A majority of the RPC endpoints is enough. Without one, it verifies restarted members against its last view of the
 contract, for the members' CHAIN_GRACE_MS.
 
-It checks the health of each member every second. An unhealthy member is left out and loses its connections, so that their
+Each member reports its health every two seconds. An unhealthy member is left out and loses its connections, so that their
 clients reconnect. If no member is healthy, connections go to any that accepts them.
 
 With --attest it is an app's sidecar. It signs in with a quote of its app ID and compose hash, keeps the key in
