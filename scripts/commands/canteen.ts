@@ -25,9 +25,7 @@ export function command(): Command {
       (text) => wholeNumber(text, 1, 300),
       5,
     );
-  return withClusterOptions(baseCommand).addOption(
-    tokenOption("for a cluster with permissions on"),
-  );
+  return withClusterOptions(baseCommand).addOption(tokenOption());
 }
 
 export async function main(args: readonly string[]): Promise<Result> {

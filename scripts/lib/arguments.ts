@@ -79,8 +79,8 @@ export function dataDirOption(description: string): Option {
     .argParser(folder);
 }
 
-/** The caller's token, for a cluster with permissions turned on. */
-export function tokenOption(description: string): Option {
+export function tokenOption(): Option {
+  const description = "a token from `login`, for a cluster with permissions on";
   return new Option("--token <token>", description).env("DSTACK_CLUSTER_TOKEN");
 }
 

@@ -44,7 +44,7 @@ export const threats = {
     "Make the node lose writes, or delay the snapshots, checkpoints and anchors that protect them.",
   refusedWrites:
     "Make the node refuse writes while it leads. A host can already do that by providing a small CVM or disk.",
-  rootAccess: "Gain root access to the store.",
+  rootAccess: "Sign in to the store as the user `root`.",
   lostBackups:
     "Send backups elsewhere while the cluster reports them as stored, or have old backups deleted.",
   wrongPorts: "Open other ports, or route connections to the wrong service.",

@@ -90,7 +90,7 @@ export const variables = {
   RPC_PLAINTEXT: {
     schema: oneOf(["refused", "allowed"]).default("refused"),
     group: "chain",
-    description: "Set it to `allowed` to permit plain HTTP for endpoints on other machines.",
+    description: "Whether endpoints on other machines may use plain HTTP.",
     setBy: "operator",
     threat: threats.fakeContract,
   },
@@ -104,7 +104,7 @@ export const variables = {
   DSTACK_SIMULATOR_ENDPOINT: {
     schema: url("a socket's path or an http URL", readAgentEndpoint).optional(),
     group: "attestation",
-    description: "The socket path or HTTP URL of the guest agent.",
+    description: "The address of the guest agent.",
     whenUnset: "dstack's standard socket",
     setBy: "container",
     threat: threats.knownKeys,
@@ -125,7 +125,7 @@ export const variables = {
     ),
     group: "addresses",
     description:
-      "The URL at which clients reach this node, without a path. Use https if the node serves TLS. The other members [probe this URL](docs/reference/elections.md#when-members-vote).",
+      "The URL at which clients reach this node. Use https if the node serves TLS. The other members [probe this URL](docs/reference/elections.md#when-members-vote).",
     setBy: "host",
     position: 1,
     threat:
@@ -134,7 +134,7 @@ export const variables = {
   PEER_ENDPOINT: {
     schema: text("host:port, such as 10.0.0.1:9090", withPlaceholders(readHostAndPort)),
     group: "addresses",
-    description: "The `host:port` at which other members reach this node.",
+    description: "The address at which other members reach this node.",
     setBy: "host",
     position: 2,
     threat:
@@ -144,7 +144,7 @@ export const variables = {
     schema: text("a domain name in lower case, of at most 128 characters", readDomain).optional(),
     group: "addresses",
     description:
-      "The value for the placeholder `{gatewayDomain}` in the two endpoints. The placeholders `{instanceId}` and `{appId}` are filled in from the guest agent.",
+      "Replaces `{gatewayDomain}` in the two endpoints. The guest agent supplies `{instanceId}` and `{appId}`.",
     setBy: "host",
     position: 3,
     threat: "It is part of `ENDPOINT` and `PEER_ENDPOINT`, and has the same effects.",
@@ -153,7 +153,7 @@ export const variables = {
     schema: oneOf(["off", "attested"]).optional(),
     group: "clients",
     description:
-      "Set it to `attested` to serve [TLS 1.3 with a key that is generated in the enclave](docs/connect.md).",
+      "With `attested`, the node serves [TLS 1.3 with a key that is generated in the enclave](docs/connect.md).",
     whenUnset: "`off`",
     setBy: "operator",
     threat: threats.exposedRequests,
@@ -248,7 +248,7 @@ export const variables = {
     ).optional(),
     group: "services",
     description:
-      "The ports that deployments may use [for load balancing](docs/ports.md#one-port-in-front-of-a-deployment), such as `9000-9009`.",
+      "The ports that deployments may use [for load balancing](docs/ports.md#one-port-in-front-of-a-deployment).",
     setBy: "operator",
     threat: threats.wrongPorts,
   },
@@ -264,7 +264,7 @@ export const variables = {
     schema: text("a file's path", (value) => value).optional(),
     group: "attestation",
     description: "A file (PEM or DER) with the root certificate against which quotes are verified.",
-    whenUnset: "Intel's root",
+    whenUnset: "Intel's root certificate",
     setBy: "container",
     threat: threats.weakAttestation,
   },
@@ -374,7 +374,7 @@ export const variables = {
     schema: wholeNumberOrForever(0, 600_000).default(500),
     group: "elections",
     description:
-      "How long an elected leader waits for the contract to name it. After that it serves anyway, and the contract [records it later](docs/reference/elections.md#leaders-that-are-not-recorded-yet). With `forever`, the contract always comes first, and there is no new leader without the chain. Give all members the same value.",
+      "How long an elected leader waits for the contract to name it. After that it serves anyway, and the contract [records it later](docs/reference/elections.md#leaders-that-are-not-recorded-yet). With `forever`, the contract always comes first, and there is no new leader without the chain. Set it alike on all members.",
     setBy: "operator",
     threat: threats.badTiming,
   },
@@ -390,7 +390,7 @@ export const variables = {
     schema: wholeNumber(1, 1_000).default(1),
     group: "chain",
     description:
-      "After how many blocks a change of leader or membership is final, counting the block that contains it. This is a number of blocks, so the same delay needs ten times as many on a chain with 200 ms blocks as with 2 s blocks. A new leader serves before that, unless too few members have the log.",
+      "After how many blocks a change of leader or membership is final, counting the block that contains it. The same delay needs more on a faster chain. A new leader serves before the change is final, unless too few members have the log.",
     setBy: "operator",
     threat: threats.outdatedChain,
   },
@@ -447,8 +447,7 @@ export const variables = {
       [],
     ),
     group: "clients",
-    description:
-      "The origins of web pages that may write and sign in, such as `https://app.example`.",
+    description: "The origins of web pages that may write and sign in.",
     whenUnset: "only the members' own origins",
     setBy: "operator",
     threat: "Let its own web page send writes from users' browsers.",
@@ -468,7 +467,7 @@ export const variables = {
     ).default([]),
     group: "clients",
     description:
-      "Addresses or networks, such as `10.0.0.0/8`, whose `X-Forwarded-For` header is trusted. The client's address is the last entry that is not a trusted proxy.",
+      "The proxies whose `X-Forwarded-For` header is trusted. The client's address is the last entry that is not a trusted proxy.",
     setBy: "operator",
     threat: threats.refusedClients,
   },
@@ -487,7 +486,7 @@ export const variables = {
     ).default([]),
     group: "clients",
     description:
-      "Addresses or networks of TCP proxies that [name their clients](docs/proxies.md#client-addresses) with the PROXY protocol, version 1 or 2. Their connections to `HTTP_PORT` and `PEER_PORT` are closed unless a header of at most 2 KiB arrives within three seconds. No header is accepted from other addresses.",
+      "The TCP proxies that [name their clients](docs/proxies.md#client-addresses) with the PROXY protocol, version 1 or 2. Their connections to `HTTP_PORT` and `PEER_PORT` are closed unless a header of at most 2 KiB arrives within three seconds. No header is accepted from other addresses.",
     setBy: "operator",
     threat: "Let clients choose their own addresses.",
   },
@@ -503,7 +502,7 @@ export const variables = {
     schema: oneOf(["off", "on"]).default("off"),
     group: "clients",
     description:
-      "Set it to `on` to add [field names in snake_case](docs/reference/earlier-systems.md#routes-of-the-members) to responses.",
+      "Adds [field names in snake_case](docs/reference/earlier-systems.md#routes-of-the-members) to responses.",
     setBy: "operator",
     threat: threats.refusedClients,
   },
@@ -518,7 +517,7 @@ export const variables = {
     schema: text("all, none, or names separated by commas", readServicesOn).default("all"),
     group: "services",
     description:
-      "The built-in services that run: `all` that the image has, `none`, or names separated by commas. See [Choosing the services](docs/configuration.md#choosing-the-services).",
+      "The [built-in services](docs/configuration.md#choosing-the-services) that run. `all` means all that the image has.",
     setBy: "operator",
     threat: threats.otherPrograms,
   },
@@ -535,7 +534,7 @@ export const variables = {
     schema: url("postgres://user:password@host/database", readDatabase).optional(),
     group: "services",
     description:
-      "A URL such as `postgres://user:password@host/database`. The node keeps [a copy of events and jobs](docs/reference/jobs.md#jobs-in-sql) in this database. Add `?sslmode=verify-full` to protect the connection.",
+      "The database in which the node keeps [a copy of events and jobs](docs/reference/jobs.md#jobs-in-sql). Add `?sslmode=verify-full` to protect the connection.",
     setBy: "operator",
     threat: "Read events and jobs.",
   },
@@ -561,7 +560,7 @@ export const variables = {
     schema: text("a path, such as /var/run/docker.sock", (value) => value).optional(),
     group: "services",
     description:
-      "The path of Docker's socket, which is needed for [deployments](docs/deployments.md). It gives the node [root access to the machine](docs/security/containers.md#members-that-run-containers).",
+      "Docker's socket, which [deployments](docs/deployments.md) need. It gives the node [the rights of Unix's root](docs/security/containers.md#members-that-run-containers).",
     whenUnset: "none, so the node runs no containers",
     setBy: "operator",
     threat: threats.otherPrograms,
@@ -569,8 +568,7 @@ export const variables = {
   CAPACITY: {
     schema: oneOf(["open", "sealed"]).default("open"),
     group: "services",
-    description:
-      "Set it to `sealed` so that only members can see this member's capacity for deployments.",
+    description: "With `sealed`, only members can see this member's capacity for deployments.",
     setBy: "operator",
     threat: "Read the member's free capacity.",
   },
@@ -604,7 +602,7 @@ export const variables = {
     schema: secret("the output of `dstack-cluster password`, or none", readRootPassword).optional(),
     group: "clients",
     description:
-      "The password of the store's [root user](docs/access.md#passwords), as hashed by `dstack-cluster password`, or `none` for a root without a password. Either value enables authentication from the first call.",
+      "The password of the store's [user `root`](docs/access.md#passwords), as a hash. With `none`, that user has no password. Either enables authentication from the first call.",
     whenUnset: "authentication is off until you enable it",
     setBy: "operator",
     threat: threats.rootAccess,
@@ -682,7 +680,7 @@ export const variables = {
     ).optional(),
     group: "backups",
     description:
-      "A location such as `s3://bucket/prefix`, to which the members write [scheduled backups](docs/backup.md#schedule-backups). It requires `BACKUP_RECIPIENTS` and `BACKUP_S3_ENDPOINT`.",
+      "Where the members write [scheduled backups](docs/backup.md#schedule-backups). It requires `BACKUP_RECIPIENTS` and `BACKUP_S3_ENDPOINT`.",
     setBy: "operator",
     threat: threats.lostBackups,
   },
@@ -692,8 +690,7 @@ export const variables = {
       readHttpOrigin,
     ).optional(),
     group: "backups",
-    description:
-      "The URL of the store, without a bucket or a path, such as `https://s3.eu-central-1.amazonaws.com`.",
+    description: "The URL of the S3 server, such as `https://s3.eu-central-1.amazonaws.com`.",
     setBy: "operator",
     threat: threats.lostBackups,
   },
@@ -710,7 +707,7 @@ export const variables = {
     schema: oneOf(["path", "virtual"]).default("path"),
     group: "backups",
     description:
-      "With `path`, the bucket's name is part of the path of each request. With `virtual`, it is part of the host name.",
+      "Whether the bucket's name is part of each request's path, or of its host name (`virtual`).",
     setBy: "operator",
     threat: threats.lostBackups,
   },
@@ -727,15 +724,14 @@ export const variables = {
   BACKUP_SCHEDULE: {
     schema: text(calendarExpected.replace(/^expected /, ""), readSchedule).default("0 3 * * *"),
     group: "backups",
-    description:
-      "When backups are written, in UTC: five fields of cron, or words such as `every 6 hours` and `every monday at 08:30`.",
+    description: "When backups are written, in UTC, such as `every 6 hours`.",
     setBy: "operator",
     threat: threats.lostBackups,
   },
   BACKUP_KEEP: {
     schema: wholeNumberOrForever(1, 100_000).default(14),
     group: "backups",
-    description: "How many scheduled backups are kept, or `forever`.",
+    description: "How many scheduled backups are kept.",
     setBy: "operator",
     threat: threats.lostBackups,
   },
@@ -762,9 +758,10 @@ export const variables = {
     schema: oneOf(["off", "on"]).default("off"),
     group: "elections",
     description:
-      "With `on`, root may [restore a backup](docs/reference/standby.md#restore) while the cluster is empty. With simulated quotes it always may.",
+      "With `on`, the user `root` may [restore a backup](docs/reference/standby.md#restore) while the cluster is empty. With simulated quotes it always may.",
     setBy: "operator",
-    threat: "Let root fill an empty cluster with any rows, including those that contracts rely on.",
+    threat:
+      "Let the user `root` fill an empty cluster with any rows, including those that contracts rely on.",
   },
   CHAIN_GRACE_MS: {
     schema: wholeNumber(chainGraceMsDefault, chainGraceMsMax).default(chainGraceMsDefault),

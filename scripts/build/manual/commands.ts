@@ -9,6 +9,7 @@ import { OptionTables } from "./optionTables.ts";
 
 const folder = "docs/reference/commands";
 const source = "scripts/commands";
+const exitCodesLink = "[Exit codes](../../command-line.md#exit-codes-and---json)";
 
 export async function generateCommandPages(): Promise<Pages> {
   const modules = await Promise.all([...commands.values()].map(({ options }) => options()));
@@ -29,7 +30,7 @@ export function formatCommandPages(declared: readonly Command[]): Pages {
 function formatIndex(tables: OptionTables): string {
   return formatPage("Commands", source, [
     "These pages have the same content as `dstack-cluster COMMAND --help`. [Command line](../../command-line.md) explains\n" +
-      "how commands find a cluster, fail over and report errors.",
+      "how commands find a cluster, fail over and report errors. Exit code 2 always means wrong usage.",
     ...Object.entries(commandGroups).flatMap(([title, group]) => [
       `## ${title}`,
       formatTable([
@@ -51,14 +52,15 @@ function formatCommandPage(command: Command, tables: OptionTables): [path: strin
   if (declared === undefined) throw new Error(`Declare ${command.name()} with newCommand().`);
   const { name, description, notes, examples, exitMeanings } = declared;
   const exampleLines = examples.map(([usage, effect]) => `# ${effect}\ndstack-cluster ${usage}`);
-  const argumentRows = listArguments(command);
   const subcommands = listSubcommands(command);
   const text = formatPage(command.name(), source, [
     ...formatHelpBlocks(description),
-    formatCode("text", command.createHelp().commandUsage(command)),
-    argumentRows.length === 0 ? "" : formatTable([["argument", "meaning"], ...argumentRows]),
+    command.usage() === "[options]"
+      ? ""
+      : formatCode("text", command.createHelp().commandUsage(command)),
+    formatList(formatArguments(command)),
     ...formatHelpBlocks(notes),
-    formatHelpLine(`Exit codes: 0 ${exitMeanings[0]}; 1 ${exitMeanings[1]}; 2 wrong usage.`),
+    `${exitCodesLink}: ${formatHelpLine(`0 ${exitMeanings[0]}; 1 ${exitMeanings[1]}.`)}`,
     "## Examples",
     formatCode("sh", exampleLines.join("\n\n")),
     ...formatSubcommands(subcommands),
@@ -77,7 +79,7 @@ function listSubcommands(parent: Command): readonly Command[] {
 function formatSubcommands(subcommands: readonly Command[]): readonly string[] {
   if (subcommands.length === 0) return [];
   const lines = subcommands.flatMap(formatArguments);
-  const common = new Set(lines.filter((line) => lines.filter((each) => each === line).length > 2));
+  const common = new Set(lines.filter((line) => lines.filter((each) => each === line).length > 1));
   const rows = subcommands.map((command) => {
     const usage = `\`${formatName(command)} ${command.usage()}\``.replace(" [options]", "");
     const summary = formatHelpLine(command.createHelp().subcommandDescription(command));
@@ -92,29 +94,27 @@ function formatSubcommands(subcommands: readonly Command[]): readonly string[] {
   return [
     "## Subcommands",
     formatTable([["subcommand", "use it to"], ...rows]),
-    common.size === 0 ? "" : "Unless a row says otherwise, the arguments are:",
-    [...common].map((line) => `- ${line}`).join("\n"),
+    common.size === 0 ? "" : "Unless a row says otherwise:",
+    formatList([...common]),
   ];
 }
 
 function formatArguments(command: Command): readonly string[] {
-  return listArguments(command).map((row) => row.join(": "));
-}
-
-function listArguments(command: Command): readonly (readonly string[])[] {
   const help = command.createHelp();
-  return command.registeredArguments
-    .map((argument) => [
-      `\`${argument.name()}\``,
-      formatHelpLine(help.argumentDescription(argument)),
-    ])
-    .filter(([, meaning]) => meaning !== "");
+  return command.registeredArguments.flatMap((argument) => {
+    const meaning = formatHelpLine(help.argumentDescription(argument));
+    return meaning === "" ? [] : [`\`${argument.name()}\`: ${meaning}`];
+  });
 }
 
 /** @returns the words after `dstack-cluster`, such as "fault chain stop" */
 function formatName(command: Command): string {
   if (command.parent === null) return command.name().replace("dstack-cluster ", "");
   return `${formatName(command.parent)} ${command.name()}`;
+}
+
+function formatList(lines: readonly string[]): string {
+  return lines.map((line) => `- ${line}`).join("\n");
 }
 
 function formatCode(language: string, code: string): string {

@@ -50,10 +50,11 @@ function listMetrics(): readonly Metric[] {
 
 function formatMetrics(metrics: readonly Metric[]): string {
   const rows = metrics.map(({ name, type, labels = [], help }) => [
-    formatCode(exposedName(name)),
+    formatCode(
+      labels.length === 0 ? exposedName(name) : `${exposedName(name)}{${labels.join(", ")}}`,
+    ),
     type,
-    formatCode(...labels),
     escapeText(help),
   ]);
-  return formatTable([["metric", "type", "labels", "meaning"], ...rows]);
+  return formatTable([["metric and labels", "type", "meaning"], ...rows]);
 }

@@ -30,6 +30,7 @@ export function generateRoutesPage(): Pages {
   const page = formatPage("Routes", "node/src/http/routes and node/src/services", [
     introduction,
     "## The node",
+    'Here, "root" is the store\'s user `root`.',
     formatRoutes(
       routes.filter(({ declared, alias }) => declared === undefined && alias === undefined),
     ),
@@ -38,7 +39,7 @@ export function generateRoutesPage(): Pages {
     ...services.flatMap(({ name }) => formatService(name, routes)),
     "## Aliases",
     aliasesIntroduction,
-    formatRoutes(routes.filter(({ alias }) => alias !== undefined)),
+    formatAliases(routes),
   ]);
   return new Map([[pagePath, rebaseLinks(page, pagePath)]]);
 }
@@ -46,6 +47,22 @@ export function generateRoutesPage(): Pages {
 function formatRoutes(routes: readonly RouteDescription[]): string {
   const rows = routes.map((route) => [formatName(route), describeRoute(route)]);
   return formatTable([["route", "description"], ...rows]);
+}
+
+function formatAliases(routes: readonly RouteDescription[]): string {
+  const pairs = routes.flatMap(({ alias, method, path }) => {
+    if (alias === undefined) return [];
+    const target =
+      "to" in alias
+        ? formatCode(alias.to.replace(/:(\w+)/g, "{$1}"))
+        : `The route that the field ${formatCode(alias.by)} selects`;
+    return [{ target, name: `${method} ${path}` }];
+  });
+  const rows = [...Map.groupBy(pairs, ({ target }) => target)].map(([target, sharing]) => [
+    formatCode(...sharing.map(({ name }) => name)),
+    target,
+  ]);
+  return formatTable([["aliases", "target"], ...rows]);
 }
 
 function describeRoute({ about, details, query = {} }: RouteDescription): string {

@@ -15,6 +15,7 @@ import { escapeText, formatCode, rebaseLinks } from "./text.ts";
 const configurationPath = "docs/configuration.md";
 const environmentPath = "docs/reference/environment.md";
 const dayMs = 86_400_000;
+const explainedOnce = /^a whole number from |, such as 512MiB.*|, separated by commas$/;
 
 export function generateVariablePages(): Pages {
   return new Map([
@@ -63,7 +64,8 @@ function describeOwnDefault({ name, schema, whenUnset = "none" }: NamedDeclarati
 function describeValues({ name, schema }: NamedDeclaration): string {
   const isWrapped = schema instanceof z.ZodDefault || schema instanceof z.ZodOptional;
   const expected = z.globalRegistry.get(isWrapped ? schema.unwrap() : schema)?.description;
-  if (expected !== undefined) return escapeText(expected);
+  // The page says once that numbers are whole, and how to write sizes and lists.
+  if (expected !== undefined) return escapeText(expected.replace(explainedOnce, ""));
   throw new Error(
     `The schema of ${name} does not describe its values. Use one of config/values.ts.`,
   );
@@ -89,7 +91,7 @@ function formatAliases(): string {
 function fillEnvironment(): string {
   const fixed = declarations.filter(({ setBy }) => setBy !== "host");
   return fillSections(readText(environmentPath), {
-    host: formatThreats(["variable", "effect of a malicious value"], hostDeclarations),
+    host: formatThreats(["variable", "effect of a malicious setting"], hostDeclarations),
     fixed: formatThreats(["variables", "what a host could do if it controlled them"], fixed),
   });
 }

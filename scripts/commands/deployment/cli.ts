@@ -286,7 +286,7 @@ export function imageCommand(): Command {
 }
 
 function withCluster(command: Command): Command {
-  return withClusterOptions(command).addOption(tokenOption("for a cluster with permissions on"));
+  return withClusterOptions(command).addOption(tokenOption());
 }
 
 function withTimeout(command: Command): Command {

@@ -5,7 +5,5 @@ import { tokenOption } from "../../lib/arguments.ts";
 
 /** Adds the options that select a cluster, and `--token`. */
 export function withCluster(command: Command): Command {
-  return withClusterOptions(command).addOption(
-    tokenOption("a token from `login`, for a cluster with permissions on"),
-  );
+  return withClusterOptions(command).addOption(tokenOption());
 }

@@ -16,8 +16,8 @@ export type StoreAccessOptions = LocalOptions &
 
 export function withStoreAccessOptions(command: Command): Command {
   return command
-    .option("--user <name>", "the user to sign in as")
-    .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
+    .option("--user <name>", "the user to sign in as, in place of --token")
+    .addOption(tokenOption().conflicts("user"))
     .option(
       "--pin <key>",
       "sha256//…, the node's TLS key as `verify` prints it, or several separated by ;",

@@ -94,7 +94,7 @@ function baseCommand(): Command {
       "--wallet-secret <file>",
       "with --agent: that member's WALLET_SECRET file, if it has one",
     )
-    .addOption(tokenOption("a token from `login`, for a cluster with permissions on"))
+    .addOption(tokenOption())
     .option("--docker", "run container jobs", false)
     .option("--wasm", "run WebAssembly jobs", false)
     .option("--network", "give this machine's network access to containers that request it", false)

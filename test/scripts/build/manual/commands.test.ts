@@ -41,8 +41,8 @@ test("a page has the command's notes, examples, options and subcommands, and not
       '| `--tea <kind>` | the leaves (default: "green", env: TEA) |',
       "## Options of brew pour",
       "| `brew pour <cup>` | fill a cup<br>`cup`: its name |",
-      "| `--ml <n>` (required) | the amount |",
-      "Exit codes: 0 brewed; 1 spilled; 2 wrong usage.",
+      "- `--ml <n>` (required): the amount",
+      "[Exit codes](../../command-line.md#exit-codes-and---json): 0 brewed; 1 spilled.",
     ]),
   );
   expect(page).not.toContain("internal");
@@ -60,14 +60,25 @@ test("the index describes an option that many commands share, but not a namesake
   expect(pages.get(`${folder}/README.md`)).toContain("| `--tea <kind>` | the leaves |");
   expect(pages.get(`${folder}/a.md`)).toMatch(/README.md#shared-options\): .*`--tea`/);
   expect(pages.get(`${folder}/a.md`)).not.toContain("the leaves");
-  expect(pages.get(`${folder}/other.md`)).toContain("| `--tea <kind>` | the meal |");
+  expect(pages.get(`${folder}/other.md`)).toContain("- `--tea <kind>`: the meal");
 });
 
 test("an option of several subcommands is described at the first, and named at the others", () => {
   const brew = newCommand({ name: "brew", description: "Brews.", examples: [] });
   for (const name of ["pour", "refill"]) brew.command(name).option("--ml <n>", "the amount");
   expect(formatCommandPages([brew]).get(`${folder}/brew.md`)).toContain(
-    "| `--ml <n>` | the amount |\n\n## Options of brew refill\n\nAs for [`brew pour`](#options-of-brew-pour): `--ml`.\n",
+    "- `--ml <n>`: the amount\n\n## Options of brew refill\n\nAs for [`brew pour`](#options-of-brew-pour): `--ml`.\n",
+  );
+});
+
+test("a subcommand that takes all the options of another one lists only its further options", () => {
+  const brew = newCommand({ name: "brew", description: "Brews.", examples: [] });
+  const addSubcommand = (name: string) =>
+    brew.command(name).option("--ml <n>").option("--milk").option("--sugar").option("--lemon");
+  addSubcommand("pour");
+  addSubcommand("refill").option("--hot", "reheat it");
+  expect(formatCommandPages([brew]).get(`${folder}/brew.md`)).toContain(
+    "All options of [`brew pour`](#options-of-brew-pour).\n\n- `--hot`: reheat it\n",
   );
 });
 
