@@ -1,10 +1,17 @@
 /**
- * Serves attestation from the regular reads of the contract, where that is enough.
+ * Limits the RPC calls that attestation causes, by reusing recent reads of the chain.
  *
  * Each read of the contract also reads the admission of every machine that this node has asked about, in the same call.
  * That shows changes of the allowlists, and lets the node verify running boots again without any call. A new boot gets
  * reads of its own, within a budget, because a refused boot keeps trying. Beyond the budget, it is judged by the last
  * regular read. If the owner has revoked it since, the next read drops it, like any boot that was already running.
+ *
+ * So a request for the head or for an admission follows the first rule that applies to the last such read:
+ *
+ * 1. There is none, or it has expired: read.
+ * 2. It is as recent as the caller requires: reuse it.
+ * 3. The budget has a token: spend it, and read.
+ * 4. Otherwise reuse it, even if it has failed.
  */
 import type { Admission, Machine, ReadAdmission } from "../../runtime/attestation.ts";
 import { admissionsMax, toMachineKey } from "../../runtime/contract/admissionCache.ts";
@@ -32,99 +39,130 @@ export type RecentReads = {
 
 /** `result` has settled, and may be a failure. */
 type Reading<Value> = { readonly startedMs: number; readonly result: Promise<Value> };
+
 type WatchedMachine = {
   readonly machine: Machine;
-  /** The last admission as JSON; null while no read has succeeded. */
-  readonly text: string | null;
   readonly reading: Reading<Admission>;
+  /** The last admission as JSON; null while no read has succeeded. */
+  readonly admissionJson: string | null;
 };
 
-/** A little more than the default time between two regular reads. */
+type TokenBucket = { readonly takeToken: () => boolean };
+
+type Cache = {
+  readonly reads: ChainReads;
+  view: Reading<ChainView> | null;
+  readonly machines: Map<string, WatchedMachine>;
+  readonly blocks: Map<bigint, Reading<Block | null> & { readonly keepMs: number }>;
+  /** For extra reads of the view and of admissions. */
+  readonly stateBudget: TokenBucket;
+  /** For reading a known block again, because a reorganisation may have replaced it. */
+  readonly blockBudget: TokenBucket;
+  routineReadCount: number;
+  policyVersion: number;
+};
+
+/** When a read of the view or of an admission expires: a little after the next regular read is due by default. */
 export const stateAgeMsMax = 65_000;
 /** A boot's proof names the same block for this long. */
-const blockAgeMsMax = 300_000;
+const foundBlockKeepMs = 300_000;
+const missingBlockKeepMs = stateAgeMsMax / 2;
 const blocksMax = 256;
 /** The node asks about all machines that it remembers after each read, so those alone must not fill the list. */
-const watchedMax = admissionsMax + 32;
+const machinesMax = admissionsMax + 32;
 
 export function createRecentReads(reads: ChainReads): RecentReads {
-  const machines = watchMachines(reads);
-  const takeExtraRead = createBudget(100, 600_000);
-  let lastView: Reading<ChainView> | null = null;
-  let turns = 0;
-
-  async function read(isRoutine = false): Promise<ChainView> {
-    if (isRoutine) turns += 1;
-    const turn = isRoutine ? turns : undefined;
-    const [reading] = await Promise.all([settle(reads.readView(turn)), machines.readAll(turn)]);
-    if (lastView === null || reading.startedMs >= lastView.startedMs) lastView = reading;
-    return await reading.result;
-  }
-
-  function reuse<Value>(reading: Reading<Value> | null, ageMsMax: number): Promise<Value> | null {
-    if (reading === null) return null;
-    const ageMs = performance.now() - reading.startedMs;
-    if (ageMs > stateAgeMsMax) return null;
-    return ageMs < ageMsMax || !takeExtraRead() ? reading.result : null;
-  }
-
+  const cache: Cache = {
+    reads,
+    view: null,
+    machines: new Map(),
+    blocks: new Map(),
+    stateBudget: createTokenBucket({ burst: 100, msPerToken: 600_000 }),
+    blockBudget: createTokenBucket({ burst: 100, msPerToken: 240_000 }),
+    routineReadCount: 0,
+    policyVersion: 0,
+  };
   return {
-    read,
-    head: async (ageMsMax = 0) => (await (reuse(lastView, ageMsMax) ?? read())).block,
-    blockAt: withBlockBudget(reads.blockAt),
-    readAdmission(machine, ageMsMax = 0, onReuse?) {
-      const reading = machines.findReading(machine);
-      if (reading === null || reuse(reading, ageMsMax) === null) return machines.read(machine);
-      onReuse?.(reading.startedMs);
-      return reading.result;
-    },
-    policyVersion: machines.version,
+    read: (isRoutine = false) => readContract(cache, isRoutine),
+    head: (ageMsMax = 0) => readHead(cache, ageMsMax),
+    blockAt: (number) => readBlock(cache, number),
+    readAdmission: (...args) => readAdmission(cache, ...args),
+    policyVersion: () => cache.policyVersion,
   };
 }
 
-function watchMachines({ readAdmission }: ChainReads) {
-  const watched = new Map<string, WatchedMachine>();
-  let version = 0;
-
-  async function update(machine: Machine, turn?: number): Promise<Reading<Admission>> {
-    const reading = await settle(readAdmission(machine, turn));
-    const text = await reading.result.then(JSON.stringify, () => null);
-    const key = toMachineKey(machine);
-    const known = watched.get(key);
-    if (text !== null && text !== (known?.text ?? text)) version += 1;
-    if (known === undefined && watched.size >= watchedMax) {
-      // The new version makes the node ask again about the machines that still matter.
-      watched.clear();
-      version += 1;
-    }
-    if (known?.text == null || reading.startedMs >= known.reading.startedMs)
-      watched.set(key, { machine, text: text ?? known?.text ?? null, reading });
-    return reading;
-  }
-
-  return {
-    read: async (machine: Machine) => (await update(machine)).result,
-    readAll: (turn?: number) =>
-      Promise.all([...watched.values()].map(({ machine }) => update(machine, turn))),
-    findReading: (machine: Machine) => watched.get(toMachineKey(machine))?.reading ?? null,
-    version: () => version,
-  };
+async function readContract(cache: Cache, isRoutine: boolean): Promise<ChainView> {
+  if (isRoutine) cache.routineReadCount += 1;
+  const turn = isRoutine ? cache.routineReadCount : undefined;
+  const [reading] = await Promise.all([
+    settle(cache.reads.readView(turn)),
+    ...[...cache.machines.values()].map(({ machine }) => updateMachine(cache, machine, turn)),
+  ]);
+  if (cache.view === null || reading.startedMs >= cache.view.startedMs) cache.view = reading;
+  return await reading.result;
 }
 
-/** A block is read again because a reorganisation may have replaced it, but only within a budget. */
-function withBlockBudget(blockAt: ChainReads["blockAt"]): ChainReads["blockAt"] {
-  const readings = new Map<bigint, Reading<Block | null> & { readonly keepMs: number }>();
-  const takeExtraRead = createBudget(100, 240_000);
-  return async (number) => {
-    const known = readings.get(number);
-    const isRecent = known !== undefined && performance.now() - known.startedMs < known.keepMs;
-    if (isRecent && !takeExtraRead()) return await known.result;
-    const reading = await settle(blockAt(number));
-    const isFound = (await reading.result.catch(() => null)) !== null;
-    if (readings.size >= blocksMax) readings.clear();
-    readings.set(number, { ...reading, keepMs: isFound ? blockAgeMsMax : stateAgeMsMax / 2 });
-    return await reading.result;
-  };
+async function readHead(cache: Cache, ageMsMax: number): Promise<Block> {
+  const last = cache.view;
+  const mustRead = last === null || isExpired(last);
+  if (mustRead || (isOlder(last, ageMsMax) && cache.stateBudget.takeToken()))
+    return (await readContract(cache, false)).block;
+  return (await last.result).block;
+}
+
+function readAdmission(
+  cache: Cache,
+  machine: Machine,
+  ageMsMax = 0,
+  onReuse?: (startedMs: number) => void,
+): Promise<Admission> {
+  const last = cache.machines.get(toMachineKey(machine))?.reading ?? null;
+  const mustRead = last === null || isExpired(last);
+  if (mustRead || (isOlder(last, ageMsMax) && cache.stateBudget.takeToken()))
+    return updateMachine(cache, machine).then(({ result }) => result);
+  onReuse?.(last.startedMs);
+  return last.result;
+}
+
+async function updateMachine(
+  cache: Cache,
+  machine: Machine,
+  turn?: number,
+): Promise<Reading<Admission>> {
+  const reading = await settle(cache.reads.readAdmission(machine, turn));
+  const newJson = await reading.result.then(JSON.stringify, () => null);
+  const key = toMachineKey(machine);
+  const known = cache.machines.get(key);
+  const oldJson = known?.admissionJson ?? null;
+  if (oldJson !== null && newJson !== null && newJson !== oldJson) cache.policyVersion += 1;
+  if (known === undefined && cache.machines.size >= machinesMax) {
+    // The new version makes the node ask again about the machines that still matter.
+    cache.machines.clear();
+    cache.policyVersion += 1;
+  }
+  const isOvertaken = known !== undefined && known.reading.startedMs > reading.startedMs;
+  if (!isOvertaken || oldJson === null)
+    cache.machines.set(key, { machine, reading, admissionJson: newJson ?? oldJson });
+  return reading;
+}
+
+async function readBlock(cache: Cache, number: bigint): Promise<Block | null> {
+  const last = cache.blocks.get(number);
+  if (last !== undefined && !isOlder(last, last.keepMs) && !cache.blockBudget.takeToken())
+    return await last.result;
+  const reading = await settle(cache.reads.blockAt(number));
+  const isFound = (await reading.result.catch(() => null)) !== null;
+  if (cache.blocks.size >= blocksMax) cache.blocks.clear();
+  cache.blocks.set(number, { ...reading, keepMs: isFound ? foundBlockKeepMs : missingBlockKeepMs });
+  return await reading.result;
+}
+
+function isExpired({ startedMs }: Reading<unknown>): boolean {
+  return performance.now() - startedMs > stateAgeMsMax;
+}
+
+function isOlder({ startedMs }: Reading<unknown>, ageMs: number): boolean {
+  return performance.now() - startedMs >= ageMs;
 }
 
 async function settle<Value>(result: Promise<Value>): Promise<Reading<Value>> {
@@ -135,15 +173,17 @@ async function settle<Value>(result: Promise<Value>): Promise<Reading<Value>> {
   return { startedMs, result };
 }
 
-/** A token bucket. @returns a function that takes a token, if there is one */
-function createBudget(tokensMax: number, refillEveryMs: number): () => boolean {
-  let [tokens, countedMs] = [tokensMax, performance.now()];
-  return () => {
-    const nowMs = performance.now();
-    tokens = Math.min(tokensMax, tokens + (nowMs - countedMs) / refillEveryMs);
-    countedMs = nowMs;
-    if (tokens < 1) return false;
-    tokens -= 1;
-    return true;
+function createTokenBucket(rate: { burst: number; msPerToken: number }): TokenBucket {
+  let tokens = rate.burst;
+  let countedMs = performance.now();
+  return {
+    takeToken() {
+      const nowMs = performance.now();
+      tokens = Math.min(rate.burst, tokens + (nowMs - countedMs) / rate.msPerToken);
+      countedMs = nowMs;
+      if (tokens < 1) return false;
+      tokens -= 1;
+      return true;
+    },
   };
 }
