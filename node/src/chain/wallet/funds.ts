@@ -46,6 +46,30 @@ export type Funds = {
   refreshBalance(): Promise<void>;
 };
 
+type FundsState = {
+  /** In wei. This and `affordableChanges` are null until a check has succeeded. */
+  balance: bigint | null;
+  affordableChanges: bigint | null;
+  depositCount: number;
+  /** Transactions whose cost `balance` does not show yet. */
+  sentSinceCheck: bigint;
+  recent: readonly Transaction[];
+
+  lowBalanceWarning: string | null;
+  /** This and `feeCapWarning` are cleared by the first check that comes `recheckMs` after `lastRecordedMs`. */
+  lastFailure: string | null;
+  feeCapWarning: string | null;
+  lastRecordedMs: number;
+
+  lastCheckMs: number;
+  nextCheckMs: number;
+  /** The last check without a warning. The pause between checks grows with the time since then. */
+  lastHealthyMs: number;
+  /** The first and the last call in the current series of calls to `refreshBalance`. */
+  waitingSinceMs: number;
+  lastRefreshMs: number;
+};
+
 /**
  * The gas to submit a certificate in a small roster, including the reserve that is added to each transaction. This and
  * the following budgets are multiplied by the chain's storage factor.
@@ -89,43 +113,50 @@ export function watchFunds(options: {
   const { endpoints, wallet, currentFees, costMax, log } = options;
   const prices = trackPrices(endpoints, currentFees);
   const { estimateCost } = prices;
-  let balance: bigint | null = null;
-  let depositCount = 0;
-  let lastHealthyMs = performance.now();
-  /** The period in which `refreshBalance` has been called again and again. */
-  let wait = { sinceMs: 0, untilMs: Number.NEGATIVE_INFINITY };
-  let lastCheckMs = Number.NEGATIVE_INFINITY;
-  let nextCheckMs = 0;
-  let affordableChanges: bigint | null = null;
-  let sentSinceCheck = 0n;
-  let lowBalanceWarning: string | null = null;
-  let lastFailure: string | null = null;
-  let feeCapWarning: string | null = null;
-  let lastRecordedMs = 0;
-  let recent: readonly Transaction[] = [];
+  const state: FundsState = {
+    balance: null,
+    affordableChanges: null,
+    depositCount: 0,
+    sentSinceCheck: 0n,
+    recent: [],
+    lowBalanceWarning: null,
+    lastFailure: null,
+    feeCapWarning: null,
+    lastRecordedMs: 0,
+    lastCheckMs: Number.NEGATIVE_INFINITY,
+    nextCheckMs: 0,
+    lastHealthyMs: performance.now(),
+    waitingSinceMs: 0,
+    lastRefreshMs: Number.NEGATIVE_INFINITY,
+  };
 
   async function checkBalance(): Promise<void> {
     const nowMs = performance.now();
-    if (nowMs < nextCheckMs) return;
-    lastCheckMs = nowMs;
+    if (nowMs < state.nextCheckMs) return;
+    state.lastCheckMs = nowMs;
     // Clear old warnings. Transactions that are still needed are retried, and would report their failure again.
-    if (nowMs - lastRecordedMs >= recheckMs) [lastFailure, feeCapWarning] = [null, null];
-    const isHealthy = lowBalanceWarning === null && lastFailure === null && feeCapWarning === null;
-    if (isHealthy) lastHealthyMs = nowMs;
-    nextCheckMs =
-      nowMs + (isHealthy ? checkEveryMs : chooseWaitPauseMs(nowMs - lastHealthyMs, recheckMs));
+    if (nowMs - state.lastRecordedMs >= recheckMs) {
+      state.lastFailure = null;
+      state.feeCapWarning = null;
+    }
+    const isHealthy = listWarnings(state).length === 0;
+    if (isHealthy) state.lastHealthyMs = nowMs;
+    state.nextCheckMs =
+      nowMs +
+      (isHealthy ? checkEveryMs : chooseWaitPauseMs(nowMs - state.lastHealthyMs, recheckMs));
     try {
-      const current = await fetchBalance(endpoints, wallet, balance);
-      if (current !== balance || prices.countCheck(isHealthy) === "due")
+      const current = await fetchBalance(endpoints, wallet, state.balance);
+      if (current !== state.balance || prices.countCheck(isHealthy) === "due")
         await prices.update(isHealthy);
-      if (balance !== null && current > balance) {
-        depositCount += 1;
+      if (state.balance !== null && current > state.balance) {
+        state.depositCount += 1;
         // The last transaction may have failed for lack of these funds. If not, its retry reports the failure again.
-        lastFailure = null;
+        state.lastFailure = null;
       }
-      balance = current;
-      sentSinceCheck = 0n;
-      updateWarning(current / (estimateCost(leaderChangeGas, leaderChangeBytes) + 1n));
+      state.balance = current;
+      state.sentSinceCheck = 0n;
+      state.affordableChanges = current / (estimateCost(leaderChangeGas, leaderChangeBytes) + 1n);
+      updateWarning(state, describeLowBalance(wallet, state.affordableChanges), log);
     } catch (error) {
       // The next check may succeed. An unreachable chain is reported elsewhere.
       if (!(error instanceof ChainError || error instanceof RpcRefusal)) throw error;
@@ -134,9 +165,10 @@ export function watchFunds(options: {
 
   function refreshBalance(): Promise<void> {
     const nowMs = performance.now();
-    wait = { sinceMs: nowMs - wait.untilMs > checkEveryMs ? nowMs : wait.sinceMs, untilMs: nowMs };
-    const pauseMs = chooseWaitPauseMs(nowMs - wait.sinceMs, refreshEveryMs);
-    nextCheckMs = Math.min(nextCheckMs, lastCheckMs + pauseMs);
+    if (nowMs - state.lastRefreshMs > checkEveryMs) state.waitingSinceMs = nowMs;
+    state.lastRefreshMs = nowMs;
+    const pauseMs = chooseWaitPauseMs(nowMs - state.waitingSinceMs, refreshEveryMs);
+    state.nextCheckMs = Math.min(state.nextCheckMs, state.lastCheckMs + pauseMs);
     return checkBalance();
   }
 
@@ -145,57 +177,57 @@ export function watchFunds(options: {
     const bytes = coldStartBytes.base + coldStartBytes.perMember * memberCount;
     // `costMax` caps the price of gas, but a transaction cannot cap its data fee.
     const cappedCost = costMax + estimateCost(0n, bytes);
+    const { balance } = state;
     return balance === null || balance >= estimateCost(gas, bytes) || balance >= cappedCost;
-  }
-
-  function updateWarning(leaderChanges: bigint): void {
-    affordableChanges = leaderChanges;
-    const wasLow = lowBalanceWarning !== null;
-    lowBalanceWarning = describeLowBalance(wallet, leaderChanges);
-    if (lowBalanceWarning !== null && !wasLow)
-      log.warn({ balance: inCoins(balance) }, lowBalanceWarning);
-    if (wasLow && lowBalanceWarning === null)
-      log.info(
-        { event: "resolved", balance: inCoins(balance) },
-        "the wallet has enough funds again",
-      );
   }
 
   return {
     checkBalance,
     refreshBalance,
     canPayForColdStart,
-    canPayForAnchor: () => leavesReserve(affordableChanges, sentSinceCheck + 1n),
-    canPayForApps: () => lowBalanceWarning === null,
+    canPayForAnchor: () => leavesReserve(state.affordableChanges, state.sentSinceCheck + 1n),
+    canPayForApps: () => state.lowBalanceWarning === null,
     storageFactor: prices.storageFactor,
-    depositCount: () => depositCount,
-    balance: () => inCoins(balance),
-    affordableLeaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
-    problem: () =>
-      [lastFailure, feeCapWarning, lowBalanceWarning]
-        .filter((warning) => warning !== null)
-        .join("; ") || null,
-    recentTransactions: () => recent,
+    depositCount: () => state.depositCount,
+    balance: () => inCoins(state.balance),
+    affordableLeaderChanges: () =>
+      state.affordableChanges === null ? null : Number(state.affordableChanges),
+    problem: () => listWarnings(state).join("; ") || null,
+    recentTransactions: () => state.recent,
     recordTransaction(transaction) {
-      if (transaction.hash !== null) sentSinceCheck += 1n;
-      recent = [transaction, ...recent].slice(0, recentMax);
+      if (transaction.hash !== null) state.sentSinceCheck += 1n;
+      state.recent = [transaction, ...state.recent].slice(0, recentMax);
     },
     recordFailure(reason) {
-      lastFailure = reason;
-      lastRecordedMs = performance.now();
+      state.lastFailure = reason;
+      state.lastRecordedMs = performance.now();
       // The transaction has cost gas, or the balance was too low, so check the balance soon. Wait a little first,
       // because the calls that follow a transaction are more urgent.
-      nextCheckMs = Math.min(nextCheckMs, lastRecordedMs + checkSoonMs);
+      state.nextCheckMs = Math.min(state.nextCheckMs, state.lastRecordedMs + checkSoonMs);
     },
     prolongFailure() {
-      lastRecordedMs = performance.now();
+      state.lastRecordedMs = performance.now();
     },
     recordFeeCap(reason) {
-      if (reason !== null && feeCapWarning === null) log.warn({}, reason);
-      feeCapWarning = reason;
-      lastRecordedMs = performance.now();
+      if (reason !== null && state.feeCapWarning === null) log.warn({}, reason);
+      state.feeCapWarning = reason;
+      state.lastRecordedMs = performance.now();
     },
   };
+}
+
+function updateWarning(state: FundsState, warning: string | null, log: Log): void {
+  const wasLow = state.lowBalanceWarning !== null;
+  const balance = inCoins(state.balance);
+  state.lowBalanceWarning = warning;
+  if (warning !== null && !wasLow) log.warn({ balance }, warning);
+  if (warning === null && wasLow)
+    log.info({ event: "resolved", balance }, "the wallet has enough funds again");
+}
+
+function listWarnings(state: FundsState): readonly string[] {
+  const warnings = [state.lastFailure, state.feeCapWarning, state.lowBalanceWarning];
+  return warnings.filter((warning) => warning !== null);
 }
 
 function leavesReserve(affordableChanges: bigint | null, anchors: bigint): boolean {
