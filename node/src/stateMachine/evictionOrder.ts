@@ -1,109 +1,120 @@
 /**
- * Chooses which stored response to forget (idempotency.ts): the oldest one of the service that stores the most. So one service's
- * responses do not make a smaller service execute a request twice.
+ * Chooses which stored response to evict (idempotency.ts): the oldest one of the service that stores the most. So one
+ * service's responses do not make a smaller service execute a request twice.
  *
- * The keys of the order are sorted into one queue for each service, but only as far as is needed to find such a response.
+ * A table has one order row for each response, oldest first, with all services mixed. Scanning the table for each eviction
+ * would be too slow, so the store keeps an index: the bytes of each service, and a queue of its order rows. The bytes follow
+ * every change of the table. The queues are filled only as far as an eviction needs.
  */
 import { type Bytes, keyAfter, prefixInterval, toBytes } from "../store/bytes.ts";
-import { add, type Changes, changeAt, forgetFirst, noChanges } from "../store/changes.ts";
+import { add, changeAt, forgetFirst, noChanges } from "../store/changes.ts";
 import { type Keyspace, memorySize, versionAt, visitKeys } from "../store/keyspace.ts";
 import { followKeys } from "../store/meters.ts";
+import type { EvictionIndex, Store } from "../store/store.ts";
 import type { Version } from "../store/version.ts";
 
-type Prefixes = { readonly recordPrefix: Bytes; readonly orderPrefix: Bytes };
+export type ResponseTable = {
+  readonly recordPrefix: Bytes;
+  /** The value of an order row is the key of its record, without `recordPrefix`. */
+  readonly orderPrefix: Bytes;
+  /** Returns the empty name for a record without a service. */
+  readonly readService: (record: Version | null) => string;
+};
+
 /** A response that is about to be stored. */
 export type Incoming = { readonly service: string; readonly bytes: number };
 
-type Order = {
-  /** Responses that name no service count as those of one. */
-  readonly bytesByService: Map<string, number>;
-  readonly queues: Map<string, Changes<Bytes>>;
-  /** The queues have all keys of the order that come before this one. */
-  sortedTo: Bytes;
-};
+type Search =
+  | { readonly kind: "found"; readonly orderRow: Version }
+  | { readonly kind: "none" }
+  /** The search has reached `queuedAtOnce`. The next one continues from there. */
+  | { readonly kind: "unfinished" };
 
 const newest = Number.POSITIVE_INFINITY;
-/** Keys sorted per call, which takes about 10 ms. */
-const sortedAtOnce = 5_000;
-const orders = new WeakMap<Keyspace, Map<Prefixes, Order>>();
+/** Maximum number of rows that one search adds to the queues, which takes about 10 ms. */
+const queuedAtOnce = 5_000;
 
-/**
- * The caller must delete the response.
- * @returns its row of the order; null if none should go, or a later call has to go on searching
- */
-export function takeNextToEvict(
-  system: Keyspace,
-  table: Prefixes,
-  incoming?: Incoming,
-): Version | null {
-  const order = openOrder(system, table);
-  const sizes = new Map(order.bytesByService);
-  if (incoming) sizes.set(incoming.service, (sizes.get(incoming.service) ?? 0) + incoming.bytes);
-  for (const [service] of [...sizes].sort(([, a], [, b]) => b - a)) {
-    // The incoming response alone is larger than what any other service stores.
-    if (!order.bytesByService.has(service)) return null;
-    const queued = takeOldest(system, order, service);
-    if (queued !== null) return queued;
-    const isAtEnd = sortUntil(system, table, order, service);
-    if (!isAtEnd) return takeOldest(system, order, service);
+/** The caller must delete the response that is found, because it has left its queue. */
+export function takeNextToEvict(store: Store, table: ResponseTable, incoming?: Incoming): Search {
+  const index = store.evictionIndexes.get(table.orderPrefix) ?? createIndex(store.system, table);
+  store.evictionIndexes.set(table.orderPrefix, index);
+  for (const service of listLargestFirst(index, incoming)) {
+    // The incoming response alone is larger than what any remaining service stores.
+    if (!index.bytesByService.has(service)) break;
+    const search = takeOldest(store.system, table, index, service);
+    if (search.kind !== "none") return search;
   }
-  return null;
+  return { kind: "none" };
 }
 
-function takeOldest(system: Keyspace, { queues }: Order, service: string): Version | null {
-  const queue = queues.get(service) ?? noChanges();
+function listLargestFirst(index: EvictionIndex, incoming?: Incoming): readonly string[] {
+  const sizes = new Map(index.bytesByService);
+  if (incoming) sizes.set(incoming.service, (sizes.get(incoming.service) ?? 0) + incoming.bytes);
+  return [...sizes].sort(([, a], [, b]) => b - a).map(([service]) => service);
+}
+
+function takeOldest(
+  system: Keyspace,
+  table: ResponseTable,
+  index: EvictionIndex,
+  service: string,
+): Search {
+  const queue = index.queues.get(service) ?? noChanges();
   for (let key = changeAt(queue, queue.begin); key; key = changeAt(queue, queue.begin)) {
     forgetFirst(queue);
-    const row = versionAt(system, key, newest);
-    if (row !== null) return row;
+    const orderRow = versionAt(system, key, newest);
+    // The row may have been deleted since it was queued.
+    if (orderRow !== null) return { kind: "found", orderRow };
   }
-  return null;
+  return searchUnqueued(system, table, index, service);
 }
 
-/** @returns whether the order has ended without a response of this service */
-function sortUntil(system: Keyspace, table: Prefixes, order: Order, service: string): boolean {
-  let [count, goesOn] = [0, true];
-  const rest = { ...prefixInterval(table.orderPrefix), from: order.sortedTo };
-  visitKeys(system, rest, newest, ({ key, value }) => {
-    const found = parseService(versionAt(system, toBytes(table.recordPrefix + value), newest));
-    const queue = order.queues.get(found) ?? noChanges();
-    add(queue, key);
-    order.queues.set(found, queue);
-    order.sortedTo = keyAfter(key);
-    count += 1;
-    goesOn = found !== service && count < sortedAtOnce;
-    return goesOn;
+/** Finds the service's first row that is not queued yet, and queues the other services' rows on the way. */
+function searchUnqueued(
+  system: Keyspace,
+  table: ResponseTable,
+  index: EvictionIndex,
+  service: string,
+): Search {
+  let search: Search = { kind: "none" };
+  let queuedCount = 0;
+  const unqueued = { ...prefixInterval(table.orderPrefix), from: index.unqueuedFrom };
+  visitKeys(system, unqueued, newest, (orderRow) => {
+    index.unqueuedFrom = keyAfter(orderRow.key);
+    const record = versionAt(system, toBytes(table.recordPrefix + orderRow.value), newest);
+    const rowService = table.readService(record);
+    if (rowService === service) {
+      search = { kind: "found", orderRow };
+      return false;
+    }
+    const queue = index.queues.get(rowService) ?? noChanges();
+    add(queue, orderRow.key);
+    index.queues.set(rowService, queue);
+    queuedCount += 1;
+    if (queuedCount < queuedAtOnce) return true;
+    search = { kind: "unfinished" };
+    return false;
   });
-  return goesOn;
+  return search;
 }
 
-function openOrder(system: Keyspace, table: Prefixes): Order {
-  const byTable = orders.get(system) ?? new Map<Prefixes, Order>();
-  const known = byTable.get(table);
-  if (known !== undefined) return known;
-  const order: Order = {
+function createIndex(system: Keyspace, table: ResponseTable): EvictionIndex {
+  const index: EvictionIndex = {
     bytesByService: new Map(),
     queues: new Map(),
-    sortedTo: table.orderPrefix,
+    unqueuedFrom: table.orderPrefix,
   };
   followKeys(system, prefixInterval(table.recordPrefix), (record, sign) => {
-    const service = parseService(record);
-    const bytes = (order.bytesByService.get(service) ?? 0) + sign * memorySize(record);
-    if (bytes === 0) order.bytesByService.delete(service);
-    else order.bytesByService.set(service, bytes);
+    const service = table.readService(record);
+    const bytes = (index.bytesByService.get(service) ?? 0) + sign * memorySize(record);
+    if (bytes === 0) index.bytesByService.delete(service);
+    else index.bytesByService.set(service, bytes);
   });
   followKeys(system, prefixInterval(table.orderPrefix), ({ key }, sign) => {
-    // An eviction was undone, or a backup is being restored.
-    if (sign === -1 || key >= order.sortedTo) return;
-    order.queues.clear();
-    order.sortedTo = table.orderPrefix;
+    if (sign === -1 || key >= index.unqueuedFrom) return;
+    // The queues lack this old row: an eviction was undone, or a backup is being restored.
+    index.queues.clear();
+    index.unqueuedFrom = table.orderPrefix;
   });
-  orders.set(system, byTable.set(table, order));
-  return order;
-}
-
-/** A record is a JSON list, which ends with the service's name if it has one. */
-function parseService(record: Version | null): string {
-  const text = record?.value ?? "";
-  return text.endsWith('"]') ? text.slice(text.lastIndexOf('"', text.length - 3) + 1, -2) : "";
+  return index;
 }

@@ -18,7 +18,7 @@ import type { Store } from "../store/store.ts";
 import { toUtf8 } from "../store/utf8.ts";
 import type { Version } from "../store/version.ts";
 import { perCallerKeysVersion, readClusterVersion, sharesVersion } from "./clusterVersion.ts";
-import { type Incoming, takeNextToEvict } from "./evictionOrder.ts";
+import { type Incoming, type ResponseTable, takeNextToEvict } from "./evictionOrder.ts";
 import type { Outcome } from "./outcome.ts";
 import { readAccount } from "./owners/ledger.ts";
 import type { Owner } from "./owners/rowKinds.ts";
@@ -42,11 +42,7 @@ export type KeyRecord = {
   readonly service?: string | undefined;
 };
 
-type Table = {
-  readonly recordPrefix: Bytes;
-  readonly orderPrefix: Bytes;
-  readonly owner: Owner;
-};
+type Table = ResponseTable & { readonly owner: Owner };
 
 const usersTable = defineTable("idempotency/", "responses");
 const anonymousTable = defineTable("idempotency/anonymous/", "anonymous-responses");
@@ -58,7 +54,7 @@ const trimmedBytesMax = 524_288;
 
 function defineTable(prefix: string, owner: Owner): Table {
   const [recordPrefix, orderPrefix] = [toBytes(`${prefix}key/`), toBytes(`${prefix}order/`)];
-  return { recordPrefix, orderPrefix, owner };
+  return { recordPrefix, orderPrefix, readService, owner };
 }
 
 export function idempotencyRecordKey(name: string, table = usersTable): Bytes {
@@ -236,9 +232,9 @@ function evict(
   incoming?: Incoming,
 ): void {
   for (let freedBytes = 0; freedBytes < bytesMin; ) {
-    const order = takeNextToEvict(transaction.store.system, table, incoming);
-    if (order === null) return;
-    freedBytes += forget(transaction, table, order);
+    const search = takeNextToEvict(transaction.store, table, incoming);
+    if (search.kind !== "found") return;
+    freedBytes += forget(transaction, table, search.orderRow);
   }
 }
 
@@ -275,6 +271,17 @@ function writeRecord({ index, fingerprint, outcome, service }: KeyRecord): Bytes
   return toBytes(
     JSON.stringify([index, fingerprint, outcome, ...(service === undefined ? [] : [service])]),
   );
+}
+
+/**
+ * Reads only the end of a record, as in `[7,"…",{…},"name"]`. A new leader's first eviction does this for the whole table
+ * without a pause, and `readRecord` would block it for another 4 ms per megabyte of responses.
+ */
+function readService(record: Version | null): string {
+  const ending = '"]';
+  if (!record?.value?.endsWith(ending)) return "";
+  const upToName = record.value.slice(0, -ending.length);
+  return upToName.slice(upToName.lastIndexOf('"') + 1);
 }
 
 function readRecord(value: Bytes): KeyRecord {
