@@ -1,52 +1,62 @@
 /**
- * The audit reads about twenty views one after another, and nearly the same ones each time. This reads those of the last
- * audit at once, in one call at the newest block.
+ * Saves RPC calls in `connect --strict`. Its audit calls about a dozen of the contracts' views one after another, and
+ * providers charge for each call. But each audit calls nearly the same views as the one before.
+ *
+ * So an audit records its views, and the next audit begins by reading all of them in one call at the newest block. A view
+ * that is not among them gets a call of its own. No result is kept from one audit to the next.
  */
-import { z } from "zod";
 import { readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
-import { withCombinedViews } from "../../../node/src/chain/endpoints/combinedViews.ts";
+import {
+  parseViewCall,
+  withCombinedViews,
+} from "../../../node/src/chain/endpoints/combinedViews.ts";
 import type { ViewCall } from "../../../node/src/chain/endpoints/multicall.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 
-const latestViewSchema = z.tuple([
-  z.strictObject({ to: z.string(), data: z.string() }),
-  z.literal("latest"),
-]);
+/** Serves one audit only. */
+export type AuditEndpoint = Endpoint & {
+  /** The views that the audit has called at `latest`, by address and calldata. */
+  readonly calledViews: ReadonlyMap<string, ViewCall>;
+};
 
-/** @returns a function to call at the start of each audit. Its endpoints serve that audit only. */
-export function createRepeatedViews(): (endpoints: readonly Endpoint[]) => readonly Endpoint[] {
-  /** For each endpoint, so that one that lies cannot choose the calls to the others. */
-  let lastViews: readonly Map<string, ViewCall>[] = [];
-  return (endpoints) => {
-    const audits = endpoints.map((endpoint, position) => readAhead(endpoint, lastViews[position]));
-    lastViews = audits.map(({ views }) => views);
-    return audits.map(({ endpoint }) => endpoint);
-  };
-}
+/** @param previous the same endpoint in the previous audit, so that one that lies cannot choose the calls to the others */
+export function withRepeatedViews(endpoint: Endpoint, previous?: AuditEndpoint): AuditEndpoint {
+  const prefetched = prefetchViews(endpoint, previous?.calledViews ?? new Map());
+  const calledViews = new Map<string, ViewCall>();
 
-function readAhead(plain: Endpoint, expected: ReadonlyMap<string, ViewCall> = new Map()) {
-  const combined = withCombinedViews(plain);
-  const views = new Map<string, ViewCall>();
-  const results = new Map<string, Promise<unknown>>();
-  let newest: ReturnType<typeof readNewestBlock> | undefined;
-  for (const [key, view] of expected) {
-    newest ??= readNewestBlock(plain);
-    const result = newest.then(({ hash }) =>
-      combined.call("eth_call", [view, { blockHash: hash }]),
-    );
-    result.catch(() => undefined);
-    results.set(key, result);
-  }
-  const call: Endpoint["call"] = async (...args) => {
-    const [view] = (args[0] === "eth_call" && latestViewSchema.safeParse(args[1]).data) || [];
-    if (view === undefined) return await plain.call(...args);
+  async function callView(view: ViewCall): Promise<unknown> {
     const key = `${view.to} ${view.data}`;
-    views.set(key, view);
-    const result = await results.get(key)?.catch((error: unknown) => {
+    calledViews.set(key, view);
+    const result = await prefetched.get(key)?.catch((error: unknown) => {
       // Another view may have used up the gas, so only a call of its own shows that this one reverts.
       if (!(error instanceof RpcRefusal)) throw error;
     });
-    return result ?? (await plain.call(...args));
+    return result ?? (await endpoint.call("eth_call", [view, "latest"]));
+  }
+
+  return {
+    name: endpoint.name,
+    calledViews,
+    call(...args) {
+      const call = parseViewCall(...args);
+      return call?.block === "latest" ? callView(call.view) : endpoint.call(...args);
+    },
   };
-  return { views, endpoint: { name: plain.name, call } };
+}
+
+function prefetchViews(
+  endpoint: Endpoint,
+  views: ReadonlyMap<string, ViewCall>,
+): ReadonlyMap<string, Promise<unknown>> {
+  const results = new Map<string, Promise<unknown>>();
+  if (views.size === 0) return results;
+  const combined = withCombinedViews(endpoint);
+  const block = readNewestBlock(endpoint);
+  for (const [key, view] of views) {
+    const result = block.then(({ hash }) => combined.call("eth_call", [view, { blockHash: hash }]));
+    // The audit may never ask for this result, and its failure must not end the process.
+    result.catch(() => undefined);
+    results.set(key, result);
+  }
+  return results;
 }

@@ -24,7 +24,7 @@ import { simulatedAudit, toMeasured } from "../verify/auditCluster.ts";
 import type { VerifyOptions } from "../verify/options.ts";
 import type { Report } from "../verify/report.ts";
 import { startAge } from "./lastVerdicts.ts";
-import { createRepeatedViews } from "./repeatedViews.ts";
+import { type AuditEndpoint, withRepeatedViews } from "./repeatedViews.ts";
 import { chooseRpcQuorum } from "./rpcQuorum.ts";
 import type { ConnectReport } from "./verifier.ts";
 
@@ -155,7 +155,7 @@ type Reading = {
 
 /** Reads the contract's facts when they are old, or a member runs something else. Only new blocks are searched again. */
 function createFactsReader(options: VerifyOptions, sources: AuditSources) {
-  const withRepeatedViews = createRepeatedViews();
+  let endpoints: readonly AuditEndpoint[] = [];
   let last: Reading | null = null;
   let reading: Promise<Reading> | null = null;
 
@@ -168,13 +168,12 @@ function createFactsReader(options: VerifyOptions, sources: AuditSources) {
     const onSearched = (searchedBlock: bigint) => {
       if (searchedBlock > block) block = searchedBlock;
     };
-    const endpoints = target.endpoints.map((rpc) => withRateLimitRetries(rpc, options.timeoutMs));
-    const quorum = chooseRpcQuorum(options, endpoints.length);
-    const facts = await readContractFacts(
-      withRepeatedViews(endpoints),
-      { ...query, oldestBlock, onSearched },
-      quorum,
+    const previous = endpoints;
+    endpoints = target.endpoints.map((rpc, position) =>
+      withRepeatedViews(withRateLimitRetries(rpc, options.timeoutMs), previous[position]),
     );
+    const quorum = chooseRpcQuorum(options, endpoints.length);
+    const facts = await readContractFacts(endpoints, { ...query, oldestBlock, onSearched }, quorum);
     if (!facts.hasAllComposeHashes && last?.facts.hasAllComposeHashes !== false) {
       printError(
         "warning: the RPC endpoints limit the search for events, so --strict may miss a compose hash that was allowed earlier; run `verify --strict` with an endpoint that returns all events",

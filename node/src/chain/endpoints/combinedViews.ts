@@ -13,8 +13,16 @@ const callsMax = 500;
 
 const viewParametersSchema = z.tuple([
   z.strictObject({ to: z.string().length(42), data: z.string() }),
-  z.strictObject({ blockHash: z.string() }),
+  z.union([z.literal("latest"), z.strictObject({ blockHash: z.string() })]),
 ]);
+
+/** @returns null unless the request is an `eth_call` without a sender or a gas limit, at `latest` or at a block's hash */
+export function parseViewCall(...[method, parameters]: Parameters<Endpoint["call"]>) {
+  const parsed = method === "eth_call" ? viewParametersSchema.safeParse(parameters) : null;
+  if (!parsed?.success) return null;
+  const [view, block] = parsed.data;
+  return { view, block };
+}
 
 /**
  * Combines the `eth_call`s that name the same block by its hash in one turn of the event loop. If the endpoint does not
@@ -58,9 +66,9 @@ export function withCombinedViews({ name, call }: Endpoint): Endpoint {
   return {
     name,
     call(...args) {
-      const [method, parameters] = args;
-      const view = method === "eth_call" ? viewParametersSchema.safeParse(parameters) : null;
-      return view?.success ? callView(...view.data) : call(...args);
+      const parsed = parseViewCall(...args);
+      if (parsed === null || parsed.block === "latest") return call(...args);
+      return callView(parsed.view, parsed.block);
     },
   };
 }

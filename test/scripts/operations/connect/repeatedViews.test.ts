@@ -1,0 +1,31 @@
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { withRepeatedViews } from "../../../../scripts/operations/connect/repeatedViews.ts";
+import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
+import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
+import { startAnvil } from "../../../support/anvil.ts";
+import { deployMembership, transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
+
+test("a repeated audit takes three calls, and sees what has changed since the last one", async () => {
+  const anvil = await startAnvil();
+  onTestFinished(() => anvil.stop());
+  const [owner = "0x"] = await anvil.rpc<readonly Address[]>("eth_accounts");
+  const settings = { kmsRoot: owner, appId: owner, genesisSize: 3 };
+  const contract = (await deployMembership(anvil, settings)).contract as Address;
+  const query = { contract, kms: undefined, composeHashes: [], osImages: [] };
+  const endpoint = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const first = withRepeatedViews(endpoint);
+  const facts = await readContractFacts([first], query);
+
+  const hash = Hex.padLeft("0xc1");
+  const data = AbiFunction.encodeData(membershipAbi, "addComposeHash", [hash]);
+  await transact(anvil, { from: owner, to: contract, data });
+  const call = vi.spyOn(endpoint, "call");
+  const next = await readContractFacts([withRepeatedViews(endpoint, first)], query);
+  expect(next).toEqual({ ...facts, composeHashes: [hash] });
+  expect(call).toHaveBeenCalledTimes(3);
+});
