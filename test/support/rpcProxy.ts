@@ -1,8 +1,9 @@
-/** An RPC endpoint that forwards calls. On request it lies, delays or fails. */
-
-import { once } from "node:events";
-import { createServer, type Server, type ServerResponse } from "node:http";
-import type { RpcCall, Tamper } from "../../scripts/local/network/rpcProxy.ts";
+/** An RPC endpoint for one caller, which records calls and forwards them. On request it lies, delays or fails. */
+import {
+  type RpcCall,
+  startRpcProxy as startNodeProxy,
+  type Tamper,
+} from "../../scripts/local/network/rpcProxy.ts";
 
 export type { RpcCall, Tamper };
 
@@ -15,45 +16,22 @@ export type RpcProxy = {
 };
 
 export async function startRpcProxy(upstream: string): Promise<RpcProxy> {
+  const proxy = await startNodeProxy({ host: "127.0.0.1", upstream });
   const calls: RpcCall[] = [];
   let currentTamper: Tamper = (_, upstreamResponse) => upstreamResponse();
-  const server: Server = createServer((request, response) => {
-    let body = "";
-    request.on("data", (chunk: Buffer) => {
-      body += chunk.toString();
-    });
-    request.on("end", () => {
-      const call = JSON.parse(body) as RpcCall;
+  proxy.set(0, {
+    kind: "provider",
+    tamper(call, upstreamResponse) {
       calls.push(call);
-      currentTamper(call, () => forward(upstream, body)).then(
-        (upstreamResponse) => reply(response, upstreamResponse),
-        () => response.destroy(),
-      );
-    });
+      return currentTamper(call, upstreamResponse);
+    },
   });
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  const port = typeof address === "object" && address !== null ? address.port : 0;
   return {
-    url: `http://127.0.0.1:${port}`,
+    url: new URL(proxy.nodeUrl(0)).origin,
     calls,
     tamper(changed) {
       currentTamper = changed;
     },
-    async stop() {
-      server.closeAllConnections();
-      server.close();
-      await once(server, "close");
-    },
+    stop: proxy.close,
   };
-}
-
-async function forward(upstream: string, body: string): Promise<string> {
-  const headers = { "content-type": "application/json" };
-  return await (await fetch(upstream, { method: "POST", headers, body })).text();
-}
-
-function reply(response: ServerResponse, upstreamResponse: string | null): void {
-  if (upstreamResponse !== null) response.writeHead(200).end(upstreamResponse);
 }
