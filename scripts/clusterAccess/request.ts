@@ -174,7 +174,8 @@ function jsonRequest(method: string, body: object): HttpRequest {
   return { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
 }
 
-async function sendAndRead(
+/** @throws the same errors as `get` */
+export async function sendAndRead(
   url: URL,
   request: HttpRequest,
   timeoutMs: number,

@@ -1,7 +1,6 @@
 /** The app whose clients `chaos` and `bench` run in the production shape, behind sidecars with private keys. */
-import { json } from "node:stream/consumers";
+import { callEtcd } from "../clusterAccess/callEtcd.ts";
 import { anyKey } from "../clusterAccess/tls.ts";
-import { createTransport } from "../clusterAccess/transport.ts";
 import { describeError, StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
 import type { Cluster, Sidecar } from "../local/clusterType.ts";
@@ -34,26 +33,17 @@ export async function startProductionApp(cluster: Cluster): Promise<ProductionAp
 }
 
 async function allowServices(url: string, root: RootLogin): Promise<void> {
-  const transport = createTransport({ pin: anyKey });
   let problem = "";
-
-  async function callAsRoot(path: string, request: object): Promise<boolean> {
-    const response = await transport.send(new URL(`${url}/v3/auth/${path}`), {
-      method: "POST",
-      headers: { authorization: (await root.token(url)) ?? "" },
-      body: JSON.stringify(request),
-      signal: AbortSignal.timeout(callTimeoutMs),
-    });
-    problem = JSON.stringify(await json(response));
-    return response.statusCode === 200;
-  }
-
   const services = { key: btoa("dstack-cluster/"), range_end: btoa("dstack-cluster0") };
+  const perm = { permType: "READWRITE", ...services };
   const isAllowed = await pollUntil(async () => {
+    const token = (await root.token(url)) ?? "";
+    const asRoot = { url, pin: anyKey, timeoutMs: callTimeoutMs, token };
     try {
       // This is refused if an earlier attempt has added the role.
-      await callAsRoot("role/add", { name });
-      return await callAsRoot("role/grant", { name, perm: { permType: "READWRITE", ...services } });
+      await callEtcd(asRoot, "auth/role/add", { name }).catch(() => undefined);
+      await callEtcd(asRoot, "auth/role/grant", { name, perm });
+      return true;
     } catch (error) {
       problem = describeError(error);
       return false;

@@ -2,9 +2,9 @@
  * Root's login at the members of a cluster in the production shape, for tools that have started those members themselves,
  * and so do not verify their keys.
  */
-import { z } from "zod";
-import { post } from "../clusterAccess/request.ts";
-import { readJson } from "../lib/readJson.ts";
+import { authenticate } from "../clusterAccess/callEtcd.ts";
+import { RefusedError } from "../clusterAccess/request.ts";
+import { anyKey } from "../clusterAccess/tls.ts";
 
 export type RootLogin = {
   /**
@@ -20,7 +20,6 @@ export type RootLogin = {
 };
 
 const timeoutMs = 3_000;
-const tokenSchema = z.object({ token: z.string() });
 
 export function createRootLogin(firstPassword: string): RootLogin {
   const tokens = new Map<string, string>();
@@ -28,16 +27,16 @@ export function createRootLogin(firstPassword: string): RootLogin {
   let passwords = [firstPassword];
 
   async function signIn(url: string): Promise<string | null> {
+    const target = { url, pin: anyKey, timeoutMs };
     for (const password of passwords) {
-      const credentials = { name: "root", password };
-      const response = await post(`${url}/v3/auth/authenticate`, credentials, timeoutMs).catch(
-        () => null,
-      );
-      if (response === null || response.status >= 500) return null;
-      const body = readJson(response.text, tokenSchema);
-      if (!body.ok) continue;
-      tokens.set(url, body.value.token);
-      return body.value.token;
+      try {
+        const { token } = await authenticate(target, { name: "root", password });
+        tokens.set(url, token);
+        return token;
+      } catch (error) {
+        const isRefused = error instanceof RefusedError && error.status < 500;
+        if (!isRefused) return null;
+      }
     }
     return null;
   }

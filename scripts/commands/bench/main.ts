@@ -17,13 +17,13 @@ import {
   readEtcdVersion,
   startEtcd,
 } from "../../lab/bench/etcd.ts";
-import { enablePermissions } from "../../lab/bench/gateway.ts";
 import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interruption.ts";
 import { isRouteWorkload, type Workload } from "../../lab/bench/load/etcd/workloads.ts";
 import { formatOutages } from "../../lab/bench/outages/report.ts";
 import { runOutages } from "../../lab/bench/outages/run.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
+import { enablePermissions } from "../../lab/bench/production/logins.ts";
 import { formatComparison } from "../../lab/bench/production/report.ts";
 import { compareProduction } from "../../lab/bench/production/run.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";

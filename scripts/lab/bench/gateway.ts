@@ -1,6 +1,7 @@
 /** Single calls to etcd's JSON gateway: a write, and a read that shows how far a member has caught up. */
 import { z } from "zod";
-import { post } from "../../clusterAccess/request.ts";
+import { callEtcd } from "../../clusterAccess/callEtcd.ts";
+import { anyKey } from "../../clusterAccess/tls.ts";
 import type { HttpRequest } from "./subject.ts";
 
 /** The gateway encodes 64-bit numbers as JSON strings. */
@@ -27,35 +28,14 @@ export function createClientRequests(urls: readonly string[]) {
   };
 }
 
-/**
- * Enables permissions, with one user who may access all keys. The user is not root, because root skips the permission
- * check.
- *
- * @returns that user's token
- */
-export async function enablePermissions(url: string): Promise<string> {
-  const user = { name: "bench", password: "bench" };
-  const allKeys = { permType: "READWRITE", key: "AA==", range_end: "AA==" };
-  await call(url, "auth/user/add", { name: "root", password: "root" });
-  await call(url, "auth/user/grant", { user: "root", role: "root" });
-  await call(url, "auth/user/add", user);
-  await call(url, "auth/role/add", { name: "bench" });
-  await call(url, "auth/role/grant", { name: "bench", perm: allKeys });
-  await call(url, "auth/user/grant", { user: "bench", role: "bench" });
-  await call(url, "auth/enable", {});
-  return z.object({ token: z.string() }).parse(await call(url, "auth/authenticate", user)).token;
-}
-
 /** @throws Error unless the call succeeds in time */
-export async function call(
+export function call(
   url: string,
   path: string,
-  request: object,
+  body: object,
   timeoutMs = 10_000,
 ): Promise<unknown> {
-  const { status, text } = await post(`${url}/v3/${path}`, request, timeoutMs);
-  if (status !== 200) throw new Error(`${url}/v3/${path} returned ${status}: ${text}`);
-  return JSON.parse(text);
+  return callEtcd({ url, pin: anyKey, timeoutMs }, path, body);
 }
 
 const key = Buffer.from("recovery").toString("base64");

@@ -2,8 +2,8 @@
 import { fileURLToPath } from "node:url";
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { authenticate, callEtcd } from "../../clusterAccess/callEtcd.ts";
 import { host } from "../../clusterAccess/ports.ts";
-import { createTransport } from "../../clusterAccess/transport.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Processes } from "./processes.ts";
 
@@ -34,7 +34,6 @@ const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
 const callTimeoutMs = 30_000;
 /** On anvil, a block is final once it has this many successors. */
 const finalityBlocks = 64;
-const tokenSchema = z.object({ token: z.string() });
 const rangeSchema = z.object({ kvs: z.array(z.object({ value: z.string() })).default([]) });
 
 export function createOperator(processes: Processes, options: OperatorOptions): Operator {
@@ -48,27 +47,14 @@ export function createOperator(processes: Processes, options: OperatorOptions): 
     return output;
   }
 
-  async function post(path: string, body: object, headers = {}): Promise<unknown> {
-    const response = await createTransport({ pin: null }).fetch(
-      `http://${host}:${connectPort}${path}`,
-      {
-        method: "POST",
-        headers: { "content-type": "application/json", ...headers },
-        body: JSON.stringify(body),
-        signal: AbortSignal.timeout(callTimeoutMs),
-      },
-    );
-    if (response.ok) return await response.json();
-    throw new Error(`${path} responded with status ${response.status}: ${await response.text()}`);
-  }
-
   /** Repeats the call while `connect` is starting, or is verifying a member that has restarted. */
   async function callAsRoot(path: string, body: object): Promise<unknown> {
+    const target = { url: `http://${host}:${connectPort}`, pin: null, timeoutMs: callTimeoutMs };
     let result: unknown;
     await processes.waitFor("connect", async () => {
       try {
-        const login = await post("/v3/auth/authenticate", { name: "root", password: rootPassword });
-        result = await post(path, body, { authorization: tokenSchema.parse(login).token });
+        const asRoot = await authenticate(target, { name: "root", password: rootPassword });
+        result = await callEtcd(asRoot, path, body);
         return null;
       } catch (error) {
         return describeError(error);
@@ -91,10 +77,10 @@ export function createOperator(processes: Processes, options: OperatorOptions): 
     connect: () =>
       processes.start("connect", [program, "connect", ...clusterArgs, "--port", `${connectPort}`]),
     async put(key, value) {
-      await callAsRoot("/v3/kv/put", { key: encode(key), value: encode(value) });
+      await callAsRoot("kv/put", { key: encode(key), value: encode(value) });
     },
     async get(key) {
-      const [entry] = rangeSchema.parse(await callAsRoot("/v3/kv/range", { key: encode(key) })).kvs;
+      const [entry] = rangeSchema.parse(await callAsRoot("kv/range", { key: encode(key) })).kvs;
       return entry && Buffer.from(entry.value, "base64").toString();
     },
   };

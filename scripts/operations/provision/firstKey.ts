@@ -1,46 +1,33 @@
 /** Shows that the new cluster takes writes from root, over a connection that ends in a verified enclave. */
-import { z } from "zod";
-import { readCondition } from "../../clusterAccess/conditions.ts";
-import { createTransport } from "../../clusterAccess/transport.ts";
+import { authenticate, callEtcd } from "../../clusterAccess/callEtcd.ts";
+import { hasCondition } from "../../clusterAccess/conditions.ts";
 import { waitUntilSolved } from "./wait.ts";
 
 export const firstKey = { key: "greeting", value: "hello" } as const;
 
 const callTimeoutMs = 30_000;
-const tokenSchema = z.object({ token: z.string() });
 
 /** Leaves the key alone if it exists. @returns false if root's password is another one */
 export async function writeFirstKey(
   { endpoint, pin }: { readonly endpoint: string; readonly pin: string },
   password: string,
 ): Promise<boolean> {
-  const [key, value] = [firstKey.key, firstKey.value].map((text) =>
-    Buffer.from(text).toString("base64"),
-  );
-  const post = (path: string, body: object, headers = {}) =>
-    createTransport({ pin }).fetch(new URL(path, endpoint), {
-      method: "POST",
-      headers: { "content-type": "application/json", ...headers },
-      body: JSON.stringify(body),
-      signal: AbortSignal.timeout(callTimeoutMs),
-    });
+  const target = { url: endpoint, pin, timeoutMs: callTimeoutMs };
+  const key = btoa(firstKey.key);
+  const transaction = {
+    compare: [{ key, target: "CREATE", result: "EQUAL", create_revision: "0" }],
+    success: [{ request_put: { key, value: btoa(firstKey.value) } }],
+  };
   let isWritten = false;
   await waitUntilSolved("the first key", async () => {
-    const login = await post("/v3/auth/authenticate", { name: "root", password });
-    if (!login.ok) {
-      const body = await login.json().catch(() => null);
-      return readCondition(body) === "authFailed"
-        ? null
-        : `signing in: status ${login.status}, ${JSON.stringify(body)}`;
+    try {
+      const asRoot = await authenticate(target, { name: "root", password });
+      await callEtcd(asRoot, "kv/txn", transaction);
+      isWritten = true;
+    } catch (error) {
+      if (!hasCondition(error, "authFailed")) throw error;
     }
-    const transaction = {
-      compare: [{ key, target: "CREATE", result: "EQUAL", create_revision: "0" }],
-      success: [{ request_put: { key, value } }],
-    };
-    const { token } = tokenSchema.parse(await login.json());
-    const response = await post("/v3/kv/txn", transaction, { authorization: token });
-    isWritten = response.ok;
-    return isWritten ? null : `status ${response.status}, ${await response.text()}`;
+    return null;
   });
   return isWritten;
 }

@@ -4,6 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createSelfSignedCertificate } from "../../../../node/src/transport/certificate.ts";
+import type { Credentials } from "../../../clusterAccess/callEtcd.ts";
 import { host } from "../../../clusterAccess/ports.ts";
 import type { Command } from "../../../lib/child.ts";
 import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
@@ -13,7 +14,7 @@ import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { reportExits } from "../scale/clusters.ts";
 import type { BenchSystem } from "../subject.ts";
-import { addBenchUser, type Credentials, enableLogins } from "./logins.ts";
+import { addBenchUser, enableLogins } from "./logins.ts";
 
 export type SecuredSystem = BenchSystem & {
   readonly root: Credentials;

@@ -13,6 +13,7 @@ import { StartError } from "../../../lib/failure.ts";
 import { projectRoot } from "../../../lib/projectRoot.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { findEtcdOnPath } from "../etcd.ts";
+import { signIn } from "../production/logins.ts";
 
 export type StartTimes = { readonly what: string; readonly milliseconds: readonly number[] };
 
@@ -82,8 +83,8 @@ async function runRound(
 
 async function writeAsRoot(url: string, dataDir: string): Promise<void> {
   const password = readFileSync(createLayout(dataDir).rootPassword, "utf8").trim();
-  const login = await post(`${url}/v3/auth/authenticate`, { name: "root", password });
-  await post(`${url}/increment`, {}, { authorization: JSON.parse(login).token });
+  const token = await signIn(url, { name: "root", password });
+  await post(`${url}/increment`, {}, { authorization: token });
 }
 
 async function post(url: string, body: object, headers = {}): Promise<string> {
