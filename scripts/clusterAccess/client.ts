@@ -1,7 +1,9 @@
 /** Calls a cluster through any of its members, to use its services or to transfer files. */
+
 import { DoNotRetryError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
+import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError, isUnknownAuthority } from "../lib/failure.ts";
 import { type Failover, MemberError, NoMemberError } from "./failover.ts";
 import { isIdentified, requireMember } from "./identify.ts";
@@ -110,13 +112,14 @@ export async function transferBytes(
       });
     if (result instanceof Uint8Array) return result;
     const { status, code, title, detail = title } = result;
+    const reason = printable(`${code}: ${detail}`);
     // Another member may have the file that this one lacks. Any other 404 is the cluster's response, so a member that is
     // down is not waited for.
     const isMissingFile = status === 404 && path.startsWith("/ipfs/");
     if (isMissingFile || status >= 500 || isRetryable(result)) {
-      throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
+      throw new MemberError(reason, { isTemporary: status !== 404 });
     }
-    throw new Error(`${method} ${pathname}: ${code}: ${detail}`);
+    throw new Error(`${method} ${pathname}: ${reason}`);
   }
 
   return failover

@@ -1,5 +1,6 @@
 /** The end of a process's log, to show why the process exited. */
 import { readFileSync } from "node:fs";
+import { indentFurtherLines } from "../../node/src/runtime/lib/printable.ts";
 
 export type LogEntry = Readonly<Record<string, unknown>>;
 
@@ -32,14 +33,14 @@ function formatLine(line: string): string | null {
   return `${String(time).slice(11, 19)} ${level}: ${describeEntry(entry)}`;
 }
 
-/** The message of a log line, followed by its fields. */
+/** The message of a log line, followed by its fields. Both may hold a caller's text. */
 export function describeEntry({ msg, ...entry }: LogEntry): string {
   const fields = Object.entries(entry)
     .filter(([name]) => !commonFields.has(name))
     .map(
       ([name, value]) => `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`,
     );
-  return `${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`;
+  return indentFurtherLines(`${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`);
 }
 
 /** @returns null unless the line is from a JSON log */

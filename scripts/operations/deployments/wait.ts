@@ -1,5 +1,7 @@
 /** Waits until a deployment runs as requested, and reports progress. */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { indentFurtherLines } from "../../../node/src/runtime/lib/printable.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { setProgress } from "../../lib/progress.ts";
@@ -186,11 +188,11 @@ const formatProgress = (
   names: NamesByWallet,
 ): readonly string[] => [
   ...replicas.map((replica) => formatReplica(replica, names)),
-  ...(waiting === null ? [] : [`waiting: ${waiting}`]),
+  ...(waiting === null ? [] : [`waiting: ${indentFurtherLines(waiting)}`]),
 ];
 
 function formatReplica({ id, state, reason, ...rest }: Replica, names: NamesByWallet): string {
-  return `${id} at ${memberName(rest, names)}: ${reason === null ? state : `${state}, ${reason}`}`;
+  return `${id} at ${memberName(rest, names)}: ${reason === null ? state : `${state}, ${indentFurtherLines(reason)}`}`;
 }
 
 /** A replica in one of these states, and without an exit code, has a container that could not be created or started. */

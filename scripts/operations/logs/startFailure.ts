@@ -1,5 +1,7 @@
 /** Reads why a node cannot start. Nothing verifies the reason, so it is only good for messages and for giving up. */
+
 import { z } from "zod";
+import { indentFurtherLines } from "../../../node/src/runtime/lib/printable.ts";
 import { type ExitReport, exitReportSchema } from "../../../node/src/runtime/report/memberLog.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -23,9 +25,9 @@ export function createFailureAwareClient(
 }
 
 export function describeStartFailure({ count, reason }: ExitReport): string {
-  return `${count > 1 ? `its node has exited ${count} times in a row` : "its node cannot start"}: ${reason}`;
+  return `${count > 1 ? `its node has exited ${count} times in a row` : "its node cannot start"}: ${indentFurtherLines(reason)}`;
 }
 
 export function describeLastExit({ time, reason }: ExitReport): string {
-  return `its previous process ended at ${time}: ${reason}`;
+  return indentFurtherLines(`its previous process ended at ${time}: ${reason}`);
 }

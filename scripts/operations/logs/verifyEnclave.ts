@@ -2,9 +2,11 @@
  * Verifies a node before it gets a secret. Its quote must bind the TLS key to a wallet from the contract's KMS,
  * and to code, an OS image and a device that the contract allows. The node needs no chain, token or quorum for that.
  */
+
 import { z } from "zod";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { tcbGrace } from "../../../node/src/runtime/attestation.ts";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { logsAttestationPath, noCluster } from "../../../node/src/runtime/report/memberLog.ts";
 import { readEventLog } from "../../../node/src/tee/eventLog.ts";
 import { get, memberUrl, parseResponse, UnavailableError } from "../../clusterAccess/request.ts";
@@ -78,7 +80,7 @@ async function fetchProof(url: string, timeoutMs: number) {
     );
   }
   const problem = readJson(text, z.object({ detail: z.string() }));
-  const detail = problem.ok ? problem.value.detail.slice(0, 500) : `status ${status}`;
+  const detail = problem.ok ? printable(problem.value.detail.slice(0, 500)) : `status ${status}`;
   throw new UnavailableError(`${url} cannot be verified: ${detail}`, { hasResponded: true });
 }
 

@@ -3,6 +3,7 @@
 import { createSecureContext } from "node:tls";
 import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
 import { readPem } from "../../../node/src/lib/textFile.ts";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { type Condition, readCondition } from "../../clusterAccess/conditions.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
 import { explainProxyStatus } from "../../clusterAccess/proxyStatus.ts";
@@ -303,7 +304,7 @@ function describeRefusal(response: HttpResponse): string {
     return `${url} runs a release that does not list effects: upgrade that member`;
   if (code === "request.unknownPath" && path.includes("/@cluster/"))
     return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
-  const reason = String(message ?? error ?? detail ?? `status ${status}`);
+  const reason = printable(String(message ?? error ?? detail ?? `status ${status}`));
   if (readCondition(fields) === "noToken")
     return `${url}: permissions are on: expected --user or --token`;
   const isUnauthenticated = readCondition(fields) === "userEmpty";

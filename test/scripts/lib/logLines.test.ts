@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { lastLines } from "../../../scripts/lib/logLines.ts";
+import { describeEntry, lastLines } from "../../../scripts/lib/logLines.ts";
 import { shellWord } from "../../../scripts/lib/shellWord.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -24,6 +24,12 @@ test("the last warnings of a JSON log are shown in readable form", async () => {
   const lastOffset = lines.slice(0, -1).join("\n").length;
   expect(lastLines(log, lastOffset)).toEqual(["Error: at the very end"]);
   expect(lastLines(join(log, "none"))).toEqual([]);
+});
+
+test("a caller's text cannot pass for another line of the log", () => {
+  const forged = "x\n2027-01-01T10:00:00.000Z error the disk is damaged";
+  const lines = describeEntry({ msg: forged, why: forged, [forged]: 1 }).split("\n");
+  expect(lines.slice(1)).toEqual(Array(3).fill(expect.stringMatching(/^ {4}2027/)));
 });
 
 test("a path with a space or a quotation mark is quoted as one shell word", () => {

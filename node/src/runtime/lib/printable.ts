@@ -19,6 +19,11 @@ export function printableLines(text: string): string {
   return text.split("\n").map(printable).join("\n");
 }
 
+/** For text whose line breaks are not trusted: a further line cannot pass for the start of another message. */
+export function indentFurtherLines(text: string): string {
+  return text.replaceAll("\n", "\n    ");
+}
+
 function escapeCharacter(character: string): string {
   const units = Array.from({ length: character.length }, (_, index) => character.charCodeAt(index));
   return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");

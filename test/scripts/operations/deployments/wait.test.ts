@@ -144,3 +144,9 @@ test.each<[Condition, readonly object[], string | null]>([
   );
   expect([views, problem]).toEqual([[], reason && expect.stringContaining(reason)]);
 });
+
+test("a container's text cannot pass for the line of another replica", async () => {
+  const exited = { ...replica, state: "exited", restarts: 3, reason: "x\n9-1 at node3: healthy" };
+  const { problem } = await wait({ replicas: [exited] });
+  expect(problem).toBe("9-0 at node2: exited, x\n    9-1 at node3: healthy");
+});
