@@ -12,6 +12,9 @@ type Secret = { readonly before: string; readonly value: string; readonly after:
 const unmistakableLengthMin = 12;
 const secretName = /(?:PASSWORD|API[_-]KEY|RPC_KEYS|CREDENTIALS|VMM_TOKEN|-token|private-key)$/i;
 const rpcName = /(?:rpc|rpc[_-]urls?)$/i;
+/** ETH_PASSWORD is left out, because it is the path of a file. */
+const ownVariable =
+  /^(?:(?:DSTACK|PHALA|ETCDCTL|DATABASE|BACKUP|PCCS|RPC)_\w+|(?:ROOT|FROM|TO)_(?:PASSWORD|TOKEN)|(?:ETH_)?PRIVATE_KEY|\w+_RPC_URLS?|(?:HTTPS?|ALL)_PROXY)$/i;
 const publicValue = /^(?:none|off|scrypt:.*)$/;
 
 /** @returns a function that replaces each secret in a text with … */
@@ -19,10 +22,11 @@ export function createRedactor(
   args: readonly string[],
   environment: Environment,
 ): (text: string) => string {
-  // ETH_PASSWORD is the path of a file.
-  const { ETH_PASSWORD: _, ...variables } = environment;
+  // An option such as `--secret NAME` makes a command read any variable.
+  const isRead = (name: string) =>
+    isOwnVariable(name) || args.some((text) => text === name || text.endsWith(`=${name}`));
   const namedValues = [
-    ...Object.entries(variables),
+    ...Object.entries(environment).filter(([name]) => isRead(name)),
     ...args.map((text, index) => {
       const [, name = args[index - 1] ?? "", value = text] = /^([\w-]+)=(.*)$/s.exec(text) ?? [];
       return [name, value] as const;
@@ -34,6 +38,14 @@ export function createRedactor(
     .sort(([a], [b]) => b.length - a.length);
   return (text) =>
     replacements.reduce((rest, [secret, shown]) => rest.replaceAll(secret, () => shown), text);
+}
+
+/**
+ * Whether this program, or a tool that it runs, reads a secret from this variable. Another program's password may
+ * equal a word of the output. Removing it would damage the output, and the gaps would reveal the password.
+ */
+export function isOwnVariable(name: string): boolean {
+  return ownVariable.test(name);
 }
 
 /** The secrets in the value of a variable or an option, both as they were given and decoded. */

@@ -6,8 +6,10 @@ import { schema } from "../../../node/src/config/schema.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readTextIfExists, splitLines } from "../../../node/src/lib/textFile.ts";
+import { printableLines } from "../../../node/src/runtime/lib/printable.ts";
 import { withSourceLines } from "../../../node/src/telemetry/sourceLines.ts";
 import { describeError } from "../../lib/failure.ts";
+import { isOwnVariable } from "../../lib/redact.ts";
 import { type Bytes32, fileNames } from "../deploy/deployment.ts";
 import { publicNames } from "../provision/bootRecords.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
@@ -66,7 +68,7 @@ export async function writeReport(
   const text = JSON.stringify({ format: reportFormat, command, ...cleaned, lastDeploy }, null, 2);
   const path = join(dir, fileNames.report);
   await ignoreReport(dir);
-  await writeDurably(path, `${text}\n`, { mode: 0o600 });
+  await writeDurably(path, `${printableLines(text)}\n`, { mode: 0o600 });
   return path;
 }
 
@@ -75,8 +77,9 @@ function addKnownSecrets(
   options: Run["options"],
   deployment: unknown,
 ): void {
-  // ETH_PASSWORD is the path of a file.
-  const { ETH_PASSWORD: _, ...environment } = process.env;
+  const environment = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => isOwnVariable(name)),
+  );
   const { values, passwordFile } = options;
   const flags = Object.fromEntries(
     Object.entries(options).map(([name, value]) => [`--${name}`, value]),

@@ -38,3 +38,18 @@ test("text that is no secret stays as it is", () => {
   const environment = { DATABASE_PASSWORD: "root", ETH_PASSWORD: "/home/operator/password" };
   expect(createRedactor(args, environment)(args.join(" "))).toBe(args.join(" "));
 });
+
+test("another program's variables do not change the output", () => {
+  const environment = {
+    GRAFANA_PASSWORD: "dstack-cluster",
+    GOOGLE_APPLICATION_CREDENTIALS: "/home/operator",
+    CACHE_URL: "redis://me:confirmations@cache",
+  };
+  const text = "dstack-cluster in /home/operator waits for confirmations";
+  expect(createRedactor([], environment)(text)).toBe(text);
+});
+
+test.each([["--secret", "API_KEY"], ["--env=API_KEY"]])(
+  "a variable that the option %s names is removed",
+  (...args) => expect(createRedactor(args, { API_KEY: key })(key)).toBe("…"),
+);

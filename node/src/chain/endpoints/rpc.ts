@@ -164,7 +164,15 @@ export function withoutSecrets(text: string, address: URL): string {
   ];
   // Redact each secret both URL-encoded and decoded, because the endpoint may repeat it in either form.
   const spellings = secrets.flatMap((secret) => [secret, querystring.unescape(secret)]);
-  return spellings.reduce((redacted, secret) => redacted.replaceAll(secret, "…"), text);
+  return spellings.reduce(replaceSecret, text);
+}
+
+/** A short credential, such as the placeholder password `x`, stays where it is only a part of a longer word. */
+function replaceSecret(text: string, secret: string): string {
+  return text.replaceAll(secret, (_, at: number) => {
+    const neighbours = text.charAt(at - 1) + text.charAt(at + secret.length);
+    return secret.length < secretLengthMin && /\w/.test(neighbours) ? secret : "…";
+  });
 }
 
 /**
@@ -226,7 +234,7 @@ function toRefusal(
   address: URL,
 ): RpcRefusal {
   const refusal = new RpcRefusal(code, truncateMessage(message), findRevertData(data), callDetails);
-  refusal.message = withoutSecrets(refusal.message, address);
+  refusal.message = printable(withoutSecrets(refusal.message, address));
   return refusal;
 }
 

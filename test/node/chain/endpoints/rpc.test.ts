@@ -187,6 +187,16 @@ test("an API key that the endpoint repeats in its error is redacted", async () =
   );
 });
 
+test.each([
+  ["keeps words that contain the user's name", "superuser users: user", "superuser users: …"],
+  ["stays on one line", "no\nAll checks passed.", "no\\u000aAll checks passed."],
+])("an endpoint's error %s", async (_, message, shown) => {
+  const endpoint = await startRawEndpoint((socket) =>
+    socket.on("data", () => socket.write(http(JSON.stringify({ error: { code: 1, message } })))),
+  );
+  await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(shown);
+});
+
 test("a list of any length can be read item by item, and the reader may stop early", async () => {
   const logs = Array.from({ length: 20_000 }, (_, at) => ({ data: "0x".padEnd(200, "0"), at }));
   const endpoint = await startRawEndpoint((socket) =>

@@ -117,6 +117,21 @@ test("no secret is in the report, wherever it comes from and however an error re
   expect(left).toEqual(echoes.map(() => expect.stringMatching(/^.{0,3}REDACTED.{0,3}$/)));
 });
 
+test("another program's variables do not change the report", async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("EDITOR_USE_TOKEN", "true");
+  vi.stubEnv("GRAFANA_PASSWORD", "node");
+  const error = "node1 has listed: true";
+  expect(await write(createRecorder(temporaryFolder()), [error])).toContain(error);
+});
+
+test("control characters are escaped in the file, and keep their meaning in its JSON", async () => {
+  const error = "a\u202eb\u009bc";
+  const text = await write(createRecorder(temporaryFolder()), [new Error(error)]);
+  expect(text).toContain(String.raw`a\u202eb\u009bc`);
+  expect(JSON.parse(text).errors[0].message).toBe(error);
+});
+
 test("the account and its other apps are left out, even one whose file names this cluster", async () => {
   const recorder = createRecorder(temporaryFolder());
   recorder.plan = { ...deployment, memberCount: 1 };
