@@ -134,12 +134,15 @@ function parseField({ type }: Field, json: unknown, { name, depth }: FieldLocati
   }
 }
 
+/** The padding may be left out. Line breaks are skipped, because the encoders of Ruby, Perl and others add them. */
 function parseBytes(json: unknown, name: string): Bytes {
-  const isBase64 = typeof json === "string" && /^[A-Za-z0-9+/_-]*={0,2}$/.test(json);
-  if (isBase64 && json.length % 4 === 0) {
-    return toBytes(Buffer.from(json, "base64").toString("latin1"));
+  if (typeof json === "string") {
+    const text = json.includes("\n") ? json.replaceAll(/\r?\n/g, "") : json;
+    const isComplete = text.endsWith("=") ? text.length % 4 === 0 : text.length % 4 !== 1;
+    if (isComplete && /^[A-Za-z0-9+/_-]*={0,2}$/.test(text))
+      return toBytes(Buffer.from(text, "base64").toString("latin1"));
   }
-  throw new MalformedError(`${name}: expected base64, with its padding`);
+  throw new MalformedError(`${name}: expected base64`);
 }
 
 function parseInteger(

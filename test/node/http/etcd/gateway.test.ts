@@ -73,6 +73,11 @@ test("a transaction operation with two requests is refused, and the error says h
   expect(await response.text()).toContain("give each an operation of its own");
 });
 
+test("a query after a call's path is ignored", async () => {
+  const call = await startStore([]);
+  expect((await call("kv/range?nocache=1", { key: "YQ==" })).status).toBe(200);
+});
+
 test("incomplete bodies count towards the limit on incomplete requests", async () => {
   const { open } = await start({ store: loneStore() });
   const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { jsonPieces, toJson } from "../../../../node/src/http/etcd/json.ts";
+import { fromJson, jsonPieces, toJson } from "../../../../node/src/http/etcd/json.ts";
 import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
@@ -30,4 +30,12 @@ test.each(messages)(
 test("no chunk of a JSON response contains more than one key", () => {
   const pieces = [...jsonPieces(schema.rangeResponse, range)];
   expect(pieces.filter((piece) => piece.includes('"key"'))).toHaveLength(kvs.length);
+});
+
+test.each(["YQ==", "YQ", "YQ==\n", "Y\r\nQ=="])("the base64 %j is accepted", (key) => {
+  expect(fromJson(schema.putRequest, { key }).key).toBe("a");
+});
+
+test.each(["Y", "YQ=", "YQ== ", "YQ==YQ=="])("the base64 %j is refused", (key) => {
+  expect(() => fromJson(schema.putRequest, { key })).toThrow("key: expected base64");
 });
