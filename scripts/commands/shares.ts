@@ -1,8 +1,10 @@
 /** `shares`: lists who uses the store's memory, sets an owner's share, or drops an owner's data. */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
 import { readSize } from "../../node/src/config/sizes.ts";
 import { type DropScope, dropScopes } from "../../node/src/stateMachine/owners/dropRecord.ts";
+import { commonOwners, isTenant } from "../../node/src/stateMachine/owners/rowKinds.ts";
 import { clusterFlags, withClusterOptions } from "../clusterAccess/options.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
@@ -63,7 +65,7 @@ export function command(): Command {
     ],
     exitMeanings: ["listed, or changed", "refused, or no member responded"],
   })
-    .argument("[owner]", "as the list names it, such as apps/APP_ID or services/NAME")
+    .argument("[owner]", "as the list names it, such as apps/APP_ID or services/NAME", parseOwner)
     .option("--set <size>", 'set its share, such as 200MiB, or "default"', parseShare)
     .addOption(new Option("--drop <scope>", "delete its data").choices(dropScopes).conflicts("set"))
     .option("--yes", "confirm --drop", false);
@@ -87,6 +89,13 @@ export async function main(args: readonly string[]): Promise<Result> {
     }
     return await list(etcd, owner);
   });
+}
+
+function parseOwner(text: string): string {
+  if (isTenant(text) || commonOwners.some((owner) => owner === text)) return text;
+  throw new InvalidArgumentError(
+    `Expected apps/APP_ID, with 40 lower-case hex digits, services/NAME, or one of ${commonOwners.join(", ")}.`,
+  );
 }
 
 function parseShare(text: string): number | "default" {

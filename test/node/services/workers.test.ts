@@ -129,6 +129,8 @@ test("an operator can verify a worker, which is recorded once in its history", (
     { reason: "registered", delta: 500, reputation: 500 },
     { reason: "verified", delta: 100, reputation: 600 },
   ]);
+  const withoutPrefix = route(annsAddress.slice(2));
+  expect(get(`${withoutPrefix}/reputation-history`)).toMatchObject({ code: "worker.unknown" });
   expect(call(`POST ${route(bobsAddress)}/verify`).status).toBe(404);
 });
 

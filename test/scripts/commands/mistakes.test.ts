@@ -20,6 +20,9 @@ test.each<readonly [args: readonly string[], problem: string]>([
   ),
   [["deploy", "--member", `node1=${mistyped}`], "checksum is wrong"],
   [["app-compose", "--release", "1.0.0", `CONTRACT_ADDRESS=${mistyped}`], "checksum is wrong"],
+  ...[`apps/${account}`, `apps/${account.slice(2)}`, "services/orders/", "orders"].map(
+    (owner) => [["shares", owner], "40 lower-case hex digits"] as const,
+  ),
   [["guardian", mistyped], "checksum is wrong"],
   [["verify", mistyped, ...rpc], "checksum is wrong"],
   [["workload", mistyped, ...rpc], "checksum is wrong"],

@@ -194,7 +194,10 @@ export const governance = withCallsToSign(base)
     "GET /api/v1/governance/proposals/:id",
     { open, about: "one whole proposal, with the 500 votes that have the most weight" },
     (context) => {
-      const { id } = context.params;
+      // Block explorers show a proposal's id in hex.
+      const id = context.params.id.replace(/^(?:0x[\da-f]{1,64}|\d{1,78})$/i, (number) =>
+        BigInt(number).toString(),
+      );
       const storedProposal = isFollowed(context, "governor")
         ? context.proposals.get(id)
         : undefined;

@@ -176,7 +176,7 @@ export const jobs = withSchedules(base)
     "GET /api/v1/jobs/:id",
     { open, about: "one job; a bare number is its id on the chain" },
     (context) => {
-      const id = context.params.id.replace(/^(?=\d+$)/, "c");
+      const id = toJobId(context.params.id);
       return toJobView(context, context.jobs.get(id) ?? context.refuse(404, "job.unknown"));
     },
   )
@@ -184,17 +184,17 @@ export const jobs = withSchedules(base)
     "GET /api/v1/jobs/:id/events",
     { open, about: "a job's history", query: historyQuery },
     (context) => {
-      if (!context.jobs.has(context.params.id)) context.refuse(404, "job.unknown");
-      return paginate([...context.history.entries(`${context.params.id}/`)], context.query).map(
-        ([, row]) => row,
-      );
+      const id = toJobId(context.params.id);
+      if (!context.jobs.has(id)) context.refuse(404, "job.unknown");
+      return paginate([...context.history.entries(`${id}/`)], context.query).map(([, row]) => row);
     },
   )
   .query("GET /api/v1/jobs/:id/output", { open, about: "a job's output, as text" }, (context) => {
     const detail = "there is none: expected a job whose result was submitted with its output";
     return {
       output:
-        context.outputs.get(context.params.id) ?? context.refuse(404, "output.none", { detail }),
+        context.outputs.get(toJobId(context.params.id)) ??
+        context.refuse(404, "output.none", { detail }),
     };
   })
   .command(
@@ -303,7 +303,7 @@ export const jobs = withSchedules(base)
     (context) =>
       readLog(
         context,
-        context.jobs.get(context.params.id) ?? context.refuse(404, "job.unknown"),
+        context.jobs.get(toJobId(context.params.id)) ?? context.refuse(404, "job.unknown"),
         context.query,
       ),
   )
@@ -421,3 +421,8 @@ export const jobs = withSchedules(base)
       return toJobView(context, updateJob(context, job, context.body));
     },
   );
+
+/** In a query, a bare number is the job's id on the chain. */
+function toJobId(text: string): string {
+  return text.replace(/^0*(?=\d+$)/, "c");
+}

@@ -285,10 +285,10 @@ export const workers = withDevices(base, handleHeartbeat)
   .query(
     "GET /api/v1/workers/:address/reputation-history",
     { open, about: "every change of its reputation: their sum is the score", query: historyQuery },
-    ({ reputation, params, query }) =>
-      paginate([...reputation.entries(`${params.address.toLowerCase()}/`)], query).map(
-        ([, row]) => row,
-      ),
+    ({ reputation, params, query, refuse }) => {
+      const worker = address.safeParse(params.address).data ?? refuse(404, "worker.unknown");
+      return paginate([...reputation.entries(`${worker}/`)], query).map(([, row]) => row);
+    },
   )
   .command(
     "POST /api/v1/workers/:address/verify",
