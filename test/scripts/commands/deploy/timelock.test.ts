@@ -197,6 +197,8 @@ test("several changes are one operation, and the operator holds a new member's t
   const change = ["--members", "4", "--member", `node4=0x${"a4".repeat(20)}`, "CHAIN_POLL_MS=900"];
   const planned = await deploy(...change);
   expect(planned).toMatchObject({ exitCode: 1, document: { timelock: { calls: { length: 2 } } } });
+  // A wait is not a failure.
+  expect(planned.document).not.toHaveProperty("report");
   await paste(planned);
   await passDays(2);
   expect((await deploy(...change)).text).toMatch(/node4 {2}may register/);
