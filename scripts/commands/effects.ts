@@ -38,7 +38,7 @@ chain, and --release those that were not paid. Drop the others, and then release
 
 To delete all pending effects of a service, such as those of a dead webhook, use \`shares services/NAME --drop effects\`.
 
-With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
+With permissions on, pass \`--user root\` and set ETCDCTL_PASSWORD, or pass --token.
 `;
 
 export function command(): Command {

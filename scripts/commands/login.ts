@@ -27,7 +27,7 @@ export function command(): Command {
     name: "login",
     description:
       "Signs in to a cluster's store with a wallet, and prints a token that is valid for an hour. The contract's owner " +
-      "is root; any other wallet signs in as the user named after its address, which root must have added.",
+      "signs in as the user `root`. Any other wallet signs in as the user named after its address, which `root` must have added.",
     notes: "Send the token in the Authorization header of each request.",
     examples: [
       ["login https://node.example --account operator", "signs with a Foundry keystore"],

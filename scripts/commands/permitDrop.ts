@@ -20,8 +20,8 @@ export function command(): Command {
   const baseCommand = newCommand({
     name: "permit-drop",
     description:
-      "Permits root to drop an app's or a service's private or guarded data once, by a transaction. " +
-      "Nothing is deleted until root runs `shares OWNER --drop`.",
+      "Permits the store's user `root` to drop an app's or a service's private or guarded data once, by a transaction. " +
+      "Nothing is deleted until that user runs `shares OWNER --drop`.",
     notes:
       "Without a permit, that command prints the arguments for this one.\n" +
       "Each permit takes one of the 64 places in the list of workloads, until it is withdrawn.\n" +

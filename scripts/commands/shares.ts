@@ -43,7 +43,7 @@ const notes = `
 A drop cannot be undone, and the owner's code does not learn of it. For an app, or a service with private or guarded
 tables, it needs a permit on the chain: see permit-drop.
 
-With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
+With permissions on, pass \`--user root\` and set ETCDCTL_PASSWORD, or pass --token.
 `;
 
 const optionGroups: OptionGroups = {

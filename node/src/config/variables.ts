@@ -374,7 +374,7 @@ export const variables = {
     schema: wholeNumberOrForever(0, 600_000).default(500),
     group: "elections",
     description:
-      "How long an elected leader waits for the contract to name it. After that it serves anyway, and the contract [records it later](docs/reference/elections.md#leaders-that-are-not-recorded-yet). With `forever`, the contract always comes first, and there is no new leader without the chain. Set it alike on all members.",
+      "How long an elected leader waits for the contract to name it. After that it serves anyway, and the contract [records it later](docs/reference/elections.md#leaders-that-are-not-recorded-yet). With `forever`, the contract always comes first, and there is no new leader without the chain. Use the same setting on all members.",
     setBy: "operator",
     threat: threats.badTiming,
   },

@@ -42,7 +42,8 @@ function formatIndex(tables: OptionTables): string {
       ]),
     ]),
     "## Shared options",
-    "Each command's page names the shared options that it takes. If a page describes an option itself, that description applies.",
+    "Each command's page names the shared options that it takes. If a page describes an option itself, that description applies.\n" +
+      "A subcommand also accepts the options of its command.",
     tables.formatShared(),
   ]);
 }

@@ -1,6 +1,6 @@
 /**
- * Formats the options on the commands' pages. An option that many commands share is described once, in the index. An option
- * that subcommands share is described where it first appears. Everywhere else it is only named, with a link.
+ * Formats the options on the commands' pages. An option that many commands share is described once, in the index. Options
+ * that subcommands share are described where they first appear. Everywhere else they are only named, with a link.
  */
 import type { Command } from "commander";
 import { findCommandHelp } from "../../lib/command.ts";
@@ -68,13 +68,20 @@ export class OptionTables {
         else links.push([link, row]);
       }
     }
+    const linked = Map.groupBy(links, ([link]) => link);
+    // The description of a single option is hardly longer than a link to it.
+    for (const [link, rows] of linked) {
+      if (link === sharedLink || rows.length > 1) continue;
+      own.unshift(...rows.map(([, row]) => row));
+      linked.delete(link);
+    }
     for (const { key } of own) this.#described.set(key, place);
 
     const groups = Map.groupBy(own, ({ heading }) => heading);
     return [
       `## ${formatHeading(place)}`,
       sibling === undefined ? "" : `All options of ${formatLink(sibling.place, place)}.`,
-      ...[...Map.groupBy(links, ([link]) => link)].map(
+      ...[...linked].map(
         ([link, rows]) => `${link}: ${rows.map(([, { name }]) => name).join(", ")}.`,
       ),
       ...[...groups].flatMap(([heading, rows], index) =>

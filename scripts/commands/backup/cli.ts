@@ -23,7 +23,7 @@ files, all at one revision that a quorum of the members has signed. Clients can 
 A member encrypts it to the age keys in its BACKUP_RECIPIENTS. Only a cluster with simulated quotes, such as a
 local one, writes a backup without them, unencrypted.
 
-With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token. Reach a cluster in CVMs through
+With permissions on, pass \`--user root\` and set ETCDCTL_PASSWORD, or pass --token. Reach a cluster in CVMs through
 \`connect\`.
 
 With --last-signed, --rpc and --contract verify the node at --url, in place of --pin. That also works for a member of a

@@ -40,7 +40,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     name: "governance",
     description:
       "Connects a cluster to its token governance contracts. Their parameters apply from " +
-      "then on, and GET /api/v1/governance reports stakes, proposals and votes. The subcommands stake, propose and vote.",
+      "then on, and GET /api/v1/governance reports stakes, proposals and votes. Use the subcommands to stake, propose and vote.",
     notes:
       "With permissions on, --token has to be an operator's. `deploy --governed` creates the contracts,\n" +
       "and prints their address. On the local cluster the default signer is the account that holds all tokens.",

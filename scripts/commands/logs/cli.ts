@@ -23,8 +23,9 @@ type OwnOptions = {
 };
 
 const notes = `
-A member in a CVM is verified first, and only then gets root's password. That comes from ETCDCTL_PASSWORD, from the file
-root-password in --dir, or from the terminal. The member needs no leader, quorum or token, and keeps about 1 MiB of lines.
+A member in a CVM is verified first, and only then gets the password of the store's user \`root\`. That comes from
+ETCDCTL_PASSWORD, from the file root-password in --dir, or from the terminal. The member needs no leader, quorum or
+token, and keeps about 1 MiB of lines.
 
 For a node of a local cluster, this reads its log file.
 `;

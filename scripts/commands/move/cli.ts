@@ -42,7 +42,7 @@ On the same chain the new members follow the old governance, so voting tokens an
 It names the first keys that --overwrite deletes or replaces, and --json names all. It refuses to run if the
 target's contract is the older one, or if only the target has client keys.
 
-With permissions on, it needs root at both clusters: tokens as \`login\` prints them, or root's passwords in
+With permissions on, it signs in to both clusters as the user \`root\`: pass tokens from \`login\`, or passwords in
 FROM_PASSWORD and TO_PASSWORD. Reach clusters in CVMs through \`connect\`.
 `;
 
@@ -66,9 +66,13 @@ export function command(): Command {
     .addOption(rpcOption("their chain").env("ETH_RPC_URL").argParser(httpUrl))
     .option("--to-rpc <url>", "the new cluster's chain, if it differs", httpUrl)
     .addOption(
-      new Option("--from-token <token>", "root's token for the old cluster").env("FROM_TOKEN"),
+      new Option("--from-token <token>", "the root user's token for the old cluster").env(
+        "FROM_TOKEN",
+      ),
     )
-    .addOption(new Option("--to-token <token>", "root's token for the new cluster").env("TO_TOKEN"))
+    .addOption(
+      new Option("--to-token <token>", "the root user's token for the new cluster").env("TO_TOKEN"),
+    )
     .option(
       "-i, --identity <file>",
       "the private key for the old cluster's backups, from `age-keygen`",

@@ -32,7 +32,7 @@ It also reads the file of \`etcdctl snapshot save\`, from this cluster or from e
 keys, leases, roles and users, but no passwords and no signatures. If permissions were on in the old cluster, turn them
 on in the new one first.
 
-If the new cluster has permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
+If the new cluster has permissions on, pass \`--user root\` and set ETCDCTL_PASSWORD, or pass --token.
 
 A cluster whose owner has declared a recovery accepts only the declared backup, and needs no login for it.
 `;

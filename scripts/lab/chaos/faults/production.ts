@@ -66,7 +66,7 @@ const changeTimeoutMs = 60_000;
 
 const rootPassword: Fault = {
   name: "root-password",
-  description: "root's password changes, which revokes the sidecars' certificates",
+  description: "the root user's password changes, which revokes the sidecars' certificates",
   needs: ["production"],
   nodesMin: 1,
   targets: ["all"],

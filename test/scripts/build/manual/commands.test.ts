@@ -63,11 +63,20 @@ test("the index describes an option that many commands share, but not a namesake
   expect(pages.get(`${folder}/other.md`)).toContain("- `--tea <kind>`: the meal");
 });
 
-test("an option of several subcommands is described at the first, and named at the others", () => {
+test("options of several subcommands are described at the first, and named at the others", () => {
+  const brew = newCommand({ name: "brew", description: "Brews.", examples: [] });
+  for (const name of ["pour", "refill"])
+    brew.command(name).option("--ml <n>", "the amount").option("--hot", "heat it");
+  expect(formatCommandPages([brew]).get(`${folder}/brew.md`)).toContain(
+    "| `--hot` | heat it |\n\n## Options of brew refill\n\nAs for [`brew pour`](#options-of-brew-pour): `--ml`, `--hot`.\n",
+  );
+});
+
+test("a single option of several subcommands is described at each", () => {
   const brew = newCommand({ name: "brew", description: "Brews.", examples: [] });
   for (const name of ["pour", "refill"]) brew.command(name).option("--ml <n>", "the amount");
   expect(formatCommandPages([brew]).get(`${folder}/brew.md`)).toContain(
-    "- `--ml <n>`: the amount\n\n## Options of brew refill\n\nAs for [`brew pour`](#options-of-brew-pour): `--ml`.\n",
+    "- `--ml <n>`: the amount\n\n## Options of brew refill\n\n- `--ml <n>`: the amount\n",
   );
 });
 
