@@ -28,6 +28,15 @@ export function hideSecrets(args: readonly string[]): void {
   redact = createRedactor(args, process.env);
 }
 
+/** Also hides the secrets in each variable that this text names, such as a Compose file. */
+export function hideVariablesNamedIn(text: string): void {
+  const names = [...new Set(text.match(/\w+/g))].filter((word) => Object.hasOwn(process.env, word));
+  const asOptions = names.map((name) => `--env=${name}`);
+  const redactEarlier = redact;
+  const redactNamed = createRedactor(asOptions, process.env);
+  redact = (output) => redactNamed(redactEarlier(output));
+}
+
 /** @param isForJson whether standard output is reserved for the one JSON document that `printJson` prints */
 export function reserveStdout(isForJson: boolean): void {
   isStdoutReserved = isForJson;

@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { UsageError } from "../../../lib/command.ts";
+import { hideVariablesNamedIn } from "../../../lib/terminal.ts";
 import { requireFewAliases } from "./aliases.ts";
 import { addVariableSources } from "./variableSources.ts";
 
@@ -22,6 +23,7 @@ const limitProblems: Readonly<Record<string, string>> = {
  */
 export function resolveComposeFile(path: string, text: string) {
   requireFewAliases(path, text);
+  hideVariablesNamedIn(text);
   if (path === "-") return runCompose([path], text);
   const { json, warnings } = runCompose([path], "");
   // `docker compose up` would merge this file in, but not when it is given --file.

@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { printError } from "../../../../scripts/lib/terminal.ts";
 import { readSpecFile } from "../../../../scripts/operations/deployments/specFile.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
@@ -33,6 +34,17 @@ test.each([
 test("Compose's reason for refusing a file is passed on", async () => {
   const file = createFile("compose.yaml", "services:", "echo 'no such key' >&2; exit 15");
   await expect(readSpecFile(file)).rejects.toThrow("Compose refuses it: no such key");
+});
+
+test("a password that a Compose file reads from the environment is kept out of the output", async () => {
+  const password = "correct-horse-battery";
+  vi.stubEnv("SHOP_PASSWORD", password);
+  const docker = 'echo "invalid port $SHOP_PASSWORD" >&2; exit 15';
+  const file = createFile("compose.yaml", "ports: [$SHOP_PASSWORD]", docker);
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  await readSpecFile(file).catch((error: Error) => printError(error.message));
+  expect(write).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("invalid port …"));
 });
 
 test("Compose's warnings are passed on, and an override file that is not read is named", async () => {
