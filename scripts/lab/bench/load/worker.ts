@@ -1,32 +1,33 @@
 /**
- * A child process that runs one load or one probe, so that loads, probes and the measuring program do not delay each
- * other. It receives one `LoadTask` from its parent and sends back the result.
+ * The process of a load generator, so that loads, probes and the measuring program do not delay each other. It runs the
+ * tasks that its parent sends, and ends with its parent.
  */
-
-import { printError } from "../../../lib/terminal.ts";
+import { describeError } from "../../../lib/failure.ts";
 import { type ClosedLoopOptions, runClosedLoop } from "./closedLoop.ts";
 import { runEtcdLoad } from "./etcd/load.ts";
 import type { EtcdLoadOptions } from "./etcd/workloads.ts";
 import { type OpenLoopOptions, runOpenLoop } from "./openLoop.ts";
 import { type ProbeOptions, runProbe } from "./probe.ts";
+import { type ClientsBySystem, type RoundOptions, runRound } from "./rounds.ts";
 
 export type LoadTask =
   | { readonly kind: "closed-loop"; readonly order: ClosedLoopOptions }
   | { readonly kind: "etcd-load"; readonly order: EtcdLoadOptions }
   | { readonly kind: "open-loop"; readonly order: OpenLoopOptions }
-  | { readonly kind: "probe"; readonly order: ProbeOptions };
+  | { readonly kind: "probe"; readonly order: ProbeOptions }
+  | { readonly kind: "round"; readonly order: RoundOptions };
 
-process.once("message", (order: LoadTask) => {
-  runTask(order).then(
-    (result) => process.send?.(result, undefined, undefined, () => process.exit(0)),
-    (error: unknown) => {
-      printError(String(error));
-      process.exit(1);
-    },
+const opened: ClientsBySystem = new Map();
+
+process.on("disconnect", () => process.exit(0));
+process.on("message", (task: LoadTask) => {
+  runTask(task).then(
+    (result) => process.send?.({ result }),
+    (error: unknown) => process.send?.({ error: describeError(error) }),
   );
 });
 
-function runTask({ kind, order }: LoadTask): Promise<unknown> {
+async function runTask({ kind, order }: LoadTask): Promise<unknown> {
   switch (kind) {
     case "closed-loop":
       return runClosedLoop(order);
@@ -36,6 +37,8 @@ function runTask({ kind, order }: LoadTask): Promise<unknown> {
       return runOpenLoop(order);
     case "probe":
       return runProbe(order);
+    case "round":
+      return runRound(opened, order);
     default:
       return kind satisfies never;
   }

@@ -1,5 +1,6 @@
-/** Runs each load and each probe in a process of its own. */
-import { fork } from "node:child_process";
+/** Starts the processes that generate load. */
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
 import type { ClosedLoopOptions, ClosedLoopResult } from "./closedLoop.ts";
@@ -8,41 +9,80 @@ import type { OpenLoopOptions, OpenLoopResult } from "./openLoop.ts";
 import type { ProbeOptions, ProbeResult } from "./probe.ts";
 import type { LoadTask } from "./worker.ts";
 
-const worker = fileURLToPath(new URL("./worker.ts", import.meta.url));
-/** Time allowed beyond the load itself: for process start-up, the last responses and computing the result. */
-const graceMs = 30_000;
+export type LoadGenerator = {
+  /** Takes one task at a time. @throws Error if the task fails or takes too long, or the process exits */
+  run<Result>(task: LoadTask): Promise<Result>;
+  pid(): number | null;
+  stop(): void;
+};
 
-/** @throws Error if the process exits without a result. The other functions in this file do the same. */
+const worker = fileURLToPath(new URL("./worker.ts", import.meta.url));
+/** Time allowed beyond the load itself: for starting, connecting, the last responses and computing the result. */
+const graceMs = 60_000;
+
 export function closedLoop(options: ClosedLoopOptions): Promise<ClosedLoopResult> {
-  return runInWorker<ClosedLoopResult>({ kind: "closed-loop", order: options });
+  return runInWorker({ kind: "closed-loop", order: options });
 }
 
 export function etcdLoad(options: EtcdLoadOptions): Promise<ClosedLoopResult> {
-  return runInWorker<ClosedLoopResult>({ kind: "etcd-load", order: options });
+  return runInWorker({ kind: "etcd-load", order: options });
 }
 
 export function openLoop(options: OpenLoopOptions): Promise<OpenLoopResult> {
-  return runInWorker<OpenLoopResult>({ kind: "open-loop", order: options });
+  return runInWorker({ kind: "open-loop", order: options });
 }
 
 export function probe(options: ProbeOptions): Promise<ProbeResult> {
-  return runInWorker<ProbeResult>({ kind: "probe", order: options });
+  return runInWorker({ kind: "probe", order: options });
 }
 
 function runInWorker<Result>(task: LoadTask): Promise<Result> {
-  // JSON would turn a missing latency, which is NaN, into null.
-  const child = fork(worker, {
+  const generator = startGenerator();
+  return generator.run<Result>(task).finally(generator.stop);
+}
+
+export function startGenerator(signal?: AbortSignal): LoadGenerator {
+  const child = forkWorker(worker);
+  const ended = new AbortController();
+  child.on("error", (error) => ended.abort(error));
+  child.once("exit", (code, cause) =>
+    ended.abort(new Error(`the load generator exited (${cause ?? code})`)),
+  );
+  const cancelled = signal === undefined ? ended.signal : AbortSignal.any([signal, ended.signal]);
+
+  async function run<Result>(task: LoadTask): Promise<Result> {
+    const name = task.kind === "round" ? task.order.system : `the ${task.kind} process`;
+    const timer = setTimeout(
+      () => ended.abort(new Error(`${name} left calls without a response`)),
+      task.order.seconds * 1_000 + graceMs,
+    );
+    try {
+      child.send(task);
+      const [response] = await once(child, "message", { signal: cancelled });
+      if ("error" in response) throw new Error(`${name}: ${response.error}`);
+      return response.result;
+    } catch (error) {
+      throw cancelled.aborted ? cancelled.reason : error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  function stop(): void {
+    // Only a process that exits by itself writes its compile cache.
+    if (child.connected && !cancelled.aborted) child.disconnect();
+    else child.kill("SIGKILL");
+  }
+
+  return { run, pid: () => child.pid ?? null, stop };
+}
+
+/** @param output the file descriptor that gets what the process prints */
+export function forkWorker(program: string, output: number | "inherit" = "inherit"): ChildProcess {
+  return fork(program, {
+    // JSON would turn a missing latency, which is NaN, into null.
     serialization: "advanced",
     env: { ...process.env, ...compileCacheEnvironment },
-  });
-  const timer = setTimeout(() => child.kill("SIGKILL"), task.order.seconds * 1_000 + graceMs);
-  return new Promise<Result>((resolve, reject) => {
-    child.once("message", (result: Result) => resolve(result));
-    child.once("error", reject);
-    child.once("exit", (code, signal) => {
-      clearTimeout(timer);
-      reject(new Error(`the ${task.kind} process exited without a result (${signal ?? code})`));
-    });
-    child.send(task);
+    stdio: ["ignore", output, output, "ipc"],
   });
 }

@@ -3,20 +3,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { printError } from "../../../lib/terminal.ts";
 import { readProcessUsage } from "../../../lib/usage.ts";
 import { pollUntil } from "../../../lib/wait.ts";
+import type { Load, Targets } from "../load/etcd/clients.ts";
+import type { Limits, Tally } from "../load/rounds.ts";
+import { type LoadGenerator, startGenerator } from "../load/workers.ts";
 import { awaitLeader, measureBusiestCpuShare, measurePeakMemory } from "../scale/members.ts";
 import type { Member } from "../subject.ts";
-import type { Limits, Targets } from "./clients.ts";
-import { type LoadGenerator, startGenerator } from "./generator.ts";
 import { benchUser, compact, signIn } from "./logins.ts";
 import { createProxies, type RunningProxy } from "./proxies.ts";
-import {
-  firstWarmUp,
-  hasLargeValues,
-  type Load,
-  type LoadRow,
-  type LoadRowName,
-  loadRows,
-} from "./rows.ts";
+import { firstWarmUp, hasLargeValues, type LoadRow, type LoadRowName, loadRows } from "./rows.ts";
 import type { Pair, SecuredSystem } from "./systems.ts";
 
 export type Timing = {
@@ -132,6 +126,7 @@ async function withSides<Result>(
   { signal, isProxied }: { readonly signal: AbortSignal; readonly isProxied: boolean },
   work: (sides: Pair<Side>) => Promise<Result>,
 ): Promise<Result> {
+  // One process serves both systems for a whole row, so its own code is compiled for both.
   const generator = startGenerator(signal);
   const proxies = createProxies(signal);
 
@@ -169,8 +164,10 @@ async function runRound(
   const { system, generator, proxy } = side;
   const leader = await awaitLeader(system);
   const request = { system: system.name, load, targets: chooseTargets(side, leader) };
+  const run = (until: Limits) =>
+    generator.run<Tally>({ kind: "round", order: { ...request, ...until } });
   // This opens the connections, unless those of the previous round still fit.
-  let tally = await generator.run({ ...request, limits: { seconds: 0 } });
+  let tally = await run({ seconds: 0 });
   const clocks = {
     members: startCpuClock(system.members),
     leader: startCpuClock(system.members.slice(leader, leader + 1)),
@@ -179,7 +176,7 @@ async function runRound(
     relay: startCpuClock([{ name: "the benchmark", pid: () => process.pid }]),
   };
   const peakMiB = await measurePeakMemory(system, async () => {
-    tally = await generator.run({ ...request, limits });
+    tally = await run(limits);
     if (hasLargeValues({ load })) await compact(system.urls[leader] ?? "", side.rootToken);
     // Deferred work counts for this system, and must not slow down the other's round.
     await pollUntil(

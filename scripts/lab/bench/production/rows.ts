@@ -1,11 +1,5 @@
 /** The rows of the comparison with etcd in the production shape. */
-
-export type Load = {
-  readonly workload: "put" | "txn" | "range" | "watch" | "large-put";
-  readonly connections: number;
-  /** The calls in flight on each connection. One by default. */
-  readonly depth?: number;
-};
+import type { Load } from "../load/etcd/clients.ts";
 
 export type LoadRow = {
   readonly label: string;

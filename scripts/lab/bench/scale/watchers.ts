@@ -8,7 +8,7 @@ import {
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import { openGrpc } from "../load/etcd/connection.ts";
-import { frame, types, withPrefix } from "../load/etcd/frames.ts";
+import { withPrefix } from "../load/etcd/frames.ts";
 import { paths } from "../load/etcd/operations.ts";
 import { keyAt } from "./dataset.ts";
 
@@ -18,7 +18,6 @@ export type Watchers = {
   close(): void;
 };
 
-/** The create requests for this many watchers fit into one HTTP/2 frame. */
 const watchersPerStream = 100;
 const createTimeoutMs = 60_000;
 
@@ -26,22 +25,22 @@ const createTimeoutMs = 60_000;
 export async function openWatchers(url: string, count: number): Promise<Watchers> {
   let created = 0;
   let failure: string | null = null;
+
+  function onMessage(message: Buffer): void {
+    const response = decode(watchResponse, message);
+    if (response.canceled) failure ??= `a watch was cancelled: ${response.cancel_reason}`;
+    else if (response.created) created += 1;
+  }
+
   const streams = Array.from({ length: Math.ceil(count / watchersPerStream) }, (_, nth) => {
-    const stream = openGrpc(new URL(url), paths.watch, {
-      onMessage(message) {
-        const response = decode(watchResponse, message);
-        if (response.canceled) failure ??= `a watch was cancelled: ${response.cancel_reason}`;
-        else if (response.created) created += 1;
-      },
-      onEnd() {
-        failure ??= "a stream of watches has ended";
-      },
-    });
+    const connection = openGrpc(new URL(url), paths.watch);
     const first = nth * watchersPerStream;
     const length = Math.min(watchersPerStream, count - first);
     const requests = Array.from({ length }, (_, offset) => encodeWatchRequest(first + offset));
-    stream.call(frame(types.data, 0, 0, Buffer.concat(requests)));
-    return stream;
+    connection.stream(Buffer.concat(requests), onMessage, () => {
+      failure ??= "a stream of watches has ended";
+    });
+    return connection;
   });
   const watchers: Watchers = {
     requireOpen() {

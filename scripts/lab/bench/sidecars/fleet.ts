@@ -1,9 +1,9 @@
 /** Starts the processes that run the sidecars, and adds up their states. */
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
+import { forkWorker } from "../load/workers.ts";
 import type { SidecarTask, WorkerState } from "./worker.ts";
 
 export type Fleet = {
@@ -32,8 +32,7 @@ export function createFleet(logFile: string, signal: AbortSignal): Fleet {
     sum,
     add(task) {
       const log = openSync(logFile, "a");
-      const env = { ...process.env, ...compileCacheEnvironment };
-      const child = fork(worker, { env, stdio: ["ignore", log, log, "ipc"] });
+      const child = forkWorker(worker, log);
       closeSync(log);
       count += task.count;
       states.set(child, null);

@@ -3,14 +3,13 @@ import { once } from "node:events";
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { runCalls } from "../../../../scripts/lab/bench/load/etcd/callLoop.ts";
 import {
   createFrameReader,
   createMessageReader,
   type Frame,
   frame,
 } from "../../../../scripts/lab/bench/load/etcd/frames.ts";
-import { runWatchers } from "../../../../scripts/lab/bench/load/etcd/watchers.ts";
+import { runEtcdLoad } from "../../../../scripts/lab/bench/load/etcd/load.ts";
 import { pauseUntil } from "../../../support/pauses.ts";
 
 const message = Buffer.from([0, 0, 0, 0, 2, 7, 7]);
@@ -55,7 +54,8 @@ test("each connection sends calls in a loop, and a response without a message co
     stream.end(turn % 2 === 0 ? message : undefined);
   });
   pauseUntil(() => turn > 20);
-  const result = await runCalls({ url, operation: "txn", connections: 3, seconds: 2 });
+  const order = { leader: url, follower: url, connections: 3, seconds: 2 };
+  const result = await runEtcdLoad({ ...order, workload: "txn" });
   const answered = Math.round(result.perSecond * result.elapsedSeconds);
   expect(answered).toBeGreaterThan(3);
   expect(Math.abs(answered - result.failed)).toBeLessThanOrEqual(3);
@@ -76,7 +76,7 @@ test("the next key is put once all watchers have seen the previous key", async (
   });
   pauseUntil(() => puts > 3);
   const order = { leader: url, follower: url, connections: 4, seconds: 0.3 };
-  const { perSecond, elapsedSeconds, failed } = await runWatchers(order);
+  const { perSecond, elapsedSeconds, failed } = await runEtcdLoad({ ...order, workload: "watch" });
   expect(watching).toHaveLength(4);
   expect(failed).toBe(0);
   const seen = Math.round(perSecond * elapsedSeconds);

@@ -3,7 +3,7 @@ import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { parseBenchOptions } from "../../../../scripts/commands/bench/cli.ts";
-import { runLargePuts } from "../../../../scripts/lab/bench/load/etcd/largePuts.ts";
+import { runEtcdLoad } from "../../../../scripts/lab/bench/load/etcd/load.ts";
 import { runSteadyCalls } from "../../../../scripts/lab/bench/load/etcd/steadyCalls.ts";
 import type { RoundTripMeasurement } from "../../../../scripts/lab/bench/roundTrip/measure.ts";
 import { formatRoundTrips } from "../../../../scripts/lab/bench/roundTrip/report.ts";
@@ -18,8 +18,13 @@ async function serve(onCall: (call: Call) => void): Promise<string> {
   server.on("sessionError", () => undefined);
   server.on("stream", (stream: ServerHttp2Stream) => {
     let bytes = 0;
-    const respond = (status: number) =>
-      stream.respond({ ":status": 200, "grpc-status": String(status) }, { endStream: true });
+    function respond(status: number) {
+      const trailers = { "grpc-status": String(status) };
+      if (status !== 0) return stream.respond(trailers, { endStream: true });
+      stream.respond({}, { waitForTrailers: true });
+      stream.on("wantTrailers", () => stream.sendTrailers(trailers));
+      stream.end(Buffer.from([0, 0, 0, 0, 0]));
+    }
     stream.on("error", () => undefined);
     stream.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
@@ -63,7 +68,8 @@ test("large puts send values of 100 kB, and count refusals", async () => {
   const sizes: number[] = [];
   const url = await serve(({ bytes, respond }) => respond(sizes.push(bytes) === 1 ? 14 : 0));
   pauseUntil(() => sizes.length > 6);
-  const { perSecond, failed } = await runLargePuts({ url, connections: 2, seconds: 1 });
+  const order = { leader: url, follower: url, connections: 2, seconds: 1 };
+  const { perSecond, failed } = await runEtcdLoad({ ...order, workload: "large-put" });
   expect(new Set(sizes.map((bytes) => Math.floor(bytes / 1_000)))).toEqual(new Set([100]));
   expect(perSecond).toBeGreaterThan(0);
   expect(failed).toBe(1);

@@ -1,70 +1,168 @@
-/** A gRPC connection for small calls of one method. It does not report which call a response belongs to. */
+/**
+ * The benchmark's gRPC client: a connection for calls of one method. It decodes no headers, to save processor time.
+ * `channel.ts` adds that for callers that need to know why a call failed.
+ */
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import {
   createFrameReader,
   createMessageReader,
-  encodeBody,
   encodePreface,
   encodeRequest,
   encodeRequestHeaders,
   endsStream,
-  isData,
+  type Frame,
+  flags,
+  frameHeader,
+  initialWindow,
+  parseInitialWindow,
   replyTo,
+  types,
+  windowUpdate,
 } from "./frames.ts";
 
+/** A body is one or more results of `withPrefix`. `onEnd` is also called if the connection closes. */
 export type GrpcConnection = {
-  /** Starts a call. @param body made by `unaryBody` or `streamBody` */
-  call(body: Buffer): void;
+  /** `onEnd` gets the pieces of the response's body. A call that failed has none. */
+  call(body: Buffer, onEnd: (chunks: readonly Buffer[]) => void): void;
+  /** Sends the body, and leaves the stream open. */
+  stream(body: Buffer, onMessage: (message: Buffer) => void, onEnd: () => void): void;
   isOpen(): boolean;
   close(): void;
+  readonly socket: Socket;
 };
 
-export type GrpcEvents = {
-  readonly onMessage: (message: Buffer) => void;
-  /** The call or the connection ended. If no message arrived, the call failed: a rejected call has only a status. */
-  readonly onEnd: () => void;
+type Call = {
+  readonly stream: number;
+  /** Takes the bytes of a streaming response. It is null for a unary call, which collects them in `chunks`. */
+  readonly onData: ((bytes: Buffer) => void) | null;
+  readonly chunks: Buffer[];
+  readonly onEnd: (chunks: readonly Buffer[]) => void;
+  unsent: Buffer;
+  /** Bytes of flow-control window that the server has granted to this stream, minus the bytes sent. */
+  granted: number;
 };
 
-export const unaryBody = (message: Uint8Array): Buffer => encodeBody(message, { isLast: true });
-export const streamBody = (message: Uint8Array): Buffer => encodeBody(message, { isLast: false });
+/** The largest frame that every server accepts. */
+const frameBytesMax = 16_384;
+/** A window update is sent to the server after this many bytes have been received. */
+const windowUpdateBytes = 1_048_576;
 
-/** @param path the method's path, such as "/etcdserverpb.KV/Put" */
-export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvents): GrpcConnection {
+/**
+ * @param path the method's path, such as "/etcdserverpb.KV/Put"
+ * @param onHeaders gets each block of headers that the server sends
+ */
+export function openGrpc(
+  url: URL,
+  path: string,
+  onHeaders?: (block: Buffer) => void,
+): GrpcConnection {
   const requestHeaders = encodeRequestHeaders(url, path);
   const socket = openSocket(url);
-  const readMessages = createMessageReader(onMessage);
+  const calls = new Map<number, Call>();
+  /** The calls whose bodies wait for flow-control window. */
+  let blocked: Call[] = [];
+  const windows = { connection: initialWindow, stream: initialWindow };
   let stream = -1;
-  socket.write(encodePreface());
-  const readFrames = createFrameReader((frame) => {
+  let receivedBytes = 0;
+
+  function start(body: Buffer, onData: Call["onData"], onEnd: Call["onEnd"]): void {
+    if (socket.destroyed) return void setImmediate(onEnd, []);
+    stream += 2;
+    const head = stream === 1 ? requestHeaders.first : requestHeaders.later;
+    const call: Call = { stream, onData, chunks: [], onEnd, unsent: body, granted: 0 };
+    calls.set(stream, call);
+    if (body.length <= Math.min(windows.connection, windows.stream, frameBytesMax)) {
+      // A small call takes a single write.
+      windows.connection -= body.length;
+      socket.write(encodeRequest(stream, head, body, getLastFlags(call)));
+      return;
+    }
+    const headers = Buffer.from(head);
+    headers.writeUInt32BE(stream, 5);
+    socket.cork();
+    socket.write(headers);
+    if (!sendBody(socket, windows, call)) blocked.push(call);
+    socket.uncork();
+  }
+
+  function onFrame(frame: Frame): void {
+    const { type, payload } = frame;
     const reply = replyTo(frame);
     if (reply !== null) socket.write(reply);
-    if (isData(frame)) readMessages(frame.payload);
-    if (endsStream(frame)) onEnd();
-  });
+    const call = calls.get(frame.stream);
+    if (type === types.data) {
+      receivedBytes += payload.length;
+      if (call?.onData) call.onData(payload);
+      else if (payload.length > 0) call?.chunks.push(payload);
+    } else if (type === types.headers) onHeaders?.(payload);
+    else if (type === types.windowUpdate) {
+      if (frame.stream === 0) windows.connection += payload.readUInt32BE(0);
+      else if (call !== undefined) call.granted += payload.readUInt32BE(0);
+    } else if (type === types.settings)
+      windows.stream = parseInitialWindow(payload) ?? windows.stream;
+    if (call === undefined || !endsStream(frame)) return;
+    calls.delete(call.stream);
+    call.onEnd(call.chunks);
+  }
+
+  const readFrames = createFrameReader(onFrame);
+  socket.write(encodePreface());
   socket.on("data", (bytes: Buffer) => {
     // As in gRPC's own clients, the acknowledgements and calls that follow from one read share a write.
     socket.cork();
     readFrames(bytes);
+    if (blocked.length > 0)
+      blocked = blocked.filter(
+        (call) => calls.has(call.stream) && !sendBody(socket, windows, call),
+      );
+    if (receivedBytes >= windowUpdateBytes) {
+      socket.write(windowUpdate(receivedBytes));
+      receivedBytes = 0;
+    }
     socket.uncork();
   });
   // A "close" event follows every error.
   socket.on("error", () => undefined);
-  socket.on("close", onEnd);
+  socket.on("close", () => {
+    for (const call of calls.values()) call.onEnd([]);
+  });
   return {
-    call(body) {
-      stream += 2;
-      socket.write(
-        encodeRequest(stream, stream === 1 ? requestHeaders.first : requestHeaders.later, body),
-      );
-    },
+    call: (body, onEnd) => start(body, null, onEnd),
+    stream: (body, onMessage, onEnd) => start(body, createMessageReader(onMessage), onEnd),
     isOpen: () => !socket.destroyed,
     close: () => socket.destroy(),
+    socket,
   };
 }
 
+/** Sends as much as HTTP/2's flow control allows. @returns whether the whole body has been sent */
+function sendBody(
+  socket: Socket,
+  windows: { connection: number; readonly stream: number },
+  call: Call,
+): boolean {
+  while (call.unsent.length > 0) {
+    const window = Math.min(windows.connection, windows.stream + call.granted);
+    const length = Math.min(call.unsent.length, window, frameBytesMax);
+    if (length <= 0) return false;
+    const flagBits = length === call.unsent.length ? getLastFlags(call) : 0;
+    socket.write(frameHeader(types.data, flagBits, call.stream, length));
+    socket.write(call.unsent.subarray(0, length));
+    call.unsent = call.unsent.subarray(length);
+    call.granted -= length;
+    windows.connection -= length;
+  }
+  return true;
+}
+
+/** The last frame of a unary call's body ends the stream. */
+function getLastFlags({ onData }: Call): number {
+  return onData === null ? flags.endStream : 0;
+}
+
 /** Certificates are not checked, because they do not affect how fast the server responds. */
-export function openSocket(url: URL): Socket {
+function openSocket(url: URL): Socket {
   const address = { host: url.hostname, port: Number(url.port) };
   const socket =
     url.protocol === "https:"

@@ -19,7 +19,7 @@ export const types = {
 export const flags = { ack: 0x1, endStream: 0x1, endHeaders: 0x4 } as const;
 const windowMax = 2 ** 31 - 1;
 export const initialWindow = 65_535;
-export const settingInitialWindow = 4;
+const settingInitialWindow = 4;
 
 export type Frame = {
   readonly type: number;
@@ -75,7 +75,14 @@ export function replyTo({ type, flags: bits, payload }: Frame): Buffer | null {
   return type === types.ping ? frame(types.ping, flags.ack, 0, payload) : null;
 }
 
-export const isData = ({ type }: Frame): boolean => type === types.data;
+/** @returns null if these settings leave the streams' initial window as it is */
+export function parseInitialWindow(settings: Buffer): number | null {
+  for (let offset = 0; offset < settings.length; offset += 6) {
+    if (settings.readUInt16BE(offset) === settingInitialWindow)
+      return settings.readUInt32BE(offset + 2);
+  }
+  return null;
+}
 
 export function endsStream({ type, flags: bits }: Frame): boolean {
   if (type === types.reset) return true;
@@ -117,11 +124,6 @@ function encodeString(value: string): Buffer {
   return Buffer.from([...length, ...Buffer.from(value)]);
 }
 
-/** A gRPC message in an HTTP/2 frame. */
-export function encodeBody(message: Uint8Array, { isLast }: { readonly isLast: boolean }): Buffer {
-  return frame(types.data, isLast ? flags.endStream : 0, 0, withPrefix(message));
-}
-
 /** A gRPC message as it is sent: a flag, its length and its bytes. */
 export function withPrefix(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(prefixBytes);
@@ -129,13 +131,21 @@ export function withPrefix(message: Uint8Array): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-/** @returns the headers frame and the body frame, with their stream id set to `stream` */
-export function encodeRequest(stream: number, head: Buffer, body: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(head.length + body.length);
+/** @returns the headers frame `head`, followed by a data frame with the body, both for this stream */
+export function encodeRequest(
+  stream: number,
+  head: Buffer,
+  body: Buffer,
+  flagBits: number,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(head.length + frameHeaderBytes + body.length);
   bytes.set(head);
-  bytes.set(body, head.length);
   bytes.writeUInt32BE(stream, 5);
+  bytes.writeUIntBE(body.length, head.length, 3);
+  bytes[head.length + 3] = types.data;
+  bytes[head.length + 4] = flagBits;
   bytes.writeUInt32BE(stream, head.length + 5);
+  bytes.set(body, head.length + frameHeaderBytes);
   return bytes;
 }
 

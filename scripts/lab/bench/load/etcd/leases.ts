@@ -3,11 +3,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { watchResponse } from "../../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import { pollUntil } from "../../../../lib/wait.ts";
-import type { ClosedLoopResult } from "../closedLoop.ts";
+import { type ClosedLoopResult, measureClients } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
-import { runCalls } from "./callLoop.ts";
+import { openChannel } from "./channel.ts";
+import { openClients } from "./clients.ts";
 import { openGrpc } from "./connection.ts";
-import { leaseBodies, leasePrefix, paths, watchBody } from "./operations.ts";
+import { leaseMessages, leasePrefix, paths, watchBody } from "./operations.ts";
 import type { EtcdLoadOptions } from "./workloads.ts";
 
 /** The shortest TTL that etcd grants. */
@@ -25,21 +26,24 @@ export async function runLeases(
   const expiryMsByKey = new Map<string, number>();
   const expiryDelaysMs: number[] = [];
   let expiredEarlyCount = 0;
-  const watcher = openGrpc(new URL(leader), paths.watch, {
-    onMessage(message) {
-      for (const { type, kv } of decode(watchResponse, message).events) {
-        const expiryMs = expiryMsByKey.get(kv?.key ?? "");
-        if (type !== "DELETE" || expiryMs === undefined) continue;
-        expiryMsByKey.delete(kv?.key ?? "");
-        const delayMs = performance.now() - expiryMs;
-        if (delayMs < 0) expiredEarlyCount += 1;
-        else expiryDelaysMs.push(delayMs);
-      }
-    },
-    onEnd: () => undefined,
-  });
-  watcher.call(watchBody(leasePrefix));
-  const puts = runCalls({ url: leader, operation: "put", connections, seconds });
+
+  function onMessage(message: Buffer): void {
+    for (const { type, kv } of decode(watchResponse, message).events) {
+      const expiryMs = expiryMsByKey.get(kv?.key ?? "");
+      if (type !== "DELETE" || expiryMs === undefined) continue;
+      expiryMsByKey.delete(kv?.key ?? "");
+      const delayMs = performance.now() - expiryMs;
+      if (delayMs < 0) expiredEarlyCount += 1;
+      else expiryDelaysMs.push(delayMs);
+    }
+  }
+
+  const watcher = openGrpc(new URL(leader), paths.watch);
+  watcher.stream(watchBody(leasePrefix), onMessage, () => undefined);
+  const puts = measureClients(
+    await openClients({ workload: "put", connections }, options),
+    seconds,
+  );
   await grantLeases(seconds, leader, expiryMsByKey);
   const { elapsedSeconds, failed } = await puts;
   await pollUntil(() => expiryMsByKey.size === 0, ttlSeconds * 1_000 + lateMsMax);
@@ -58,39 +62,24 @@ async function grantLeases(
   url: string,
   expiryMsByKey: Map<string, number>,
 ): Promise<void> {
-  const [grants, puts] = [createCaller(url, paths.grant), createCaller(url, paths.put)];
+  const grants = openChannel(new URL(url), paths.grant);
+  const puts = openChannel(new URL(url), paths.put);
   const endsMs = performance.now() + seconds * 1_000;
   // Ids start at the current time, so that they differ from those of earlier runs, whose leases may still exist.
   for (let number = Date.now(); performance.now() < endsMs; number += 1) {
-    const { key, grant, put } = leaseBodies(number, ttlSeconds);
+    const { key, grant, put } = leaseMessages(number, ttlSeconds);
     const expiryMs = performance.now() + ttlSeconds * 1_000;
-    if ((await grants.call(grant)) && (await puts.call(put))) expiryMsByKey.set(key, expiryMs);
+    try {
+      await grants.call(grant);
+      await puts.call(put);
+      expiryMsByKey.set(key, expiryMs);
+    } catch {
+      // Without a lease and its key, there is no expiry to measure.
+    }
     await delay(grantIntervalMs);
   }
-  for (const caller of [grants, puts]) caller.close();
+  for (const channel of [grants, puts]) channel.close();
 }
 
 /** The pause between grants. This workload does not measure how fast leases can be granted. */
 const grantIntervalMs = 5;
-
-function createCaller(url: string, path: string) {
-  let hasResponse = false;
-  let resolveCall: (hasResponse: boolean) => void = () => undefined;
-  const connection = openGrpc(new URL(url), path, {
-    onMessage() {
-      hasResponse = true;
-    },
-    onEnd: () => resolveCall(hasResponse),
-  });
-  return {
-    ...connection,
-    /** @returns whether it succeeded */
-    call(body: Buffer): Promise<boolean> {
-      hasResponse = false;
-      return new Promise((resolve) => {
-        resolveCall = resolve;
-        connection.call(body);
-      });
-    },
-  };
-}

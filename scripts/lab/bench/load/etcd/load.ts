@@ -1,34 +1,24 @@
 /** The benchmark's workloads. All use etcd's API, so every system under test does the same work. */
 
-import type { ClosedLoopResult } from "../closedLoop.ts";
-import { runCalls } from "./callLoop.ts";
-import { runLargePuts } from "./largePuts.ts";
+import { type ClosedLoopResult, measureClients } from "../closedLoop.ts";
+import { openClients } from "./clients.ts";
 import { runLeases } from "./leases.ts";
 import { runSteadyCalls } from "./steadyCalls.ts";
-import { runWatchers } from "./watchers.ts";
 import { type EtcdLoadOptions, steadyPerSecond } from "./workloads.ts";
 
-export function runEtcdLoad({ workload, ...options }: EtcdLoadOptions): Promise<ClosedLoopResult> {
-  const atLeader = { ...options, url: options.leader };
+export async function runEtcdLoad(options: EtcdLoadOptions): Promise<ClosedLoopResult> {
+  const { workload, leader, connections, seconds } = options;
+  const steady = { url: leader, connections, seconds, perSecond: steadyPerSecond };
   switch (workload) {
-    case "put":
-    case "txn":
-      return runCalls({ ...atLeader, operation: workload });
-    case "range":
-      return runCalls({ ...options, url: options.follower, operation: workload });
-    case "watch":
-      return runWatchers(options);
     case "lease":
       return runLeases(options);
-    case "leader-range":
-      return runCalls({ ...atLeader, operation: "range" });
     case "steady-put":
-      return runSteadyCalls({ ...atLeader, operation: "put", perSecond: steadyPerSecond });
+      return runSteadyCalls({ ...steady, operation: "put" });
     case "steady-range":
-      return runSteadyCalls({ ...atLeader, operation: "range", perSecond: steadyPerSecond });
-    case "large-put":
-      return runLargePuts(atLeader);
+      return runSteadyCalls({ ...steady, operation: "range" });
+    case "leader-range":
+      return runEtcdLoad({ ...options, workload: "range", follower: leader });
     default:
-      return workload satisfies never;
+      return measureClients(await openClients({ workload, connections }, options), seconds);
   }
 }

@@ -13,7 +13,7 @@ import {
 } from "../../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import { noBytes, prefixInterval, toBytes } from "../../../../../node/src/store/bytes.ts";
-import { streamBody, unaryBody } from "./connection.ts";
+import { withPrefix } from "./frames.ts";
 import { largeValueBytes } from "./workloads.ts";
 
 export type Operation = "put" | "txn" | "range";
@@ -31,12 +31,7 @@ export const benchPrefix = "bench/";
 export const leasePrefix = "leased/";
 const makeKey = (prefix: string, number: number) => toBytes(`${prefix}${number}`.padEnd(32, "."));
 
-/** One body for each key, to be sent in turn. */
-export function encodeBodies(operation: Operation): readonly Buffer[] {
-  return encodeMessages(operation).map(unaryBody);
-}
-
-/** One message for each key. */
+/** One message for each key, to be sent in turn. */
 export function encodeMessages(operation: Operation): readonly Uint8Array[] {
   return Array.from({ length: keyCount }, (_, number) => encodeMessage(operation, number));
 }
@@ -73,16 +68,16 @@ function encodeMessage(operation: Operation, number: number): Uint8Array {
 export function watchBody(prefix: string): Buffer {
   const { from: key, to: range_end } = prefixInterval(toBytes(prefix));
   const create_request = create(watchCreateRequest, { key, range_end: range_end ?? noBytes });
-  return streamBody(encode(watchRequest, create(watchRequest, { create_request })));
+  return withPrefix(encode(watchRequest, create(watchRequest, { create_request })));
 }
 
 /** Encodes the requests that grant a lease and attach a key to it. */
-export function leaseBodies(number: number, ttlSeconds: number) {
+export function leaseMessages(number: number, ttlSeconds: number) {
   const lease = { ID: BigInt(number), TTL: ttlSeconds };
   const key = makeKey(leasePrefix, number);
   return {
     key,
-    grant: unaryBody(encode(leaseGrantRequest, lease)),
-    put: unaryBody(encode(putRequest, create(putRequest, { key, value, lease: lease.ID }))),
+    grant: encode(leaseGrantRequest, lease),
+    put: encode(putRequest, create(putRequest, { key, value, lease: lease.ID })),
   };
 }

@@ -2,11 +2,16 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
-import type { CallLoopOptions } from "./callLoop.ts";
 import { openChannel } from "./channel.ts";
-import { encodeMessages, paths } from "./operations.ts";
+import { encodeMessages, type Operation, paths } from "./operations.ts";
 
-export type SteadyCallsOptions = CallLoopOptions & { readonly perSecond: number };
+export type SteadyCallsOptions = {
+  readonly url: string;
+  readonly operation: Operation;
+  readonly connections: number;
+  readonly seconds: number;
+  readonly perSecond: number;
+};
 
 const silenceMsMax = 20_000;
 

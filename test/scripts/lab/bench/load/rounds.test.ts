@@ -1,8 +1,12 @@
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
+import type { Load } from "../../../../../scripts/lab/bench/load/etcd/clients.ts";
 import { paths } from "../../../../../scripts/lab/bench/load/etcd/operations.ts";
-import { openClients } from "../../../../../scripts/lab/bench/production/clients.ts";
-import type { Load } from "../../../../../scripts/lab/bench/production/rows.ts";
+import {
+  type ClientsBySystem,
+  type Limits,
+  runRound,
+} from "../../../../../scripts/lab/bench/load/rounds.ts";
 import { listen } from "../../../../../scripts/local/network/peerProxy.ts";
 
 const message = Buffer.from([0, 0, 0, 0, 1, 7]);
@@ -28,43 +32,58 @@ async function open(load: Load, respond: (stream: ServerHttp2Stream, number: num
   });
   onTestFinished(() => void server.close());
   const url = `http://:secret@127.0.0.1:${await listen(server, "127.0.0.1")}`;
-  const clients = await openClients(load, { leader: url, follower: url });
-  onTestFinished(clients.close);
-  return { clients, seen };
+  const opened: ClientsBySystem = new Map();
+  onTestFinished(() => {
+    for (const client of opened.get("test")?.clients ?? []) client.close();
+  });
+  const options = { system: "test", load, targets: { leader: url, follower: url } };
+  return { run: (until: Limits) => runRound(opened, { ...options, ...until }), seen };
 }
 
 test.each(["put", "large-put"] as const)(
   "the rounds of %s share their connections, and count every call",
   async (workload) => {
-    const { clients, seen } = await open({ workload, connections: 2 }, (stream) =>
-      stream.end(message),
-    );
-    const count = (await clients.run(limits)).count + (await clients.run(limits)).count;
+    const { run, seen } = await open({ workload, connections: 2 }, (stream) => stream.end(message));
+    const count = (await run(limits)).count + (await run(limits)).count;
     expect(seen).toEqual({ connections: 2, puts: 2 + count, tokens: new Set(["secret"]) });
   },
 );
 
 test("refused calls count as failed, also among several calls on one connection", async () => {
-  const { clients } = await open({ workload: "put", connections: 1, depth: 6 }, (stream, number) =>
+  const { run } = await open({ workload: "put", connections: 1, depth: 6 }, (stream, number) =>
     stream.end(number % 3 === 0 ? undefined : message),
   );
-  expect(await clients.run({ seconds: 0 })).toMatchObject({ count: 4, failed: 2 });
+  expect(await run({ seconds: 0 })).toMatchObject({ count: 4, failed: 2 });
 });
 
 test("the watch load counts an event for each watcher", async () => {
-  const { clients, seen } = await open({ workload: "watch", connections: 4 }, (stream) =>
+  const { run, seen } = await open({ workload: "watch", connections: 4 }, (stream) =>
     stream.end(message),
   );
-  expect(await clients.run(limits)).toMatchObject({ count: 12, failed: 0 });
+  expect(await run(limits)).toMatchObject({ count: 12, failed: 0 });
   expect(seen.puts).toBe(1 + 3);
 });
 
 test.each(["put", "watch", "large-put"] as const)(
   "a round of %s fails if a connection closes",
   async (workload) => {
-    const { clients } = await open({ workload, connections: 1 }, (stream, number) =>
+    const { run } = await open({ workload, connections: 1 }, (stream, number) =>
       number === 3 ? stream.session?.destroy() : stream.end(message),
     );
-    await expect(clients.run(limits)).rejects.toThrow("a connection was closed");
+    await expect(run(limits)).rejects.toThrow("a connection was closed");
   },
 );
+
+test("a round of watch fails if a put is refused", async () => {
+  const { run } = await open({ workload: "watch", connections: 1 }, (stream, number) =>
+    stream.end(number === 3 ? undefined : message),
+  );
+  await expect(run(limits)).rejects.toThrow("a connection was closed");
+});
+
+test("large calls on one connection share its flow-control window", async () => {
+  const { run } = await open({ workload: "large-put", connections: 1, depth: 4 }, (stream) =>
+    stream.end(message),
+  );
+  expect(await run({ seconds: 0 })).toMatchObject({ count: 4, failed: 0 });
+});
