@@ -39,7 +39,7 @@ export function takeNextToEvict(store: Store, table: ResponseTable, incoming?: I
   const index = store.evictionIndexes.get(table.orderPrefix) ?? createIndex(store.system, table);
   store.evictionIndexes.set(table.orderPrefix, index);
   for (const service of listLargestFirst(index, incoming)) {
-    // The incoming response alone is larger than what any remaining service stores.
+    // This is the incoming response's service, which stores nothing yet. The remaining services are smaller, so they keep theirs.
     if (!index.bytesByService.has(service)) break;
     const search = takeOldest(store.system, table, index, service);
     if (search.kind !== "none") return search;

@@ -19,7 +19,7 @@ export type AuditEndpoint = Endpoint & {
   readonly calledViews: ReadonlyMap<string, ViewCall>;
 };
 
-/** @param previous the same endpoint in the previous audit, so that one that lies cannot choose the calls to the others */
+/** @param previous the same endpoint in the previous audit. With a shared list, a lying endpoint could add calls to the others. */
 export function withRepeatedViews(endpoint: Endpoint, previous?: AuditEndpoint): AuditEndpoint {
   const prefetched = prefetchViews(endpoint, previous?.calledViews ?? new Map());
   const calledViews = new Map<string, ViewCall>();

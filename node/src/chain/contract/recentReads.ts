@@ -56,7 +56,7 @@ type Cache = {
   readonly blocks: Map<bigint, Reading<Block | null> & { readonly keepMs: number }>;
   /** For extra reads of the view and of admissions. */
   readonly stateBudget: TokenBucket;
-  /** For reading a known block again, because a reorganisation may have replaced it. */
+  /** For reading a known block again. */
   readonly blockBudget: TokenBucket;
   routineReadCount: number;
   policyVersion: number;
@@ -140,12 +140,14 @@ async function updateMachine(
     cache.machines.clear();
     cache.policyVersion += 1;
   }
+  // Reads may finish out of order. The one that started last counts, unless no read has succeeded yet.
   const isOvertaken = known !== undefined && known.reading.startedMs > reading.startedMs;
   if (!isOvertaken || oldJson === null)
     cache.machines.set(key, { machine, reading, admissionJson: newJson ?? oldJson });
   return reading;
 }
 
+/** Reads a known block again while the budget lasts, because a reorganisation may have replaced it. */
 async function readBlock(cache: Cache, number: bigint): Promise<Block | null> {
   const last = cache.blocks.get(number);
   if (last !== undefined && !isOlder(last, last.keepMs) && !cache.blockBudget.takeToken())

@@ -1,8 +1,12 @@
 /**
  * Watches whether the wallet can pay. Changes of leader depend on it, and nothing else shows that it is running out of
- * money.
+ * money. As the balance falls, the node first warns and stops apps' anchors, and then stops all anchors, so that the rest
+ * pays for elections.
  *
- * Nothing here matters for safety, so the response of a single endpoint is enough for a warning.
+ * One time, `nextCheckMs`, decides when the balance is fetched. Each check sets it, to five minutes later if there is no
+ * warning. A transaction or a waiting cluster can only bring it forward.
+ *
+ * Nothing here matters for safety, so the balance needs no quorum of the endpoints.
  */
 import type { MemberId } from "../../consensus/state/ids.ts";
 import { chooseWaitPauseMs } from "../../runtime/lib/waitPause.ts";
@@ -155,6 +159,7 @@ export function watchFunds(options: {
       }
       state.balance = current;
       state.sentSinceCheck = 0n;
+      // The added wei avoids a division by zero where gas is free.
       state.affordableChanges = current / (estimateCost(leaderChangeGas, leaderChangeBytes) + 1n);
       updateWarning(state, describeLowBalance(wallet, state.affordableChanges), log);
     } catch (error) {
@@ -230,6 +235,7 @@ function listWarnings(state: FundsState): readonly string[] {
   return warnings.filter((warning) => warning !== null);
 }
 
+/** Whether the wallet could pay for this many anchors, and still for `reservedLeaderChanges`. */
 function leavesReserve(affordableChanges: bigint | null, anchors: bigint): boolean {
   if (affordableChanges === null) return true;
   return anchors <= (affordableChanges - reservedLeaderChanges) * anchorsPerLeaderChange;
@@ -269,7 +275,7 @@ function trackPrices(endpoints: Endpoints, currentFees: () => Promise<Fees>) {
     estimateCost: (gas: bigint, dataBytes: number) =>
       gas * storage.factor() * last.feePerGas + last.dataFee(dataBytes),
     countCheck(isHealthy: boolean): "due" | "recent" {
-      // Apps' anchors wait for the end of a spike, and meanwhile the balance does not change.
+      // A spike in fees may have caused the warning, which stops apps' anchors. Read prices each time to notice its end.
       if (!isHealthy && last.feePerGas > spikeFactor * (lowestFee ?? 0n)) return "due";
       last.checks += 1;
       const isOld = performance.now() - last.atMs >= pricesEvery.ms;

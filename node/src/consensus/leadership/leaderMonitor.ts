@@ -76,7 +76,8 @@ function findFailureAfterTimeout(
   const wallet = checkLeaderWallet(replica, view);
   // The leader cannot pay for a cold start, and neither can any successor (8.19).
   if (wallet === "wait") return null;
-  // Members of older releases vote after the long wait, and ignore wallets. From then on all must choose as they do.
+  // Both exceptions end with the long wait. Members of older releases then vote without regard to wallets, and votes add
+  // up only if they name the same successor.
   if (wait.waitedMs <= wait.timeoutMs * waitingTimeouts) {
     if (wallet === "replace") return { cause: "cannot-pay", waitedMs };
     if (isWaitingForMembers(replica, view)) return null;
@@ -149,7 +150,9 @@ function leaderLacksQuorum(
   predicate: (member: Candidate) => boolean,
 ): boolean {
   const recent = recentlyHeard(replica, view.roster, replica.setup.suspectAfterMs);
-  // A leader with a made-up log counts as silent (10.3). One in a later mandate may know a beginning that this view lacks.
+  // A log must descend from a genesis or cold start that the contract has recorded, which is called its beginning.
+  // Otherwise a host has forged it, and the leader counts as silent (10.3). But a leader that has read a later mandate may
+  // know a beginning that this view lacks.
   const leaderResponds = recent.some(
     ({ boot, isConnected, hasKnownBeginning, mandate }) =>
       boot.member === view.leader && isConnected && (hasKnownBeginning || mandate > view.mandate),
@@ -167,8 +170,8 @@ export function countIdleMandates(replica: Replica, formerLeader: MemberId | nul
   const wasLeader = leadership?.mandate === suspicion.mandate && leadership.stage === "active";
   if (wasActive || wasLeader) return { idleMandates: 0, idleLeaders: new Set() };
   return {
-    // The longer wait of a boot's first mandate is not doubled again. Otherwise a leader in a minority would always
-    // hand over within it before restarted members vote (8.10).
+    // A boot's first mandate has a count of 1 and no idle leader, because channels are still opening. That must not become
+    // 2: a leader without a quorum would then resign (8.10) before a restarted member has voted.
     idleMandates: suspicion.idleLeaders.size === 0 ? 1 : suspicion.idleMandates + 1,
     idleLeaders: idleLeadersAfter(replica, formerLeader),
   };
