@@ -32,7 +32,7 @@ const defaultRole = "app";
 
 const notes = `
 It simulates the app's CVM, has the local contract's owner grant the roles, and runs \`connect --attest\`. The same name
-is always the same app, so run the command twice for two replicas. The cluster needs TLS: \`start --tls\`.
+is always the same app, so run the command twice for two replicas. The cluster needs TLS: \`start --production\` or \`--tls\`.
 
 In a rehearsal's workspace, the app runs beside the rehearsal's cluster, and has a contract of its own. Under a timelock
 it waits for its grant. There, --compose stands in for \`phala deploy\`: it measures your file, runs \`connect\` with the

@@ -79,7 +79,7 @@ export function command(): Command {
       "--production",
       "run it like a deployed cluster: attested TLS, a root password, and three RPC providers with limits",
     ),
-    new Option("--no-production", "do not (default: as in the last start, otherwise not)"),
+    new Option("--no-production", "undo --production, which later starts otherwise keep"),
     dataDirOption("where the cluster keeps its data"),
     new Option("--fresh", "delete the data and start over").default(false),
     new Option(
