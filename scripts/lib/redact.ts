@@ -14,7 +14,7 @@ const secretName = /(?:PASSWORD|API[_-]KEY|RPC_KEYS|CREDENTIALS|VMM_TOKEN|-token
 const rpcName = /(?:rpc|rpc[_-]urls?)$/i;
 /** ETH_PASSWORD is left out, because it is the path of a file. */
 const ownVariable =
-  /^(?:(?:DSTACK|PHALA|ETCDCTL|DATABASE|BACKUP|PCCS|RPC)_\w+|(?:ROOT|FROM|TO)_(?:PASSWORD|TOKEN)|(?:ETH_)?PRIVATE_KEY|\w+_RPC_URLS?|(?:HTTPS?|ALL)_PROXY)$/i;
+  /^(?:(?:DSTACK|PHALA|ETCDCTL|BACKUP_S3|PCCS)_\w+|(?:ROOT|DATABASE|FROM|TO)_PASSWORD|(?:FROM|TO)_TOKEN|DATABASE_URL|RPC_KEYS|(?:ETH_)?PRIVATE_KEY|(?:(?:ETH|REPUTATION|BSC|OPBNB)_)?RPC_URLS?|(?:HTTPS?|ALL)_PROXY)$/i;
 const publicValue = /^(?:none|off|scrypt:.*)$/;
 
 /** @returns a function that replaces each secret in a text with … */

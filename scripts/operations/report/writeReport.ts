@@ -77,8 +77,11 @@ function addKnownSecrets(
   options: Run["options"],
   deployment: unknown,
 ): void {
+  // Outside a node's environment, DATABASE_URL is another program's. Its password is often a word such as `root`.
+  const isRead = (name: string) =>
+    name === "DATABASE_URL" ? "CONTRACT_ADDRESS" in process.env : isOwnVariable(name);
   const environment = Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => isOwnVariable(name)),
+    Object.entries(process.env).filter(([name]) => isRead(name)),
   );
   const { values, passwordFile } = options;
   const flags = Object.fromEntries(

@@ -43,6 +43,8 @@ test("another program's variables do not change the output", () => {
   const environment = {
     GRAFANA_PASSWORD: "dstack-cluster",
     GOOGLE_APPLICATION_CREDENTIALS: "/home/operator",
+    RPC_PASSWORD: "confirmations",
+    SHOP_RPC_URL: "https://rpc.example/dstack-cluster",
     CACHE_URL: "redis://me:confirmations@cache",
   };
   const text = "dstack-cluster in /home/operator waits for confirmations";

@@ -150,6 +150,7 @@ function isRepeatable(method: string, [first]: readonly unknown[]): boolean {
  * Shorter segments of a URL are assumed to be ordinary words, such as a version or a network name, and not API keys.
  */
 const secretLengthMin = 12;
+const escapeAtEnd = /(?:%[\da-f]{2}|\\u[\da-f]{4}|\\[nrt])$/i;
 
 /**
  * Redacts the URL's credentials from a text. Some endpoints repeat a rejected API key in their error message, which is
@@ -164,13 +165,16 @@ export function withoutSecrets(text: string, address: URL): string {
   ];
   // Redact each secret both URL-encoded and decoded, because the endpoint may repeat it in either form.
   const spellings = secrets.flatMap((secret) => [secret, querystring.unescape(secret)]);
-  return spellings.reduce(replaceSecret, text);
+  // The longest come first, because a password may contain the user's name.
+  return spellings.toSorted((a, b) => b.length - a.length).reduce(replaceSecret, text);
 }
 
 /** A short credential, such as the placeholder password `x`, stays where it is only a part of a longer word. */
 function replaceSecret(text: string, secret: string): string {
   return text.replaceAll(secret, (_, at: number) => {
-    const neighbours = text.charAt(at - 1) + text.charAt(at + secret.length);
+    // An escape, such as %3A or \n, is no part of the word that follows it.
+    const before = text.slice(Math.max(0, at - 6), at).replace(escapeAtEnd, " ");
+    const neighbours = before.slice(-1) + text.charAt(at + secret.length);
     return secret.length < secretLengthMin && /\w/.test(neighbours) ? secret : "…";
   });
 }

@@ -6,6 +6,7 @@ import {
   createRpcEndpoint,
   type Endpoint,
   RpcRefusal,
+  withoutSecrets,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -195,6 +196,14 @@ test.each([
     socket.on("data", () => socket.write(http(JSON.stringify({ error: { code: 1, message } })))),
   );
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(shown);
+});
+
+test.each([
+  ["a percent-encoded URL", "hunter2", "%2F%2Fanna%3Ahunter2%40host", "%2F%2F…%3A…%40host"],
+  ["JSON's escapes", "hunter2", "no:\\nhunter2 \\u0022hunter2", "no:\\n… \\u0022…"],
+  ["an error, if it contains the user's name", "anna-of-the-north", "no anna-of-the-north", "no …"],
+])("a password is redacted in %s", (_, password, text, shown) => {
+  expect(withoutSecrets(text, new URL(`https://anna:${password}@host`))).toBe(shown);
 });
 
 test("a list of any length can be read item by item, and the reader may stop early", async () => {

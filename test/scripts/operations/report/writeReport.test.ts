@@ -121,6 +121,8 @@ test("another program's variables do not change the report", async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv("EDITOR_USE_TOKEN", "true");
   vi.stubEnv("GRAFANA_PASSWORD", "node");
+  vi.stubEnv("BACKUP_PASSWORD", "node");
+  vi.stubEnv("DATABASE_URL", "postgres://node:node@localhost/shop");
   const error = "node1 has listed: true";
   expect(await write(createRecorder(temporaryFolder()), [error])).toContain(error);
 });
