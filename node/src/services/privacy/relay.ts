@@ -33,7 +33,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">, nowMs: () =
     sealed: Uint8Array,
     context: MemberContext,
   ): Promise<Response> {
-    const { member } = params;
+    const member = params.member.toLowerCase();
     const path = counters.countRequest(member);
     const response = await forwardToGateway(member, sealed, context).catch((error: unknown) => {
       path.failed += 1;
@@ -123,7 +123,7 @@ function validateRelayRequest(
   }
   // A member that relayed to itself would see both the client and the request.
   const otherMembers = context.members().filter((member) => member !== context.member);
-  if (!otherMembers.includes(params.member)) {
+  if (!otherMembers.includes(params.member.toLowerCase())) {
     const detail = `expected a member other than this one: ${otherMembers.join(" or ")}`;
     refuse(404, "privacy.unknown", { detail });
   }

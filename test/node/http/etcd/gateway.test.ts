@@ -76,6 +76,8 @@ test("a transaction operation with two requests is refused, and the error says h
 test("a query after a call's path is ignored", async () => {
   const call = await startStore([]);
   expect((await call("kv/range?nocache=1", { key: "YQ==" })).status).toBe(200);
+  const { server } = await start({ store: loneStore() });
+  expect((await fetch(`http://${host}:${server.port}/version?nocache=1`)).status).toBe(200);
 });
 
 test("incomplete bodies count towards the limit on incomplete requests", async () => {

@@ -192,6 +192,16 @@ test("a relay forwards requests only to other members", async () => {
   expect(large.status).toBe(413);
 });
 
+test("a member's address may have capital letters, as in a checksum", async () => {
+  const [a, b] = startMembers() as [Member, Member];
+  const request = writeRequest({ ...plain, path: "/" });
+  const { sealed } = await sealRequest(await fetchGatewayKey(b, a), request);
+  const address = `0x${b.wallet.slice(2).toUpperCase()}`;
+  expect(address).not.toBe(b.wallet);
+  expect((await a.app.request(`/api/v1/privacy/keys/${address}`)).status).toBe(200);
+  expect((await postToRelay(a, address, sealed)).status).toBe(200);
+});
+
 test("incomplete requests do not block other clients", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const stalled = Array.from({ length: 100 }, () => {
