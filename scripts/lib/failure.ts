@@ -1,4 +1,5 @@
 import { getErrorMessage } from "../../node/src/errors.ts";
+import { indentFurtherLines } from "../../node/src/runtime/lib/printable.ts";
 
 /** The reason why a cluster cannot start, as a sentence that a user can act on. */
 export class StartError extends Error {
@@ -14,6 +15,8 @@ export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path, syscall, message } = error as NodeJS.ErrnoException;
   if (message === "") return getErrorMessage(error);
+  // The client library's errors repeat a member's text, which may repeat a caller's.
+  if (["RefusedError", "UnansweredError"].includes(error.name)) return indentFurtherLines(message);
   // This is all that `fetch` says, whatever the reason.
   if (message === "fetch failed" && error.cause !== undefined) return describeError(error.cause);
   if (isUnknownAuthority(error))

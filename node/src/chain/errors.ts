@@ -1,6 +1,7 @@
 /** The chain adapter's errors, and the text for a revert. */
 import * as AbiError from "ox/AbiError";
 import { ClusterError } from "../errors.ts";
+import { printable } from "../runtime/lib/printable.ts";
 import type { ChainFault } from "../runtime/ports.ts";
 import { membershipAbi } from "./abi/membership.abi.ts";
 
@@ -28,7 +29,7 @@ export function reverted(call: string, error: string): ChainError {
  * @param extraErrors errors to recognise in addition to those of the membership contract
  */
 export function revertText(data: string, extraErrors: readonly AbiError.AbiError[] = []): string {
-  return truncateMessage(decodeRevert(data, extraErrors));
+  return printable(truncateMessage(decodeRevert(data, extraErrors)));
 }
 
 const charactersMax = 300;

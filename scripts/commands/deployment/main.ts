@@ -1,5 +1,6 @@
 /** `deployment`: shows and changes the containers that run on a cluster's members. `run IMAGE` starts a deployment. */
 import { RefusedError } from "../../../node/client/index.ts";
+import { indentFurtherLines } from "../../../node/src/runtime/lib/printable.ts";
 import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
@@ -164,7 +165,7 @@ async function requireDeployment({ call }: Cluster, name: string): Promise<void>
 function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
   return work.catch((error: unknown) => {
     if (!(error instanceof RefusedError)) throw error;
-    const detail = error.problem.detail ?? error.message;
+    const detail = indentFurtherLines(error.problem.detail ?? error.message);
     const message = detail.replace("GET /api/v1/deployments lists", "`deployment list` lists");
     throw new Error(message, { cause: error });
   });

@@ -3,6 +3,7 @@ import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../../node/client/index.ts";
 import { parseInput } from "../../../node/src/framework/validation.ts";
+import { indentFurtherLines } from "../../../node/src/runtime/lib/printable.ts";
 import type { FileEntry } from "../../../node/src/services/deployments/files.ts";
 import { loginOwner } from "../../../node/src/services/deployments/registry.ts";
 import {
@@ -152,7 +153,7 @@ export async function requireAccepted(
   for (const { name, fullSpec: body } of requests) {
     await call("POST /api/v1/deployments/:name/plan", { params: { name }, body }).catch((error) => {
       if (!(error instanceof RefusedError)) throw error;
-      const reason = error.problem.detail ?? error.message;
+      const reason = indentFurtherLines(error.problem.detail ?? error.message);
       throw new Error(`nothing was changed, because of ${name}: ${reason}`, { cause: error });
     });
   }

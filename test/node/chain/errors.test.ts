@@ -44,3 +44,8 @@ test("another contract's error is shown by name if its ABI is given", () => {
   expect(revertText(data)).toBe(data);
   expect(revertText(data, [closed])).toBe("VoteClosed(7)");
 });
+
+test("a revert's reason stays on one line", () => {
+  const data = `0x08c379a0${"20".padStart(64, "0")}${"3".padStart(64, "0")}${"610a62".padEnd(64, "0")}`;
+  expect(revertText(data)).toBe("Error(a\\u000ab)");
+});

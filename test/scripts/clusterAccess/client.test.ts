@@ -4,6 +4,8 @@ import { DoNotRetryError } from "../../../node/client/errors.ts";
 import { openClient, transferBytes } from "../../../scripts/clusterAccess/client.ts";
 import { createFailover } from "../../../scripts/clusterAccess/failover.ts";
 import { fetchDomain } from "../../../scripts/clusterAccess/identify.ts";
+import { main as runDeployment } from "../../../scripts/commands/deployment/main.ts";
+import { describeError } from "../../../scripts/lib/failure.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const [contract, otherContract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`];
@@ -96,4 +98,17 @@ test("a member that refuses the request for its status is reported with its reas
 test("a server that is not a member is named once", async () => {
   const wrong = await serveHttp((_request, response) => response.end("{}"));
   await expect(listDeployments([wrong])).rejects.toThrow(`can be called: ${wrong} is not a member`);
+});
+
+test("a member's refusal cannot forge a line of output", async () => {
+  const problem = { status: 403, code: "no", title: "no", detail: "a\nDone.", outcome: "definite" };
+  const member = await serveHttp(({ url }, response) => {
+    if (url === "/status") response.end(JSON.stringify({ chain: { id: 1, contract } }));
+    else
+      response
+        .writeHead(403, { "content-type": "application/problem+json" })
+        .end(JSON.stringify(problem));
+  });
+  expect(await listDeployments([member]).catch(describeError)).toBe("no: a\n    Done.");
+  expect(await runDeployment(["list", "--url", member]).catch(describeError)).toBe("a\n    Done.");
 });
