@@ -1,6 +1,6 @@
 /** The ports of a local cluster, and whether they are free. All of them are on the loopback interface. */
 
-import { createServer, type Server } from "node:net";
+import { connect, createServer, type NetConnectOpts, type Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { StartError } from "../lib/failure.ts";
 
@@ -79,6 +79,28 @@ export async function requireFreePorts(ports: readonly Port[], remedy: string): 
   const list = taken.map(({ port, purpose }) => `${port} (${purpose})`).join(", ");
   const subject = taken.length === 1 ? "port is" : "ports are";
   throw new StartError(`${subject} in use: ${list}; ${remedy}`);
+}
+
+/**
+ * Checks the port by connecting to it. A sidecar opens its port once it serves, and programs wait for that. They could
+ * take the brief listener of `requireFreePorts` for the sidecar.
+ *
+ * @throws StartError if something listens on the port
+ */
+export async function requireFreeSidecarPort(port: number): Promise<void> {
+  if (await acceptsConnections({ host, port }))
+    throw new StartError(`port is in use: ${port} (the sidecar); choose another with --port`);
+}
+
+export function acceptsConnections(address: NetConnectOpts): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(address);
+    socket.once("connect", () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.once("error", () => resolve(false));
+  });
 }
 
 /**

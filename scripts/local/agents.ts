@@ -1,7 +1,7 @@
 /** The guest-agent simulator. Each node has its own socket, and all nodes belong to one app. */
-import { connect, type NetConnectOpts } from "node:net";
+import type { NetConnectOpts } from "node:net";
 import { guestSocket, type Layout } from "../clusterAccess/layout.ts";
-import { host } from "../clusterAccess/ports.ts";
+import { acceptsConnections, host } from "../clusterAccess/ports.ts";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import type { Service } from "../lib/supervisor.ts";
 import type { Programs } from "./programs.ts";
@@ -38,15 +38,4 @@ export async function areAgentsListening(agents: Omit<Agents, "service">): Promi
   if (pccsPort !== null) addresses.push({ host, port: pccsPort });
   const listening = await Promise.all(addresses.map(acceptsConnections));
   return listening.every((listens) => listens);
-}
-
-export function acceptsConnections(address: NetConnectOpts): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(address);
-    socket.once("connect", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once("error", () => resolve(false));
-  });
 }

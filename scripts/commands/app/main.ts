@@ -1,7 +1,7 @@
 /** `app`: runs a program beside the local cluster or a rehearsal, behind a sidecar with a simulated identity of its own. */
 import { once } from "node:events";
 import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
-import { requireFreePorts } from "../../clusterAccess/ports.ts";
+import { requireFreeSidecarPort } from "../../clusterAccess/ports.ts";
 import {
   formatCommand,
   formatDataDirOption,
@@ -24,8 +24,7 @@ import type { RunningApp } from "./signIn.ts";
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppOptions(args);
   const { port } = options;
-  if (port !== 0)
-    await requireFreePorts([{ port, purpose: "the sidecar" }], "choose another with --port");
+  if (port !== 0) await requireFreeSidecarPort(port);
   const rehearsal = options.dataDirIsDefault ? findRunningRehearsal() : null;
   const starting =
     rehearsal === null

@@ -1,8 +1,12 @@
 /** Runs `app --namespace` as one of the cluster's processes, so that it ends with the cluster. */
 import { fileURLToPath } from "node:url";
-import { getSidecarPort, host, requireFreePorts } from "../../clusterAccess/ports.ts";
+import {
+  acceptsConnections,
+  getSidecarPort,
+  host,
+  requireFreePorts,
+} from "../../clusterAccess/ports.ts";
 import { compileCacheEnvironment } from "../../lib/compileCache.ts";
-import { acceptsConnections } from "../agents.ts";
 import type { Sidecar, SidecarRequest } from "../clusterType.ts";
 import type { Context } from "../context.ts";
 import { waitUntilReachable } from "../nodes.ts";

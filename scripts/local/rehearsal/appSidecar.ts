@@ -4,9 +4,8 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { host, requireFreePorts } from "../../clusterAccess/ports.ts";
+import { acceptsConnections, host, requireFreeSidecarPort } from "../../clusterAccess/ports.ts";
 import { compileCacheEnvironment } from "../../lib/compileCache.ts";
-import { acceptsConnections } from "../agents.ts";
 import type { AppAgent } from "../app/agent.ts";
 import { listen } from "../network/peerProxy.ts";
 import type { AppFile } from "./appFile.ts";
@@ -31,7 +30,7 @@ export async function startFileSidecar(
   { file, agent, port: wanted }: SidecarRequest,
 ): Promise<{ readonly url: string; readonly failure: Promise<never> }> {
   const port = wanted || (await reservePort(basePort));
-  await requireFreePorts([{ port, purpose: "the sidecar" }], "choose another with --port");
+  await requireFreeSidecarPort(port);
   const given = file.command.flatMap(splitOption);
   const args = [...file.command, "--agent", agent.socket, "--port", `${port}`, "--root", root];
   if (given.includes("--strict") && !given.includes("--kms")) args.push("--kms", kms);

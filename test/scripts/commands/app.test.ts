@@ -1,12 +1,13 @@
 /** `app` refuses bad input before it starts anything. */
-import { createServer } from "node:net";
-import { expect, test } from "vitest";
+import { createServer, Server } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
 import { parseAppOptions } from "../../../scripts/commands/app/cli.ts";
 import { main } from "../../../scripts/commands/app/main.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { freePort } from "../../support/processes.ts";
 import { listenLocally } from "../../support/servers.ts";
 
 test("the arguments after -- belong to the program", () => {
@@ -26,6 +27,15 @@ test("a port that is in use is refused before the cluster is contacted", async (
   const port = await listenLocally(createServer());
   const running = main(["bot", "--data-dir", temporaryFolder(), "--port", `${port}`]);
   await expect(running).rejects.toThrow(`port is in use: ${port} (the sidecar)`);
+});
+
+test("the port is not opened before the app is signed in, not even to check it", async () => {
+  const port = await freePort();
+  const listen = vi.spyOn(Server.prototype, "listen");
+  onTestFinished(() => listen.mockRestore());
+  const running = main(["bot", "--data-dir", temporaryFolder(), "--port", `${port}`]);
+  await expect(running).rejects.toThrow("start --tls");
+  expect(listen).not.toHaveBeenCalled();
 });
 
 test("without a cluster that has TLS, app names the commands to run", async () => {

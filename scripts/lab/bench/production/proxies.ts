@@ -1,9 +1,8 @@
 /** Runs the sidecar and `etcd grpc-proxy` for one row, so that they cost the members nothing in the other rows. */
-import { host } from "../../../clusterAccess/ports.ts";
+import { acceptsConnections, host } from "../../../clusterAccess/ports.ts";
 import { createSupervisor } from "../../../lib/supervisor.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { pollUntil } from "../../../lib/wait.ts";
-import { acceptsConnections } from "../../../local/agents.ts";
 import type { Member } from "../subject.ts";
 import type { SecuredSystem } from "./systems.ts";
 
