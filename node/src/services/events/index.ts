@@ -30,7 +30,11 @@ const hexString = (digits: number) =>
 
 const limit = wholeNumber.pipe(z.int().min(1).max(1_000));
 const querySchema = z.object({
-  source: z.string().optional().describe("`cluster`: the main events of jobs and workers"),
+  source: z
+    .string()
+    .toLowerCase()
+    .optional()
+    .describe("`cluster`: the main events of jobs and workers"),
   name: alsoNamed("event_name", z.string().optional()),
   contract: alsoNamed("contract_address", hexString(40).optional()),
   block: wholeNumber.optional(),

@@ -40,3 +40,7 @@ test("the last 10,000 cluster events are stored, and listed newest first", () =>
   cluster.call("POST /note");
   expect(listed({ source: "cluster" })).toEqual([10_001, 10_000]);
 });
+
+test("a source's name in upper case finds its events", () => {
+  expect(setUp().listed({ source: "Cluster" })).toEqual([1]);
+});
