@@ -86,6 +86,10 @@ async function findRoles(seen: readonly ObservedRequest[]) {
 }
 
 test("an oblivious request is relayed by one member and handled by another, and counted in the metrics of both", async () => {
+  // A cluster serves once its followers reach the leader, but a relay needs its own channel to the gateway.
+  const allHealthy = cluster.nodes.map(() => ({ isHealthy: true }));
+  for (const { url } of cluster.nodes)
+    await expect.poll(() => getJson(`${url}/api/v1/privacy/relays`)).toMatchObject(allHealthy);
   const seen: ObservedRequest[] = [];
   const client = createObservedClient(seen).service<typeof counter>();
   expect(await client.call("POST /increment", { body: { by: 3 } })).toMatchObject({ value: 3 });
