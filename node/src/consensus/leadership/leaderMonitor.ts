@@ -60,7 +60,7 @@ function measureWait(replica: Replica, view: ContractView): Wait {
   };
 }
 
-/** What this replica knows of the view's leader; null if it has not heard it serve in this mandate. */
+/** This replica's record of the view's leader; null if it has not heard that leader serve in this mandate. */
 function findServingLeader({ following }: Replica, view: ContractView): Following | null {
   const isCurrent = following?.mandate === view.mandate && following.leader.member === view.leader;
   return isCurrent && following.active ? following : null;
