@@ -13,7 +13,7 @@ import { sharedFolder } from "../support/folders.ts";
 const execute = promisify(execFile);
 const folder = sharedFolder();
 const oldest = "20.20.2";
-const versions = isCoreRun ? [oldest] : [oldest, "22.24.0", "24.21.0"];
+const versions = isCoreRun ? [oldest] : [oldest, "22.24.0", "24.24.0"];
 const installMs = 900_000;
 /** Saves requests to the registry. */
 const npmSettings = {

@@ -37,7 +37,7 @@ export function command(): Command {
       "--check needs git, tar and Docker with buildx. It builds without cache, and compares the image's\n" +
       "digest and id, the template's hash, and the image that the template names.\n" +
       "The digest is that of uncompressed layers, so it depends on no compressor. The base image is\n" +
-      "recorded by the digest that its tag has that day; one that was built locally has none, and only that\n" +
+      "recorded by the digest of the engine's copy; one that was built locally has none, and only that\n" +
       "engine reproduces the release. If digests differ, try the same BuildKit first, which writes the\n" +
       "image's configuration. Docker 26.1 with buildx 0.13 reproduces releases.",
     examples: [

@@ -116,7 +116,8 @@ export function findBaseImage(dockerfile: string): string {
 }
 
 /**
- * Pins an image to the digest that its tag has now.
+ * Pins an image to the digest of the engine's copy, which is pulled if there is none. So the tag must name an exact
+ * version of Node.js: an engine keeps its copy of a moving tag for ever.
  *
  * @returns the image with its digest; unchanged if the image was built locally and is in no registry
  */

@@ -44,7 +44,7 @@ export type ReleaseRequest = {
   readonly version: string;
   readonly revision: string;
   readonly source: ImageSource;
-  /** `null`: the Dockerfile's own base image, by the digest that its tag has today. */
+  /** `null`: the Dockerfile's own base image, by the digest of the engine's copy. */
   readonly base: string | null;
   /** Progress and warnings. */
   readonly log: (text: string) => void;

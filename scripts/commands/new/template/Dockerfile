@@ -1,5 +1,5 @@
 # A node of the cluster with this service. For a release, name NODE_IMAGE by its digest.
-ARG NODE_IMAGE=node:24-bookworm-slim
+ARG NODE_IMAGE=node:24.24.0-bookworm-slim
 
 FROM ${NODE_IMAGE} AS packages
 WORKDIR /app

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { findBaseImage, pinBaseImage } from "../../../../scripts/operations/release/image.ts";
 import { digest } from "../../commands/release/samples.ts";
@@ -14,3 +15,13 @@ test("a Dockerfile without NODE_IMAGE is refused", () => {
     "compose/Dockerfile names no base image: expected ARG NODE_IMAGE=…",
   );
 });
+
+test.each(["compose/Dockerfile", "scripts/commands/new/template/Dockerfile"])(
+  "%s names exactly the Node.js that the tests run on",
+  (file) => {
+    const { devDependencies } = JSON.parse(readFileSync("package.json", "utf8"));
+    expect(findBaseImage(readFileSync(file, "utf8"))).toBe(
+      `node:${devDependencies.node}-bookworm-slim`,
+    );
+  },
+);
