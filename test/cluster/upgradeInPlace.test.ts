@@ -33,6 +33,7 @@ test.each([
   ["90b2704d", "--faults"],
   ["0082f1d0", "--faults --tls"],
   ["d88a4d09", "--faults --tls"],
+  ["9a5cc60b", "--faults --tls"],
 ])(
   "a cluster of %s with %s is upgraded in place, and no write fails",
   async (commit, options) => {

@@ -54,6 +54,11 @@ const references = [
   ["docs/reference/workers.md", "0.5.0", "NATS"],
   ["docs/services.md", "0.5.0", "--image"],
   ["docs/timelock.md", "0.5.0", "--timelock"],
+  ["docs/operations.md", "0.6.0", "## Change the OS image"],
+  ["docs/recover.md", "0.6.0", "permit-cold-start"],
+  ["docs/reference/access.md", "0.6.0", "## Obstacles"],
+  ["docs/reference/connect.md", "0.6.0", "## Pin the members' code"],
+  ["docs/sidecar.md", "0.6.0", "--attest"],
 ] as const;
 
 test.each(references)("%s, which %s names, leads to %j", (page, _release, fact) => {

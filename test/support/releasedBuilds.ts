@@ -38,6 +38,7 @@ const recipes: Readonly<Record<string, Recipe>> = {
   "90b2704d": later,
   "0082f1d0": withCommands,
   d88a4d09: withCommands,
+  "9a5cc60b": withCommands,
 };
 
 export const currentBuild: Build = await findPrograms(undefined);

@@ -60,6 +60,7 @@ const fullStatus: NodeStatus = {
   ...status,
   node: { ...status.node, appEpoch: 0 },
   anchor: { index: 1 },
+  chain: status.chain && { ...status.chain, graceMs: 3_600_000 },
   overridden: ["SUSPECT_AFTER_MS"],
   backup: { ...status.backup, incomplete: null, pruneFailure: null },
 };

@@ -22,6 +22,7 @@ const exceptions: Readonly<Record<string, Record<"requests" | "responses", reado
   "0.3.0": { requests: [], responses: [] },
   "0.4.0": { requests: [], responses: [] },
   "0.5.0": { requests: [], responses: [] },
+  "0.6.0": { requests: [], responses: [] },
 };
 
 /**
