@@ -28,12 +28,23 @@ export function describe(error: unknown): string {
   return toBoundedText(() => (error instanceof Error ? (error.stack ?? error.message) : error));
 }
 
+/** The state is global, because a user's service imports its own copy of this module. */
+const showsErrorsKey = Symbol.for("dstack-cluster.showsErrors");
+
+/** Whether errors keep their messages even if those could quote private state. By default they do not. */
+export const showsErrors = (): boolean => Reflect.get(globalThis, showsErrorsKey) === true;
+
+/** Only a process that has no real secrets may turn this on. No variable or file may decide it for a deployed node. */
+export function setShowsErrors(isOn: boolean): void {
+  Reflect.set(globalThis, showsErrorsKey, isOn);
+}
+
 /**
  * Prepares an unexpected error for the log, which root reads. JavaScript and libraries quote their input in messages, as
  * `JSON.parse` does, and that may be private state. The node's own faults and the system's errors are returned as they are.
  */
 export function concealDefect(error: unknown): unknown {
-  if (error instanceof ClusterError) return error;
+  if (showsErrors() || error instanceof ClusterError) return error;
   const { syscall, generatedMessage } = Object(error);
   const isOwnAssertion = generatedMessage === false;
   if (typeof syscall === "string" || isOwnAssertion) return error;

@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { type ReadConfigResult, readConfig } from "./config/config.ts";
+import { setShowsErrors } from "./errors.ts";
 import type { AnyService } from "./framework/anyService.ts";
 import { retainTickShape } from "./lib/tickShape.ts";
 import { describeUncaught, getCurrentService } from "./runtime/hosting/serviceHost.ts";
@@ -78,6 +79,8 @@ async function start(
     recordFailure(exitCode, why);
     process.exit(exitCode);
   };
+  // The root is measured, and a node whose variables differ from the measured ones never joins (`startup/enclave.ts`).
+  setShowsErrors(!realAdapters.isIntelRoot(files.attestationRoot));
   let services: readonly AnyService[] = [];
   process.on("uncaughtException", (error) => {
     const service = getCurrentService();

@@ -1,6 +1,6 @@
 /** The rules for a service that has private tables (docs/reference/private-state.md). */
 
-import { ClusterError, replaceMessage } from "../errors.ts";
+import { ClusterError, replaceMessage, showsErrors } from "../errors.ts";
 import { EtcdError, errors } from "../stateMachine/etcd/errors.ts";
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
 import type { Protection } from "../stateMachine/owners/protection.ts";
@@ -55,14 +55,17 @@ export function requirePrivateCode(
 }
 
 export const withheldMessage = "the message is withheld, because the service has private tables";
-const originals = new WeakMap<object, unknown>();
+const concealedErrors = new WeakSet<object>();
+
+export function withholdsErrors(service: Pick<Declared, "fields">): boolean {
+  return hasPrivateFields(service) && !showsErrors();
+}
 
 /**
  * An error's message may quote a row or its id, and reaches the log and the caller. So for a service with private tables,
  * this returns an error that has only the type and the stack frames. The node's own errors are returned as they are.
  */
 export function concealError(service: Pick<Declared, "fields">, error: unknown): unknown {
-  if (!hasPrivateFields(service)) return error;
   try {
     if (error instanceof EtcdError || error instanceof ClusterError) return error;
   } catch {
@@ -73,13 +76,8 @@ export function concealError(service: Pick<Declared, "fields">, error: unknown):
 
 /** Also conceals the node's own errors, because one may repeat a refusal that was meant only for the service's caller. */
 export function concealForLog(service: Pick<Declared, "fields">, error: unknown): unknown {
-  if (!hasPrivateFields(service) || originals.has(error as object)) return error;
+  if (!withholdsErrors(service) || concealedErrors.has(error as object)) return error;
   const concealed = replaceMessage(error, withheldMessage);
-  originals.set(concealed, error);
+  concealedErrors.add(concealed);
   return concealed;
-}
-
-/** The error that `concealError` has replaced, for tests of services. */
-export function revealError(error: unknown): unknown {
-  return error instanceof Error && originals.has(error) ? originals.get(error) : error;
 }

@@ -1,13 +1,15 @@
 /** How a node process ends before it has become a node. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { freePort } from "../../support/processes.ts";
 import { listenLocally } from "../../support/servers.ts";
+import { startSimulator } from "../../support/simulator.ts";
 
 type Started = { readonly child: ChildProcess; readonly output: () => string };
 
@@ -89,4 +91,20 @@ test("an unusable folder and a port in use are reported, with exit code 2", asyn
     2,
     expect.stringContaining(`127.0.0.1:${port} is in use: expected a free address for HTTP`),
   ]);
+});
+
+test("a private service's error is withheld under Intel's root, and shown under a simulator's", async () => {
+  const simulator = await startSimulator({ instances: 1 });
+  onTestFinished(simulator.stop);
+  const SERVICES = join(temporaryFolder(), "service.mjs");
+  const vault = JSON.stringify(resolve("test/support/services/pinVault.ts"));
+  const failure = 'setTimeout(() => { throw new Error("Ada bids 4711"); });';
+  writeFileSync(SERVICES, `export * from ${vault};\n${failure}\n`);
+
+  const [, real] = await waitForExit(await start({ SERVICES, ATTESTATION_ROOT: "" }));
+  expect(real).toContain("the message is withheld");
+  expect(real).not.toContain("Ada");
+  const ATTESTATION_ROOT = simulator.attestationRoot;
+  const [, simulated] = await waitForExit(await start({ SERVICES, ATTESTATION_ROOT }));
+  expect(simulated).toContain("Ada bids 4711");
 });

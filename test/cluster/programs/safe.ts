@@ -1,6 +1,10 @@
 /** A user's service with a private table, whose code puts a row into every error that it can cause. */
 import { hash } from "node:crypto";
+import { setShowsErrors } from "../../../node/src/errors.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
+
+// The simulated nodes that load this file withhold errors, as nodes on real hardware do.
+setShowsErrors(false);
 
 export const safe = service("safe", { items: table(z.string(), { private: true }) });
 

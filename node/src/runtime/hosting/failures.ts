@@ -1,10 +1,10 @@
 /**
  * What the operator learns about failing timers and effects. An error's text may quote rows, so it is withheld for a
- * service that has private tables.
+ * service that has private tables, unless the hardware is simulated.
  */
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { hasPrivateFields } from "../../framework/privateTables.ts";
+import { withheldMessage, withholdsErrors } from "../../framework/privateTables.ts";
 import type { Count } from "../ports.ts";
 import { WalletError } from "./sharedWallet.ts";
 
@@ -34,8 +34,8 @@ export function describeFailure(
   error: unknown,
 ): Pick<Failure, "reason" | "message"> {
   const walletError = findWalletError(error);
-  const message = hasPrivateFields(service)
-    ? (walletError?.summary ?? "the message is withheld, because the service has private tables")
+  const message = withholdsErrors(service)
+    ? (walletError?.summary ?? withheldMessage)
     : getErrorMessage(error).slice(0, messageLengthMax).toWellFormed();
   return { reason: walletError?.reason ?? "other", message };
 }

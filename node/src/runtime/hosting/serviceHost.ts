@@ -3,7 +3,12 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { concealDefect, describe, listStackPositions } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import type { Host } from "../../framework/commandTypes.ts";
-import { concealForLog, hasPrivateFields, withheldMessage } from "../../framework/privateTables.ts";
+import {
+  concealForLog,
+  hasPrivateFields,
+  withheldMessage,
+  withholdsErrors,
+} from "../../framework/privateTables.ts";
 import { EtcdError, errors, isDenial } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
@@ -26,13 +31,13 @@ export function describeUncaught(error: unknown, services: readonly AnyService[]
   return describe(service === undefined ? concealDefect(error) : concealForLog(service, error));
 }
 
-/** A service's `warn`. For a service with private tables, it logs only the place of the call. */
+/** A service's `warn`. If its errors are withheld, it logs only the place of the call. */
 export function createServiceWarn(
   log: Pick<Log, "warn">,
   definition: Pick<AnyService, "name" | "fields">,
 ): Log["warn"] {
   const service = definition.name;
-  if (!hasPrivateFields(definition))
+  if (!withholdsErrors(definition))
     return (fields, message) => log.warn({ service, ...fields }, message);
   return () => {
     const [, at] = listStackPositions(new Error("a warning"));

@@ -1,5 +1,7 @@
 /** An error's message may quote a private row, so it reaches neither the operator nor the log. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { setShowsErrors } from "../../../../node/src/errors.ts";
+import { concealError } from "../../../../node/src/framework/privateTables.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { describeFailure } from "../../../../node/src/runtime/hosting/failures.ts";
@@ -59,4 +61,15 @@ test("a private service's warning is logged only by its place", () => {
       expect.not.stringContaining("Ada"),
     ],
   ]);
+});
+
+test("on simulated hardware, errors and warnings keep their messages", () => {
+  setShowsErrors(true);
+  onTestFinished(() => setShowsErrors(false));
+  expect(concealError(sealed, error)).toBe(error);
+  expect(describeFailure(sealed, error).message).toBe("Ada bids 4711");
+  for (const each of [open, sealed]) expect(describeUncaught(error, [each])).toContain("Ada bids");
+  const logged: unknown[] = [];
+  createServiceWarn({ warn: (...line) => void logged.push(line) }, sealed)({ bid: 4711 }, "Ada");
+  expect(logged).toEqual([[{ service: "sealed", bid: 4711 }, "Ada"]]);
 });

@@ -1,5 +1,6 @@
 /** Events that anybody can make a contract write. None delays the others, and little is stored of each. */
 import { expect, test } from "vitest";
+import { setShowsErrors } from "../../../../node/src/errors.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
 import { pollAllSources } from "../../../../node/src/services/events/daemon.ts";
@@ -133,19 +134,27 @@ test("an event source is read again from the start if the chain reverts more eve
   expect(get("/notes")).toEqual(expect.arrayContaining(["2 confirmed: 4", "3 confirmed: 5"]));
 });
 
-test("the error of a handler is not stored if its service has private tables", async () => {
-  const sealed = service("sealed", { ...onChain, bids: table(z.int(), { private: true }) });
+function runAsOnRealHardware<Result>(_service: unknown, run: () => Result): Result {
+  setShowsErrors(false);
+  return run();
+}
+
+test.each([
+  ["is not stored on real hardware", "sealed", runAsOnRealHardware, /^the message is withheld/],
+  ["is shown in memory", "shown", undefined, /^Ada bids 4711$/],
+])("the error of a private service's handler %s", async (_title, name, runInScope, message) => {
+  const sealed = service(name, { ...onChain, bids: table(z.int(), { private: true }) });
   onEvents(sealed, "vault", () => {
     throw new Error("Ada bids 4711");
   });
-  const [chain, cluster] = [plainChain(), inMemory([events, sealed])];
+  const [chain, cluster] = [plainChain(), inMemory([events, sealed], undefined, runInScope)];
   const body = { address: shop, events: [paid], startBlock: 0 };
   cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "vault" }, body });
   chain.mine([1]);
   for (const member of cluster.cluster.members)
     await pollAllSources(cluster.at(events, member, chain.rpc()), reports);
   await cluster.advance(0);
-  expect(cluster.call("GET /api/v1/events/unprocessed", { query: {} }).body).toMatchObject([
-    { handler: "sealed/vault", error: expect.stringMatching(/^the message is withheld/) },
-  ]);
+  expect(cluster.call("GET /api/v1/events/unprocessed", { query: {} }).body).toContainEqual(
+    expect.objectContaining({ handler: `${name}/vault`, error: expect.stringMatching(message) }),
+  );
 });
