@@ -27,6 +27,8 @@ export type MemberState = {
 
 const responseTimeoutMs = 10_000;
 const chainLostAfterMs = 300_000;
+/** Longer than an election, or the rejoin of a member that has just begun to respond. */
+const downAfterMs = 30_000;
 const statusSchema = z.object({
   node: z.object({ wallet: address.nullable(), bootKey: z.string().regex(/^\w+$/) }),
   role: z.string(),
@@ -95,12 +97,21 @@ function addReasons(
  * if a quorum serves without it. The same holds if nobody serves and all respond, because a cold start then has them all.
  * A node that cannot start has nothing to lose.
  *
+ * If nobody serves and some are silent, the cluster may be in an election, or only this machine may be cut off. Once that
+ * has lasted, the cluster counts as down, and no restart can make it worse. If no member responds at all, only one
+ * restarts: it has to respond afterwards, which shows that the network is not the cause.
+ *
  * @param states by the members' names
+ * @param outageMs for how long no member has been seen to serve
  * @returns null if `member` may restart now
  */
 export function findRestartObstacle(
   member: string,
-  states: ReadonlyMap<string, Pick<MemberState, "problem" | "bootKey" | "cannotStart">>,
+  states: ReadonlyMap<
+    string,
+    Pick<MemberState, "problem" | "bootKey" | "cannotStart"> & { readonly isOutdated: boolean }
+  >,
+  outageMs: number,
 ): string | null {
   const others = [...states].filter(([name]) => name !== member);
   const unhealthy = others.filter(([, { problem }]) => problem !== null);
@@ -111,5 +122,12 @@ export function findRestartObstacle(
     ([, { problem, bootKey }]) => problem !== null && bootKey !== null,
   );
   if (states.get(member)?.problem !== null && (hasQuorum || isStandstill)) return null;
-  return `it restarts only once ${first[0]} is healthy: ${first[1].problem}`;
+  const all = [...states.values()];
+  if (all.some(({ problem }) => problem === null))
+    return `it restarts only once ${first[0]} is healthy: ${first[1].problem}`;
+  const updated = others.find(([, { isOutdated }]) => !isOutdated);
+  if (updated !== undefined && all.every(({ bootKey }) => bootKey === null))
+    return `it restarts only once a member responds, such as ${updated[0]}, which is up to date: ${updated[1].problem}`;
+  if (outageMs >= downAfterMs) return null;
+  return `it restarts only once no member has served for ${downAfterMs / 1_000} s: ${first[1].problem}`;
 }

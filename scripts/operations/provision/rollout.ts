@@ -195,16 +195,17 @@ export async function updateMembers(
       if (member.cvm.state === "stopped" && !mustRestart(member))
         await rollout.provider.start(member.cvm);
     const startedMs = performance.now();
+    let servedMs = startedMs;
     let next: Member | undefined;
     let canRejoin = true;
     let silent: readonly string[] = [];
     const advise = () => adviseOnSilence(rollout, silent);
     await waitUntilSolved({ subject: "the next member to restart", advise }, async () => {
       const observed = await observeMembers(rollout, placed);
-      const rank = ({ state }: Observed) => (state.problem !== null ? 0 : state.isLeader ? 2 : 1);
+      if (isServing(observed)) servedMs = performance.now();
       next = observed
         .filter(({ member }) => mustRestart(member))
-        .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
+        .toSorted((a, b) => rankForRestart(a) - rankForRestart(b))[0]?.member;
       if (next === undefined) return null;
       silent = observed
         .filter(({ state }) => state.bootKey === null)
@@ -213,7 +214,7 @@ export async function updateMembers(
         const problem = findCvmProblem(rollout, member, startedMs);
         if (problem !== null && member === next) return `${next.name} is next, but ${problem}`;
       }
-      canRejoin = observed.some(({ state }) => state.problem === null) && !isQuorumBlind(observed);
+      canRejoin = isServing(observed) && !isQuorumBlind(observed);
       if (needsColdStart(observed)) {
         printLine(
           "  The old members cannot read the chain, so they cannot accept the new file. Writes pause until all have restarted.",
@@ -222,7 +223,13 @@ export async function updateMembers(
       }
       const obstacle = findRestartObstacle(
         next.name,
-        new Map(observed.map(({ member, state }) => [member.name, state])),
+        new Map(
+          observed.map(({ member, state }) => [
+            member.name,
+            { ...state, isOutdated: mustRestart(member) },
+          ]),
+        ),
+        performance.now() - servedMs,
       );
       if (obstacle === null) return null;
       for (const other of observed) requireStart(rollout, other);
@@ -240,13 +247,31 @@ export async function updateMembers(
     await (image === undefined
       ? updateMember(rollout, placed, next)
       : changeImage(rollout, placed, next, image));
-    if (!canRejoin) continue;
-    await awaitHealth(rollout, placed, next.name);
-    printLine(`  ${next.name} is healthy again`);
+    if (canRejoin) await awaitRejoin(rollout, placed, next.name);
   }
 }
 
+/** The old version may stop the others meanwhile. Then nobody can let the member rejoin until they have restarted too. */
+async function awaitRejoin(rollout: Rollout, placed: Placed, name: string): Promise<void> {
+  const { state } = await awaitMember(rollout, placed, name, async (_, state) => {
+    if (state.problem === null || state.bootKey === null || state.cannotStart) return state.problem;
+    return isServing(await observeMembers(rollout, placed)) ? state.problem : null;
+  });
+  if (state.problem === null) printLine(`  ${name} is healthy again`);
+}
+
 type Observed = { readonly member: Member; readonly state: MemberState };
+
+function isServing(observed: readonly Observed[]): boolean {
+  return observed.some(({ state }) => state.problem === null);
+}
+
+/** A member that hangs or keeps exiting goes first, because a cold start would wait for it. */
+function rankForRestart({ state }: Observed): number {
+  if (state.bootKey === null || state.cannotStart) return 0;
+  if (state.problem !== null) return 1;
+  return state.isLeader ? 3 : 2;
+}
 
 /** Such a quorum cannot learn that the contract allows the new file, so no restarted member can rejoin. */
 function isQuorumBlind(observed: readonly Observed[]): boolean {
@@ -371,7 +396,7 @@ async function awaitMember(
   rollout: Rollout,
   placed: Placed,
   name: string,
-  findProblem: (member: Member, state: MemberState) => string | null,
+  findProblem: (member: Member, state: MemberState) => string | null | Promise<string | null>,
 ): Promise<{ readonly member: Member; readonly state: MemberState }> {
   let startedMs: number | null = null;
   let last: { member: Member; state: MemberState } | undefined;
@@ -394,7 +419,7 @@ async function awaitMember(
     if (cvmProblem !== null) return cvmProblem;
     if (cvm.state === "running" && cvm.bootError === null) {
       last = { member, state: await fetchMemberState(member.url) };
-      const problem = findProblem(member, last.state);
+      const problem = await findProblem(member, last.state);
       if (problem !== null) requireStart(rollout, last);
       return problem;
     }

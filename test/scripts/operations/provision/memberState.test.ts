@@ -1,32 +1,39 @@
 import { expect, test } from "vitest";
 import { findRestartObstacle } from "../../../../scripts/operations/provision/memberState.ts";
 
-/** The first member is the one to restart. `x` is a member that is down, `f` cannot start, and `u` responds but is not healthy. */
-test.each([
-  { members: "...", mayRestart: true },
-  { members: "x..", mayRestart: true },
-  { members: "..x", mayRestart: false },
-  { members: "x.x", mayRestart: false },
-  { members: "....x", mayRestart: false },
-  { members: "x...x", mayRestart: true },
-  { members: "x..xx", mayRestart: false },
-  { members: "x", mayRestart: true },
-  { members: "uuu", mayRestart: true },
-  { members: "uux", mayRestart: false },
-  { members: ".uu", mayRestart: false },
-  { members: "fxx", mayRestart: true },
-  { members: "uff", mayRestart: true },
-  { members: "..f", mayRestart: false },
-])("the first of $members may restart: $mayRestart", ({ members, mayRestart }) => {
-  const problems = new Map(
+/**
+ * The first member is the one to restart. `x` is a member that is silent, `X` is silent although it is up to date, `f` cannot
+ * start, and `u` responds but is not healthy.
+ */
+function canRestart(members: string, outageMs: number): boolean {
+  const states = new Map(
     [...members].map((mark, at) => [
       `node${at}`,
       {
-        problem: mark === "." ? null : "ill",
-        bootKey: mark === "x" ? null : "1",
+        problem: mark === "." ? null : "unhealthy",
+        bootKey: "xX".includes(mark) ? null : "1",
         cannotStart: mark === "f",
+        isOutdated: mark !== "X",
       },
     ]),
   );
-  expect(findRestartObstacle("node0", problems) === null).toBe(mayRestart);
-});
+  return findRestartObstacle("node0", states, outageMs) === null;
+}
+
+test.each(["...", "x..", "x...x", "x", "uuu", "xuu", "fxx", "uff"])(
+  "the first of %s may restart at once",
+  (members) => expect(canRestart(members, 0)).toBe(true),
+);
+
+test.each(["xxu", "xxx", "xx", "uux", "uuX", "xXu", "xxxuu"])(
+  "the first of %s may restart only once the outage has lasted",
+  (members) => {
+    expect(canRestart(members, 10_000)).toBe(false);
+    expect(canRestart(members, 30_000)).toBe(true);
+  },
+);
+
+test.each(["..x", "x.x", "....x", "x..xx", ".uu", "..f", "xxX"])(
+  "the first of %s may not restart",
+  (members) => expect(canRestart(members, 3_600_000)).toBe(false),
+);
