@@ -80,7 +80,8 @@ async function start(
     process.exit(exitCode);
   };
   // The root is measured, and a node whose variables differ from the measured ones never joins (`startup/enclave.ts`).
-  setShowsErrors(!realAdapters.isIntelRoot(files.attestationRoot));
+  const isSimulated = !realAdapters.isIntelRoot(files.attestationRoot);
+  setShowsErrors(isSimulated);
   let services: readonly AnyService[] = [];
   process.on("uncaughtException", (error) => {
     const service = getCurrentService();
@@ -90,7 +91,8 @@ async function start(
     else log.error({ service, reason: why }, "uncaught exception in a service's background task");
   });
   const metrics = createMetrics();
-  services = await loadConfiguredServices(config);
+  const warn = (problem: string) => log.warn({}, problem);
+  services = await loadConfiguredServices(config, isSimulated ? null : warn);
   const node = await startNode({
     config,
     environment: process.env,

@@ -7,6 +7,7 @@ import { pathToFileURL } from "node:url";
 import type { Config } from "../config/config.ts";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
+import { findDisagreements } from "../framework/disagreements.ts";
 import {
   availableNames,
   type ExternalSystems,
@@ -16,13 +17,17 @@ import {
   noExternalSystems,
   type ServiceSelection,
 } from "../services/load.ts";
+import { compareWithSecondLoad } from "./secondLoad.ts";
 
 export type ServicesFault = { readonly code: "services.unusable" };
 export class ServicesError extends ClusterError<ServicesFault> {}
 
+/** Reports a declaration that lets members disagree. If it is null, the service is refused. */
+type Warn = ((problem: string) => void) | null;
+
 /** @throws ServicesError */
-export function loadConfiguredServices(config: Config): Promise<readonly AnyService[]> {
-  return loadServices(config.services, config, config);
+export function loadConfiguredServices(config: Config, warn: Warn): Promise<readonly AnyService[]> {
+  return loadServices(config.services, config, config, warn);
 }
 
 /**
@@ -34,12 +39,13 @@ export async function loadServices(
   files: readonly string[],
   externalSystems: ExternalSystems = noExternalSystems,
   selection: ServiceSelection = { servicesOn: null, servicesOff: [] },
+  warn: Warn = null,
 ): Promise<readonly AnyService[]> {
   const problem = findSelectionProblem(selection, externalSystems, availableNames);
   if (problem !== null) throw new ServicesError({ code: "services.unusable" }, problem);
   const disabled = listDisabled(selection, availableNames);
   const builtIn = await loadBuiltIn(externalSystems, disabled);
-  const loaded = (await Promise.all(files.map(loadServiceFile))).flat();
+  const loaded = (await Promise.all(files.map((file) => loadServiceFile(file, warn)))).flat();
   for (const [index, { name }] of loaded.entries()) {
     const isDuplicate = loaded.findIndex((other) => other.name === name) < index;
     if (isDuplicate) throw servicesError(`two services are named "${name}"`);
@@ -53,15 +59,23 @@ export async function loadServices(
   return [...builtIn.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
 }
 
-async function loadServiceFile(file: string): Promise<readonly AnyService[]> {
-  const exported = await import(pathToFileURL(resolve(file)).href).catch((error: unknown) => {
+async function loadServiceFile(file: string, warn: Warn): Promise<readonly AnyService[]> {
+  const url = pathToFileURL(resolve(file)).href;
+  const exported = await import(url).catch((error: unknown) => {
     throw servicesError(
       `${file} cannot be loaded: ${getErrorMessage(error)}${describeLine(error, file)}`,
     );
   });
-  const exportedServices = new Set(Object.values(exported).filter(isService));
-  if (exportedServices.size > 0) return [...exportedServices];
-  throw servicesError(`${file} exports no service: expected an export created with service()`);
+  const services = [...new Set(Object.values(exported).filter(isService))];
+  if (services.length === 0)
+    throw servicesError(`${file} exports no service: expected an export created with service()`);
+  // A member that only warns must run as before, so it neither makes up rows nor loads the file twice.
+  const problems = services.flatMap((service) => findDisagreements(service, warn === null));
+  if (warn === null && problems.length === 0)
+    problems.push(...compareWithSecondLoad(url, services));
+  if (warn === null && problems.length > 0) throw servicesError(problems.join("\n"));
+  for (const problem of problems) warn?.(problem);
+  return services;
 }
 
 /** A stack names the file by its path or by its URL, after any links are resolved. */

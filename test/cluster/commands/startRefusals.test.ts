@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { getChainPort, getNodePorts } from "../../../scripts/clusterAccess/ports.ts";
@@ -13,6 +13,7 @@ import {
   runScript,
   startArgs,
 } from "../../scripts/commands/start/command.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 /** A place with the record of a stopped cluster of three: a fourth node had joined, and the second had left. */
 async function usedPlace(change: Partial<ClusterRecord> = {}): Promise<ClusterLocation> {
@@ -137,4 +138,19 @@ test("a missing SERVICES file is reported before anything starts", async () => {
   const { code, output } = await runScript("start", [], { SERVICES: "flgas.ts" });
   expect(output).toContain("SERVICES: expected a file, but flgas.ts does not exist");
   expect(code).toBe(2);
+});
+
+test("a service whose default is computed as it loads is refused in the terminal", async () => {
+  const place = await reserveLocation();
+  const SERVICES = join(temporaryFolder(), "shop.mjs");
+  await writeFile(
+    SERVICES,
+    `import { service, table, z } from ${JSON.stringify(resolve("node/src/framework/service.ts"))};
+    const lot = z.object({ id: z.string().default(crypto.randomUUID()) });
+    export const shop = service("shop", { lots: table(lot) });`,
+  );
+  const args = [...startArgs(place), "--nodes", "1", "--no-governance"];
+  const { code, output } = await runScript("start", args, { SERVICES });
+  expect(output).toContain("shop: the table lots, field id: a default or limit is computed");
+  expect(code).toBe(1);
 });

@@ -108,3 +108,22 @@ test("a private service's error is withheld under Intel's root, and shown under 
   const [, simulated] = await waitForExit(await start({ SERVICES, ATTESTATION_ROOT }));
   expect(simulated).toContain("Ada bids 4711");
 });
+
+test("a default that differs between members is refused on simulated hardware, and otherwise only logged", async () => {
+  const simulator = await startSimulator({ instances: 1 });
+  onTestFinished(simulator.stop);
+  const SERVICES = join(temporaryFolder(), "service.mjs");
+  writeFileSync(
+    SERVICES,
+    `import { service, table, z } from ${JSON.stringify(resolve("node/src/framework/service.ts"))};
+    export const shop = service("shop", { lots: table(z.object({ at: z.int().default(Date.now) })) });`,
+  );
+  const problem = "shop: the table lots, field at: its default depends on more than the stored row";
+
+  const simulated = await start({ SERVICES, ATTESTATION_ROOT: simulator.attestationRoot });
+  expect(await waitForExit(simulated)).toEqual([2, expect.stringContaining(problem)]);
+  const real = await start({ SERVICES, ATTESTATION_ROOT: "", PCCS_URL: "http://127.0.0.1:1" });
+  await expect.poll(real.output, { timeout: 30_000 }).toContain("waiting for the guest agent");
+  const lines = real.output().split("\n");
+  expect(lines.find((line) => line.includes(problem))).toContain('"level":"warn"');
+});

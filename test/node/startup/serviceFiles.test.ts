@@ -45,3 +45,43 @@ test("a service that handles events is refused while the service events is off",
   );
   expect(stderr).toContain("shop handles the events of contracts, but the service events is off");
 });
+
+function loadTable(declaration: string, prelude = "") {
+  return runWithService(
+    `import { service, table, z } from "${new URL("../framework/service.ts", loader)}";
+    ${prelude}
+    export const shop = service("shop", { lots: table(${declaration}) });`,
+    `await loadServices(files, undefined, { servicesOn: ["counter"], servicesOff: [] });`,
+  );
+}
+
+test.each([
+  ["z.string().default(crypto.randomUUID())", ""],
+  ["z.array(z.object({ pid: z.int().catch(process.pid) }))", ""],
+  ["z.int().max(new Date().getFullYear())", ""],
+  ['z.string().default(process.env.PATH ?? "")', ""],
+  ["z.number().default(Math.random())", 'if (!process.env.PATH) throw new Error("no PATH");'],
+])("a second load shows that %s is not a constant", (schema, prelude) => {
+  expect(loadTable(`z.object({ seller: z.object({ id: ${schema} }) })`, prelude).stderr).toContain(
+    "shop: the table lots, field seller.id: a default or limit is computed when the file loads",
+  );
+});
+
+test("a second load shows a value that an upgrade takes from the first", () => {
+  const { stderr } = loadTable(
+    "z.string(), { upgrade: () => id }",
+    "const id = crypto.randomUUID();",
+  );
+  expect(stderr).toContain("shop: the table lots, in its upgrade: a default or limit is computed");
+});
+
+test.each([
+  [
+    "prints, and keeps a timer",
+    "console.log(1); setTimeout(() => {}, process.env.PATH ? 0 : 1e6);",
+  ],
+  ["cannot load twice", '(await import("node:fs")).mkdirSync(import.meta.dirname + "/lock");'],
+])("a file with constant defaults is accepted although it %s", (_, prelude) => {
+  const schema = "z.int().default(24 * 60).describe(crypto.randomUUID())";
+  expect(loadTable(schema, prelude)).toMatchObject({ status: 0, stderr: "" });
+});

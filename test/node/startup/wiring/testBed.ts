@@ -179,7 +179,7 @@ async function startTestNode(environment: Variables, adapters: Adapters, exitCou
     config,
     environment,
     files: filesResult.files,
-    services: await loadConfiguredServices(config),
+    services: await loadConfiguredServices(config, (problem) => log.warn({}, problem)),
     adapters,
     version: "0.0.0",
     log,
