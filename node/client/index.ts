@@ -1,7 +1,8 @@
 /**
  * Calls a cluster's services, from Node.js and from web pages. It needs only `fetch`.
  *
- * It calls any member that responds, and ensures that a command takes effect only once, however often it is sent.
+ * It calls any member that responds, and ensures that a service's command takes effect only once, however often it is sent.
+ * The store's routes under `/v3/` ignore idempotency keys, so a retry can apply a write to them twice.
  */
 
 import type { Domain } from "../src/services/typedCall.ts";
