@@ -1,9 +1,9 @@
 /**
  * The membership contract's interface for the runtime, through one or more RPC endpoints.
  *
- * Safety assumes: fewer than a quorum of the members use `rpcQuorum` endpoints that all give the same false response
- * about which beginning a log may descend from. In all other respects the protocol's promises ensure safety, whatever
- * is read here. Liveness assumes: `rpcQuorum` endpoints respond honestly, and one endpoint forwards transactions.
+ * Safety assumes: no member gets the same false response from `rpcQuorum` endpoints, because the contract decides which
+ * code is a peer. The protocol's promises ensure safety however old a read is.
+ * Liveness assumes: `rpcQuorum` endpoints respond honestly, and one endpoint forwards transactions.
  */
 
 import type { Digest, MemberId } from "../consensus/state/ids.ts";

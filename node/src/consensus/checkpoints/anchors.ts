@@ -54,8 +54,8 @@ export function refuseRollback(replica: Replica, leadership: Gathering, rollback
 }
 
 /**
- * Each member checks the anchor itself, because the leader's RPC endpoint may hide it. A cold start needs this member's
- * ack. So unless every RPC endpoint lies, no cluster continues from a log that lacks the anchor.
+ * Each member checks the anchor itself, because the leader's view may be too old to show it. A cold start needs this
+ * member's ack, so it does not go on from a log that lacks an anchor that this member has read.
  *
  * @returns null when this member may accept the entries
  */
