@@ -177,7 +177,16 @@ async function create(
   const name = nameCvm(app.contract, member);
   const cvms = await listCvms(context, app.contract);
   if (cvms.some((cvm) => cvm.name === name)) return;
-  const source = cvms.find((cvm) => cvm.composeHash === app.composeHash) ?? chooseSource(cvms);
+  // The service may refuse to copy a CVM whose host is dead, so a running one with an earlier file is the better source.
+  const current = cvms.filter(({ composeHash }) => composeHash === app.composeHash);
+  const running = cvms.filter(
+    ({ state, composeHash }) => state === "running" && app.bootableHashes?.includes(composeHash),
+  );
+  const source =
+    current.find(({ state }) => state !== "unreachable") ??
+    chooseSource(running) ??
+    current[0] ??
+    chooseSource(cvms);
   if (source === undefined) return await createFirst(context, app, placement);
   await awaitSource(context, app, member, source);
   if (source.composeHash !== app.composeHash) await requireUpdate(context, app, member, source);

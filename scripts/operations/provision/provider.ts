@@ -56,6 +56,8 @@ export type App = {
   readonly appCompose: string;
   /** The hash that the contract allows. */
   readonly composeHash: Bytes32;
+  /** The allowed hashes of earlier files with which a new CVM would still boot. */
+  readonly bootableHashes?: readonly Bytes32[];
 };
 
 export type Placement = {

@@ -5,6 +5,7 @@ import { writeEnvironment } from "../../../../scripts/operations/provision/membe
 import { readMultisigCall } from "./bed/advice.ts";
 import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
 import { copyFolder, restoreFolder } from "./bed/process.ts";
+import { getMemberName } from "./bed/world.ts";
 
 const bed = await useDeployBed();
 const stillOffered = { status: "running", isOffered: true } as const;
@@ -48,6 +49,18 @@ test("a recovery keeps its operation if the CVM that tried the backup dies durin
     1,
   );
   expect(bed.listServing()).toEqual(["node5", "node6", "node7"]);
+});
+
+test("a member is replaced from a running CVM if the only upgraded one has died", async () => {
+  await bed.reset({ machines: 4 });
+  const oldFile = bed.getCvm("node1").appCompose;
+  await bed.deploy(["--release", "1.1.0"], { text: "is healthy again" });
+  const upgraded = bed.world.cvms.find(({ appCompose }) => appCompose !== oldFile) ?? expect.fail();
+  await bed.killHost(upgraded.machine);
+  await bed.deployFully(["--remove", getMemberName(upgraded), "--members", "3"]);
+  // It has booted with the old file, and was then updated.
+  expect(bed.getCvm("node4")).toMatchObject({ appCompose: upgraded.appCompose, bootCount: 2 });
+  expect(bed.listServing()).toHaveLength(3);
 });
 
 test("a recovery finishes an upgrade that waits, but begins none", async () => {

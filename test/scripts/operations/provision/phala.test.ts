@@ -128,7 +128,7 @@ async function createCloud(options: Partial<PhalaOptions> = {}) {
   const machines = await provider.listMachines();
   const place = (number: number, image: Image = oldImage) => ({
     member: `node${number}`,
-    machine: machines[number] as Machine,
+    machine: machines[number % machines.length] as Machine,
     image,
   });
   return {
@@ -234,6 +234,18 @@ test("a member with a new file begins with the old one, and only if it can be up
   expect(cvms.all.map(({ bootCount }) => bootCount)).toEqual([1, 2]);
   await provider.update(makeApp(), "node2", await find(2), nothing);
   expect(cvms.all[1]?.appCompose).toBe(makeApp().appCompose);
+});
+
+test("a member is copied from a running CVM rather than a dead one, if that file still boots", async () => {
+  const { provider, create, find, cvms, conditions } = await createCloud();
+  const [old, next] = [makeApp(), makeApp({ allowed_envs: ["SECRET", "OTHER"] })];
+  for (const number of [1, 2]) await create(number);
+  await provider.update(next, "node2", await find(2), nothing);
+  conditions.deadHosts.set((await find(2)).machine, { status: "unknown", isOffered: false });
+  await create(0, { ...next, bootableHashes: [old.composeHash] });
+  expect(cvms.all[2]?.appCompose).toBe(old.appCompose);
+  await create(3, { ...next, bootableHashes: [] });
+  expect(cvms.all[3]?.appCompose).toBe(next.appCompose);
 });
 
 test("a CVM with the name and the file of 0.4.0 can be started, joined and upgraded", async () => {
