@@ -49,7 +49,10 @@ const duration = text.regex(
   "expected a duration with a unit, such as 1m30s",
 );
 const texts = z.array(text, "expected a list");
-const textOrTexts = z.union([text, texts], "expected a text, or a list of texts");
+const textOrTexts = z.union(
+  [text, texts],
+  "expected a text, or a list of texts; put a number or a boolean in quotes",
+);
 const scalar = z.union([text, z.number(), z.boolean(), z.null()], "expected a single value");
 const mapping = z.record(z.string(), scalar);
 const pairs = shortOrLong(texts, mapping);

@@ -14,6 +14,7 @@ import { parseComposeYaml } from "./composeYaml.ts";
 import { isByDigest } from "./records.ts";
 
 const nodePorts = [8_080, 8_181];
+export const guestAgentPort = 8_090;
 const sharedPort = z
   .int()
   .min(1)
@@ -67,6 +68,7 @@ const refusedFields: Readonly<Record<string, string>> = {
   dns_opt: sharedNetworkReason,
   dns_search: sharedNetworkReason,
   expose: `${sharedNetworkReason}, or x-shared-ports`,
+  external_links: sharedNetworkReason,
   extra_hosts: sharedNetworkReason,
   hostname: sharedNetworkReason,
   links: sharedNetworkReason,
@@ -119,6 +121,10 @@ function findFileProblems(file: FurtherServices): readonly string[] {
     ...Object.entries(services).flatMap(([name, service]) =>
       findServiceProblems(service, file).map((problem) => `services.${name}.${problem}`),
     ),
+    ...findPortConflicts(Object.values(services).flatMap(({ ports = [] }) => ports)),
+    ...Object.keys(volumes)
+      .filter((name) => Object(volumes[name]).external)
+      .map((name) => `volumes.${name}.external: a new CVM has no volumes; expected none`),
     ...findValueProblems(volumes, "volumes"),
     ...findValueProblems(configs, "configs"),
   ];
@@ -128,14 +134,14 @@ function findServiceProblems(
   { image, ...service }: FurtherService,
   file: FurtherServices,
 ): readonly string[] {
-  const { environment = [], depends_on: needed = [], volumes = [], ports = [] } = service;
+  const { depends_on: needed = [], volumes = [], ports = [], post_start, pre_stop } = service;
   const isPinned = connectImage.test(image) || (isByDigest(image) && !image.includes("$"));
-  const unset = Array.isArray(environment)
-    ? environment.filter((entry) => !entry.includes("="))
-    : Object.keys(environment).filter((name) => environment[name] === null);
-  const unknownServices = (Array.isArray(needed) ? needed : Object.keys(needed)).filter(
-    (name) => !reservedServices.includes(name) && !(name in file.services),
-  );
+  const unset = [service, post_start, pre_stop].flat().flatMap(listUnset);
+  const references = [
+    ...(Array.isArray(needed) ? needed : Object.keys(needed)).map((name) => ["depends_on", name]),
+    ...["pid", "ipc"].map((field) => [field, /^service:(.*)/.exec(`${service[field]}`)?.[1]]),
+  ];
+  const known = [...reservedServices, ...Object.keys(file.services)];
   return [
     ...(isPinned
       ? []
@@ -144,7 +150,9 @@ function findServiceProblems(
       field in service ? [`${field}: ${reason}`] : [],
     ),
     ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
-    ...unknownServices.map((name) => `depends_on: there is no service ${name}`),
+    ...references
+      .filter(([, name]) => name !== undefined && !known.includes(name))
+      .map(([field, name]) => `${field}: there is no service ${name}`),
     ...listConfigs(service)
       .filter((name) => !Object.hasOwn(file.configs ?? {}, name))
       .map((name) => `configs: ${name} is unknown; expected it among the file's configs`),
@@ -156,15 +164,41 @@ function findServiceProblems(
   ];
 }
 
+/** The variables that a service, or one of its hooks, names without a value. */
+function listUnset(owner: unknown): readonly string[] {
+  const environment = Object(Object(owner).environment);
+  return Array.isArray(environment)
+    ? environment.map(String).filter((entry) => !entry.includes("="))
+    : Object.keys(environment).filter((name) => environment[name] === null);
+}
+
+/** One container publishes the ports of all services, and the node cannot start without it. */
+function findPortConflicts(entries: readonly unknown[]): readonly string[] {
+  // Compose drops a repeated entry. An entry without a published port gets a free one.
+  const published = [...new Set(entries.map(toShortSyntax))]
+    .filter((entry) => /\d:\d[^:]*$/.test(entry))
+    .map((entry) => entry.replace(/:[\d-]+(?=\/|$)/, ""));
+  return published.flatMap((port, index) => {
+    if (hasPort(port, guestAgentPort))
+      return [`ports: ${guestAgentPort} belongs to dstack's guest agent; expected another`];
+    const isTaken = published.indexOf(port) < index && !port.includes("-");
+    return isTaken ? [`ports: ${port} is published twice; expected another for one of them`] : [];
+  });
+}
+
+function toShortSyntax(entry: unknown): string {
+  const { published, target, protocol = "tcp" } = Object(entry) as Record<string, unknown>;
+  const shortSyntax = typeof entry === "object" ? `${published}:${target}/${protocol}` : `${entry}`;
+  return shortSyntax.replace(/\/tcp$/, "");
+}
+
 function listConfigs({ configs }: Readonly<Record<string, unknown>>): readonly string[] {
   return Array.isArray(configs) ? configs.map((each) => String(Object(each).source ?? each)) : [];
 }
 
 /** Whether an entry of `ports`, in short or long syntax, has that TCP port as its published or its target port. */
 export function hasPort(entry: unknown, port: number): boolean {
-  const { published, target, protocol = "tcp" } = Object(entry) as Record<string, unknown>;
-  const shortSyntax = typeof entry === "object" ? `${published}:${target}/${protocol}` : `${entry}`;
-  const [sides = "", kind = "tcp"] = shortSyntax.split("/");
+  const [sides = "", kind = "tcp"] = toShortSyntax(entry).split("/");
   const ranges = sides.split(":").slice(-2);
   return ranges.some((range) => {
     const [first, last = first] = range.split("-");

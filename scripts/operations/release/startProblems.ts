@@ -15,14 +15,13 @@ import {
   findSelectionProblem,
 } from "../../../node/src/services/catalog.ts";
 import { parseAppCompose } from "./composeHash.ts";
-import { hasPort } from "./furtherServices.ts";
+import { guestAgentPort, hasPort } from "./furtherServices.ts";
 import { parseMeasuredCompose } from "./measuredCompose.ts";
 import { isCoreVersion, type Release } from "./records.ts";
 
 type Variables = Readonly<Record<string, string>>;
 
 const gibibyte = 1_024 * mebibyte;
-const guestAgentPort = 8_090;
 const engineSockets = ["/var/run/docker.sock", "/run/docker.sock"];
 
 const composeSchema = z.object({

@@ -194,6 +194,19 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("volumes: [{ type: volume, target: /a }]"), "every upgrade would empty /a;"],
   [serviceWith("volumes: !override []"), "!override"],
   [serviceWith("depends_on: [b]"), "there is no service b"],
+  [serviceWith("pid: 'service:b'"), "a.pid: there is no service b"],
+  [serviceWith("ipc: 'service:b'"), "a.ipc: there is no service b"],
+  [serviceWith("external_links: [b]"), "a.external_links: all services share"],
+  [
+    serviceWith("post_start: [{ command: a, environment: [RPC_KEYS] }]"),
+    "RPC_KEYS: the host would",
+  ],
+  [serviceWith("ports: ['8090:80']"), "8090 belongs to dstack's guest agent"],
+  [serviceWith("ports: ['90:80/tcp', { published: 90, target: 81 }]"), "90 is published twice"],
+  [
+    `{ services: { a: { image: "a@${digest}" } }, volumes: { b: { external: true } } }`,
+    "volumes.b.external",
+  ],
   [serviceWith("ports: ['80:8080']"), "a.ports: 8080 is the node's"],
   [serviceWith("ports: ['0.0.0.0:8100-8199:9100-9199/tcp']"), "a.ports: 8181 is the node's"],
   [serviceWith("ports: [{ published: 8080, target: 80 }]"), "a.ports: 8080 is the node's"],
@@ -202,7 +215,10 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("healthcheck: { interval: '5' }"), "a.healthcheck.interval: expected a duration"],
   [serviceWith("ports: [{ taget: 80 }]"), "a.ports.0: Compose does not know taget"],
   [serviceWith("depends_on: { node: { condition: up } }"), "a.depends_on.node.condition"],
-  [serviceWith("command: [sleep, 5]"), "a.command: expected a text"],
+  [
+    serviceWith("command: [sleep, 5]"),
+    "a.command: expected a text, or a list of texts; put a number",
+  ],
   [serviceWith("restart: never"), 'a.restart: expected "no"'],
   [serviceWith("configs: [c]"), "a.configs: c is unknown"],
   [serviceWith("label_file: labels"), "a.label_file: the compose hash would not cover it"],
@@ -216,6 +232,13 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("x-shared-ports: [1]").replace("a:", "A_:"), "with x-shared-ports, SHARED_PORTS"],
 ])("the invalid file of added services number %# is refused", async (text, problem) => {
   await expect(renderWithServices(text)).rejects.toThrow(problem);
+});
+
+test("ports that Docker can publish together are accepted", async () => {
+  const ports = ["90:80", "90:80/tcp", "90:81/udp", "91:8090", "8090", "92-93:80", "92-93:81"];
+  const bound = ["127.0.0.1:94:80", "127.0.0.2:94:81", "127.0.0.1::80", "127.0.0.1::81"];
+  const text = serviceWith(`pid: "service:node", ports: ${JSON.stringify([...ports, ...bound])}`);
+  expect(await renderWithServices(text)).toContain("91:8090");
 });
 
 test("only the node gets the engine's socket, and no service may impersonate the node", async () => {
