@@ -8,6 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { Lexer } from "yaml";
 import {
   findForbiddenHostVariables,
   hostSettableVariables,
@@ -35,11 +36,14 @@ export function findUnpinnedInputs(file: Uint8Array): readonly string[] {
   if (typeof compose !== "string") {
     return ["it has no docker_compose_file: expected one; nothing else was checked"];
   }
-  const lines = splitLines(compose).map(withoutComment);
+  const lines = splitLines(withoutComments(compose));
   const unpinned = lines.flatMap((line, index) => [
     ...findYamlValues("build", line).map(
       () => `line ${index + 1} builds an image: expected image: name@sha256:…, made beforehand`,
     ),
+    ...["env_file", "include"]
+      .filter((key) => findYamlValues(key, line).length > 0)
+      .map((key) => `line ${index + 1} reads another file by ${key}: expected its content here`),
     ...findYamlValues("image", line).flatMap((image) => checkImagePinned(image, index + 1)),
     ...findHostVariables(line).map(
       (name) =>
@@ -80,6 +84,8 @@ function checkImagePinned(image: string, line: number): readonly string[] {
     ];
   }
   if (/@sha256:[0-9a-f]{64}$/.test(image)) return [];
+  if (/^(?:\*|[>|]|$)/.test(image))
+    return [`line ${line} names its image elsewhere: expected name@sha256:… on that line`];
   return [`line ${line} names an image without digest, ${image}: expected name@sha256:…`];
 }
 
@@ -97,7 +103,7 @@ function checkAllowedEnvs(allowedEnvs: unknown): readonly string[] {
 /** Lists the variables in a line, except variables in an image name and variables that the host is allowed to set. */
 function findHostVariables(line: string): readonly string[] {
   const [, key = ""] = /^\s*(?:-\s+)?["']?(\w+)["']?\s*[:=]/.exec(line) ?? [];
-  if (key === "image") return [];
+  if (key === "image" && findYamlValues(key, line).length > 0) return [];
   const names = [...line.replaceAll("$$", "").matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(
     ([, name = ""]) => name,
   );
@@ -119,7 +125,8 @@ function unquoted(value: string): string {
   return plain.replace(/^(["'])(.*)\1$/, "$2");
 }
 
-/** Removes a comment: a `#` begins one at the line's start or after a blank. */
-function withoutComment(line: string): string {
-  return line.replace(/(?:^|\s)#.*$/, "");
+/** A `#` in quotes or in a block of text begins no comment. The lexer's own marks are control characters. */
+function withoutComments(yaml: string): string {
+  const tokens = [...new Lexer().lex(yaml)];
+  return tokens.filter((token) => !/^#|^(?!\s)\p{Cc}$/u.test(token)).join("");
 }
