@@ -13,13 +13,15 @@ export type AppFile = {
   readonly command: readonly string[];
   /** The sidecar's RPC_KEYS. */
   readonly rpcKeys: string;
+  /** What the compose hash would leave open in a real CVM. */
+  readonly warnings: readonly string[];
 };
 
-const serviceSchema = z.object({
-  command: z.unknown().optional(),
-  environment: z.unknown().optional(),
-});
-const fileSchema = z.object({ services: z.record(z.string(), serviceSchema) });
+type Service = Readonly<
+  Partial<Record<"image" | "entrypoint" | "command" | "environment", unknown>>
+>;
+
+const fileSchema = z.object({ services: z.record(z.string(), z.unknown()) });
 const commandSchema = z.union([
   z.array(z.string()),
   z
@@ -39,10 +41,10 @@ export function readAppFile(
 ): AppFile {
   try {
     const text = readText(path);
-    const { command, environment } = findSidecar(text);
+    const { command, environment, warnings } = findSidecar(text);
     const problem = findForeignUrl(rehearsal, command.flatMap(splitOption));
     if (problem !== null) throw new Error(`its sidecar runs in a rehearsal, ${problem}`);
-    return { text, command, rpcKeys: readRpcKeys(environment, variables) };
+    return { text, command, rpcKeys: readRpcKeys(environment, variables), warnings };
   } catch (cause) {
     throw new UsageError(`--compose ${path}: ${describeError(cause)}`, { cause });
   }
@@ -53,12 +55,16 @@ function findSidecar(text: string) {
     throw new Error("it has several YAML documents: expected one, so remove each further `---`");
   const file = fileSchema.safeParse(parse(text, { merge: true }));
   if (!file.success) throw new Error("expected a Compose file with `services`");
-  const sidecars = Object.values(file.data.services).filter(({ command }) =>
+  const services = Object.entries(file.data.services).map(([name, service]): [string, Service] => {
+    if (typeof service === "object" && service !== null) return [name, service];
+    throw new Error(`the service ${name} has no fields: check the indentation below it`);
+  });
+  const sidecars = services.filter(([, { command }]) =>
     [command]
       .flat()
       .some((words) => typeof words === "string" && /(^|\s)--attest(\s|$)/.test(words)),
   );
-  const [sidecar] = sidecars;
+  const [[, sidecar] = []] = sidecars;
   if (sidecar === undefined || sidecars.length > 1) {
     throw new Error(
       `expected one service with --attest in its command, as in docs/sidecar.md, and found ${sidecars.length}`,
@@ -66,23 +72,58 @@ function findSidecar(text: string) {
   }
   const { data: command } = commandSchema.safeParse(sidecar.command);
   if (command === undefined)
-    throw new Error("expected the sidecar's command as a list of strings, such as --contract=0x…");
-  const unmeasured = command.find((word) => word.includes("$"));
+    throw new Error(
+      "expected the sidecar's command as a list of strings: YAML reads a bare 0x… or 2379 as a number, so write --contract=0x…, or use quotes",
+    );
+  const unmeasured = command.find(hasVariable);
   if (unmeasured !== undefined)
     throw new Error(
       `the compose hash does not cover the variable in ${unmeasured}: expected its value in the file`,
     );
-  return { command, environment: sidecar.environment };
+  return {
+    command: command.map((word) => word.replaceAll("$$", "$")),
+    environment: sidecar.environment,
+    warnings: services.flatMap(([name, service]) =>
+      listOpenFields(service, service === sidecar).map(
+        (field) =>
+          `the compose hash does not cover ${name}'s ${field}, so whoever deploys the CVM chooses it: expected the value in the file, and an image by its digest`,
+      ),
+    ),
+  };
+}
+
+/** The fields that choose a service's code. In the sidecar, every variable but RPC_KEYS could choose its code or cluster. */
+function listOpenFields(service: Service, isSidecar: boolean): readonly string[] {
+  const variables = listVariables(isSidecar ? service.environment : []);
+  return [
+    ...(["image", "entrypoint", "command"] as const).filter(
+      (field) =>
+        hasVariable(`${service[field]}`) ||
+        (field === "image" && !`${service[field]}`.includes("@sha256:")),
+    ),
+    ...variables.flatMap(([name, value]) =>
+      name !== "RPC_KEYS" && hasVariable(value) ? name : [],
+    ),
+  ];
+}
+
+function hasVariable(text: string): boolean {
+  return text.replaceAll("$$", "").includes("$");
 }
 
 /** Compose takes a mapping or a list, and passes on a variable that has no value. */
-function readRpcKeys(environment: unknown, variables: NodeJS.ProcessEnv): string {
+function listVariables(environment: unknown): readonly (readonly [string, string])[] {
   const entries = Array.isArray(environment)
-    ? environment.map((entry) => String(entry).split("="))
+    ? environment.map((entry) => String(entry).split(/=(.*)/s))
     : Object.entries(Object(environment));
-  const [, value] = entries.find(([name]) => name === "RPC_KEYS") ?? ["", ""];
-  return String(value ?? "$RPC_KEYS").replace(
-    /\$(\w+)|\$\{(\w+)(?::?-([^}]*))?[^}]*\}/g,
-    (_, bare, braced, fallback = "") => variables[bare ?? braced] || fallback,
+  return entries.map(([name = "", value]) => [name, String(value ?? `$${name}`)]);
+}
+
+function readRpcKeys(environment: unknown, variables: NodeJS.ProcessEnv): string {
+  const [, value = ""] = listVariables(environment).find(([name]) => name === "RPC_KEYS") ?? [];
+  return value.replace(
+    /\$\$|\$(\w+)|\$\{(\w+)(?::?-([^}]*))?[^}]*\}/g,
+    (match, bare, braced, fallback = "") =>
+      match === "$$" ? "$" : variables[bare ?? braced] || fallback,
   );
 }

@@ -44,6 +44,7 @@ test("a Compose file is a new version of the same app, which waits for the grant
   );
   await app.waitFor(/dstack-cluster workload .*\n/);
   const log = await run("cat shop.log");
+  expect(log).toContain("warning: shop.yaml: the compose hash does not cover store's image");
   const [, appId] = /has the app ID (\w+)/.exec(log) ?? [];
   expect(await run(`${cast} call 0x${appId} 'owner()(address)'`)).toBe(
     await run(`${cast} wallet address "$APP_KEY"`),

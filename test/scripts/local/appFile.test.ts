@@ -6,7 +6,7 @@ import { temporaryFolder } from "../../support/folders.ts";
 
 function read(services: string) {
   const path = join(temporaryFolder(), "app.yaml");
-  writeFileSync(path, `services: { shop: { image: shop }, ${services} }`);
+  writeFileSync(path, `services: { shop: { image: shop@sha256:00 }, ${services} }`);
   return readAppFile(path, { rpc: "http://127.0.0.1:464", basePort: 0 }, { RPC_KEYS: "mine" });
 }
 
@@ -26,6 +26,9 @@ test.each([
   [`{ RPC_KEYS: "\${OTHER:-spare},$RPC_KEYS" }`, "spare,mine"],
   ["[RPC_KEYS]", "mine"],
   ["[RPC_KEYS=fixed]", "fixed"],
+  ['["RPC_KEYS=abc==,def"]', "abc==,def"],
+  ["[RPC_KEYS=a$$b]", "a$b"],
+  ["[RPC_KEYS=]", ""],
 ])("the environment %s gives the sidecar the keys '%s'", (environment, keys) => {
   expect(read(`store: { command: [--attest], environment: ${environment} }`).rpcKeys).toBe(keys);
 });
@@ -33,13 +36,27 @@ test.each([
 test.each([
   ["a: { command: [--attested] }", "found 0"],
   ["a: { command: [--attest] }, b: { command: [--attest] }", "found 2"],
-  ["a: 1", "expected a Compose file"],
+  ["a: 1", "the service a has no fields"],
   ["a: [", "app.yaml"],
-  ["a: { command: [--attest, --contract, 0x12] }", "list of strings"],
+  ["a: { command: [--attest, --contract, 0x12] }", "reads a bare 0x… or 2379 as a number"],
   ["a: { command: [--attest, --contract=$CONTRACT] }", "does not cover the variable"],
   ["a: { command: [--attest, --rpc=https://eth.example] }", "its own chain"],
   ["a: { command: [--attest, --rpc, http://127.0.0.1:1] }", "its own chain"],
   ["a: { command: [--attest, --pccs=https://pccs.example] }", "does not contact pccs.example"],
 ])("the file with %s is refused", (services, message) => {
   expect(() => read(services)).toThrow(message);
+});
+
+test("$$ in the sidecar's command is a dollar sign", () => {
+  expect(read("a: { command: [--attest, a$$b] }").command).toEqual(["--attest", "a$b"]);
+});
+
+test.each([
+  ["environment: [RPC_KEYS, A=$$b] }, b: { image: b@sha256:00, environment: [TOKEN]", []],
+  ["entrypoint: [$PROGRAM], environment: [NODE_OPTIONS]", ["a's entrypoint", "a's NODE_OPTIONS"]],
+  ["}, b: { image: $IMAGE, command: $COMMAND", ["b's image", "b's command"]],
+  ["}, b: { image: 'b:latest'", ["b's image"]],
+])("the file with %s leaves %j open", (fields, open) => {
+  const { warnings } = read(`a: { image: a@sha256:00, command: [--attest], ${fields} }`);
+  expect(warnings).toEqual(open.map((each) => expect.stringContaining(each)));
 });
