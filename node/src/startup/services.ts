@@ -45,7 +45,9 @@ export async function loadServices(
   if (problem !== null) throw new ServicesError({ code: "services.unusable" }, problem);
   const disabled = listDisabled(selection, availableNames);
   const builtIn = await loadBuiltIn(externalSystems, disabled);
-  const loaded = (await Promise.all(files.map((file) => loadServiceFile(file, warn)))).flat();
+  const exported = await Promise.all(files.map((file) => loadServiceFile(file, warn)));
+  // One file may export again what another one exports.
+  const loaded = [...new Set(exported.flat())];
   for (const [index, { name }] of loaded.entries()) {
     const isDuplicate = loaded.findIndex((other) => other.name === name) < index;
     if (isDuplicate) throw servicesError(`two services are named "${name}"`);
@@ -68,7 +70,9 @@ async function loadServiceFile(file: string, warn: Warn): Promise<readonly AnySe
   });
   const services = [...new Set(Object.values(exported).filter(isService))];
   if (services.length === 0)
-    throw servicesError(`${file} exports no service: expected an export created with service()`);
+    throw servicesError(
+      `${file} exports no service: expected the result of service() itself, as in \`export const shop = service(…)\`. A list of services does not count, nor does the result of timer(), effect() or report()`,
+    );
   // A member that only warns must run as before, so it neither makes up rows nor loads the file twice.
   const problems = services.flatMap((service) => findDisagreements(service, warn === null));
   if (warn === null && problems.length === 0)

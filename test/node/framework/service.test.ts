@@ -151,7 +151,7 @@ test("tables iterate in order, even while they are changed, and count their rows
 const transformingSchema = z.int().transform((n) => n + 1);
 
 test.each([
-  [() => service("No", {}), '"No" is not a valid service name'],
+  [() => service("No", {}), '"No" is not a valid service name: expected a lower-case letter'],
   [() => service("a", { params: table(z.string()) }), '"params" is reserved'],
   [() => service("a", {}).query("GET lots" as "GET /lots", () => 1), '"GET lots" is not a route'],
   [

@@ -85,3 +85,25 @@ test.each([
   const schema = "z.int().default(24 * 60).describe(crypto.randomUUID())";
   expect(loadTable(schema, prelude)).toMatchObject({ status: 0, stderr: "" });
 });
+
+const library = new URL("../framework/service.ts", loader);
+
+test("a file that exports the end of a chain of declarations is told what a timer returns", () => {
+  const { stderr } = runWithService(
+    `import { service, z } from "${library}";
+    export default service("shop", {}).timer("close", z.null(), () => {});`,
+    "await loadServices(files);",
+  );
+  expect(stderr).toContain("nor does the result of timer()");
+});
+
+test("a service that two files export is loaded once", () => {
+  const { stdout } = runWithService(
+    `import { service } from "${library}"; export const shop = service("shop", {});`,
+    `const index = files[0].replace("shop.ts", "index.ts");
+    (await import("node:fs")).writeFileSync(index, 'export * from "./shop.ts";');
+    const names = (await loadServices([...files, index])).map(({ name }) => name);
+    console.log(names.filter((name) => name === "shop").join());`,
+  );
+  expect(stdout).toBe("shop\n");
+});
