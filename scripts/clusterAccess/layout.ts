@@ -23,6 +23,8 @@ export type Layout = {
   readonly faultsDir: string;
   /** The copies of the program from which the nodes run. */
   readonly programCopiesDir: string;
+  /** The versions of the user's services under `start --watch`. */
+  readonly watchDir: string;
   nodeDir(name: string): string;
   log(name: string): string;
 };
@@ -45,6 +47,7 @@ export function createLayout(dataDir: string): Layout {
     abandonedDir: join(root, "abandoned"),
     faultsDir: join(root, "faults"),
     programCopiesDir: join(root, "program-copies"),
+    watchDir: join(root, "watch"),
     nodeDir: (name) => join(root, name),
     log: (name) => join(root, "logs", `${name}.log`),
   };
@@ -114,7 +117,7 @@ export function controlSocket(socketDir: string): string {
  */
 export function removeData(layout: Layout): void {
   const clusterEntryPattern =
-    /^(cluster\.json|root-password|chain|sockets|logs|saved|abandoned|faults|node[1-9][0-9]?)$/;
+    /^(cluster\.json|root-password|chain|sockets|logs|saved|abandoned|faults|watch|node[1-9][0-9]?)$/;
   // The lock file is kept. If it were deleted, another start could take a new lock while this one is held. The
   // copies of the program are not data, and save the next start some time.
   const keptPattern = /^(lock|lock\.holder|program-copies)$/;

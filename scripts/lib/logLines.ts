@@ -12,11 +12,12 @@ const commonFields = new Set(["level", "time", "pid", "hostname", "version", "pa
  * Returns the last warnings and errors of a JSON log, or the last lines of any other log.
  *
  * @param offset where the output of the process begins, after that of earlier ones
- * @returns at most six lines; an empty list if there is no log
+ * @returns at most six lines, each with its stack; an empty list if there is no log
  */
 export function lastLines(logFile: string, offset = 0): readonly string[] {
+  // A stack's frames stay with their message, which they would otherwise push out.
   const lines = readLog(logFile, offset)
-    .split("\n")
+    .split(/\n(?! {4}at )/)
     .filter((line) => line !== "");
   return lines
     .map(formatLine)

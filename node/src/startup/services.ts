@@ -88,7 +88,10 @@ function describeLine(error: unknown, file: string): string {
   const names = [basename(file), basename(pathToFileURL(file).pathname)];
   const isInFile = ([, name = ""]: RegExpExecArray) => names.includes(name);
   const position = [...stack.matchAll(/[/\\]([^/\\\n]+?):(\d+)/g)].find(isInFile);
-  return position === undefined ? "" : ` (line ${position[2]})`;
+  if (position !== undefined) return ` (line ${position[2]})`;
+  // The stack of a syntax error begins with its place, which may be in an imported file.
+  const [, name, line] = /^(?:file:|\/).*\/(.+):(\d+)\n/.exec(stack) ?? [];
+  return name === undefined ? "" : ` (line ${line} of ${name})`;
 }
 
 function isService(exported: unknown): exported is AnyService {

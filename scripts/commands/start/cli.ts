@@ -15,6 +15,7 @@ export type StartOptions = ClusterSettings & {
   readonly recover?: string;
   readonly identity?: string;
   readonly detach: boolean;
+  readonly watch: boolean;
   /** Routes the nodes' connections through proxies and makes their clocks adjustable, for `fault`. */
   readonly faults: boolean;
   /** Makes the members follow the governance contracts and the job book on the chain. */
@@ -41,6 +42,10 @@ export function parseStartOptions(args: readonly string[]): StartOptions {
     throw new UsageError("--detach cannot read the standard input: expected a file in --recover");
   // Check the files now. Otherwise each node would report a missing file about ten seconds later.
   const { SERVICES: files = "" } = process.env;
+  if (rest.watch && files === "")
+    throw new UsageError(
+      "--watch has nothing to watch: expected your service's file in SERVICES, as in `SERVICES=service.ts npx dstack-cluster start --watch`",
+    );
   const missingFile = files.split(",").find((file) => file && !existsSync(file));
   if (missingFile)
     throw new UsageError(`SERVICES: expected a file, but ${missingFile} does not exist`);
@@ -89,6 +94,12 @@ export function command(): Command {
     new Option("-i, --identity <file>", "with --recover: the backup's private key"),
     new Option("--detach", "leave it running in the background; `stop` ends it").default(false),
     new Option(
+      "--watch",
+      "restart the nodes when a file in SERVICES, or one that it imports, is saved and loads; the data is kept",
+    )
+      .default(false)
+      .conflicts("detach"),
+    new Option(
       "--block-time <seconds>",
       "mine a block at this interval, such as 0.2 or 12 (default: one per transaction)",
     ).argParser(blockTime),
@@ -103,7 +114,7 @@ export function command(): Command {
   ];
   for (const option of options) start.addOption(option);
   return groupOptions(start, {
-    "Main options": ["--nodes", "--detach", "--fresh", "--data-dir", "--base-port"],
+    "Main options": ["--nodes", "--detach", "--watch", "--fresh", "--data-dir", "--base-port"],
     "The cluster's shape": [
       "--production",
       "--no-production",

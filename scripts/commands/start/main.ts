@@ -111,8 +111,14 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
+    const watcher = options.watch ? await loadWatcher(clusterOptions, report) : null;
     const cluster = await startOrRecover(
-      { ...clusterOptions, nodeEnvironment, copiesProgram: true },
+      {
+        ...clusterOptions,
+        ...(watcher && { adaptNode: watcher.adaptNode }),
+        nodeEnvironment,
+        copiesProgram: true,
+      },
       stopSignal,
     );
     runningCluster = cluster;
@@ -137,6 +143,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     const document = { ...toDocument(cluster, contracts), owner };
     await onServing({ document, text: formatOverview(cluster, details) });
     const clockTimer = advanceClockForJobs(cluster, rpc);
+    await watcher?.run(cluster, stopSignal);
     report(`${await stopRequested}: stopping`);
     clearInterval(clockTimer);
     runningCluster = null;
@@ -234,6 +241,11 @@ async function loadFaultInjection(
 ): Promise<FaultInjectionHandle> {
   const { openFaultInjection } = await import("../../local/network/faultInjection.ts");
   return openFaultInjection(createLayout(dataDir), report);
+}
+
+async function loadWatcher({ dataDir, adaptNode }: ClusterOptions, report: (line: string) => void) {
+  const { createServiceWatcher } = await import("../../local/watch/watchServices.ts");
+  return createServiceWatcher(createLayout(dataDir), report, adaptNode);
 }
 
 /**

@@ -128,9 +128,18 @@ test.for([
   [["--block-time", "0"], "Expected a number of seconds from 0.05 to 3600"],
   [["--frehs"], "--fresh"],
   [["extra"], "too many arguments"],
+  [["--watch", "--detach"], "'--watch' cannot be used with option '--detach'"],
 ] as const)("%j is refused with exit code 2", async ([args, expected]) => {
   const { code, output } = await callScript("start", args);
   expect(output).toContain(expected);
+  expect(code).toBe(2);
+});
+
+test("--watch is refused without SERVICES", async () => {
+  const { code, output } = await runScript("start", ["--watch"], { SERVICES: "" });
+  expect(output).toContain(
+    "--watch has nothing to watch: expected your service's file in SERVICES",
+  );
   expect(code).toBe(2);
 });
 
