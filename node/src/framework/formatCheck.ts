@@ -17,7 +17,7 @@ import { fromUtf8 } from "../store/utf8.ts";
 import { type DraftWrite, listFinalWrites } from "./draft.ts";
 import { readDutyWrite } from "./duties.ts";
 import { type Format, toRouteName } from "./formats.ts";
-import { describeMembersBehind } from "./membersBehind.ts";
+import { describeMembersDiffer } from "./membersBehind.ts";
 import { TemporaryRefusal } from "./refusal.ts";
 import { tryParseJson } from "./tables.ts";
 
@@ -61,7 +61,7 @@ export function requireReadable(others: readonly OtherMember[], command: Checked
   const members = others
     .filter(({ check }) => features.get(check) !== null)
     .map(({ name }) => name);
-  throw new MembersBehindRefusal(describeMembersBehind(feature, members), members);
+  throw new MembersBehindRefusal(describeMembersDiffer(feature, members), members);
 }
 
 /** Lists the parts of a value that the member rejects and the leader accepts. */

@@ -6,6 +6,14 @@ export type MembersBehindFault = {
   readonly members: readonly string[];
 };
 
+/**
+ * Services' versions have no order: a member that lacks a timer may run the next version, or have gone back.
+ * @param feature the subject of the sentence, such as "the timer close"
+ */
+export function describeMembersDiffer(feature: string, members: readonly string[]): string {
+  return `${feature} is not supported by ${members.join(", ")}, whose version of the service differs from the leader's: try again once all members run the same version`;
+}
+
 /** @param feature the subject of the sentence, such as "a restore" */
 export function describeMembersBehind(feature: string, members: readonly string[]): string {
   const remedy = members.length === 1 ? "that member is" : "those members are";

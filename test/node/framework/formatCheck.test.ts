@@ -175,7 +175,9 @@ test("a request is refused if a member lacks its route or rejects its body, unle
   leader.setOthers({ node2: formatsOf(createVersion(plain)) });
   const body = { price: 1, colour: "red" };
   expect(leader.call("POST /order", body).detail).toContain('the field "colour" in POST /order');
-  expect(leader.call("POST /new").detail).toContain("POST /new is not supported by node2");
+  expect(leader.call("POST /new").detail).toBe(
+    "POST /new is not supported by node2, whose version of the service differs from the leader's: try again once all members run the same version",
+  );
   expect(leader.call("POST /order", { price: 1 }).status).toBe(204);
   expect(leader.call("POST /note", body).status).toBe(204);
 });
