@@ -231,6 +231,14 @@ groups:
         annotations:
           summary: The effect {{ $labels.effect }} of the service {{ $labels.service }} keeps failing
           description: The command dstack-cluster effects shows its last error, and the balance of the service's wallet.
+      # A route, a timer or a handler of a service [has failed](docs/reference/health.md#failing-services) at some member.
+      - alert: ServiceFailing
+        expr: sum by (service, what) (dstack_cluster_service_failing) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The service {{ $labels.service }} fails in {{ $labels.what }}"
+          description: The command dstack-cluster doctor names the member, whose log has the error.
       # The store has reached [its quota](docs/reference/capacity.md#quotas), or most disks are nearly full.
       - alert: StoreFull
         expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1

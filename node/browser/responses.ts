@@ -26,7 +26,7 @@ type Result<Service extends Declared, Route extends RoutesOf<Service>> = ResultO
 >;
 
 export type Report = LiveReport;
-/** Each member's own report, by wallet; null if the member does not respond to the browser. */
+/** Each member's own report, by wallet; null if the member has sent none. */
 export type Reports = ReadonlyMap<string, Report | null>;
 export type Member = MemberStatus;
 export type Status = NodeStatus;

@@ -1,17 +1,23 @@
 /** The console with attested TLS and permissions, while the member that it talks to fails. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { resolve } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { createRequester } from "../node/startup/wiring/request.ts";
 import { launchBrowser, noBrowser } from "../support/browser.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
 
 const patience = { timeout: patienceMs };
+const SERVICES = resolve("test/support/services/lots.ts");
 
 describe.skipIf(noBrowser !== null)("the console in the production shape", () => {
-  const cluster = useCluster({ production: true });
+  const cluster = useCluster({
+    production: true,
+    adaptNode: (_number, command) => ({ ...command, env: { ...command.env, SERVICES } }),
+  });
   let browser: Browser;
 
   beforeAll(async () => {
@@ -45,14 +51,39 @@ describe.skipIf(noBrowser !== null)("the console in the production shape", () =>
     await expectIncrement(page);
   }
 
-  test("a session behind `connect` survives a failover, and stays with `connect`", async () => {
+  /** @returns its origin */
+  async function startConnect(): Promise<string> {
     const port = await freePort();
     const options = ["--root", "dev", "--data-dir", cluster.layout.dataDir, "--port", `${port}`];
     const tunnel = spawn(process.execPath, ["scripts/dstack-cluster.js", "connect", ...options]);
     onTestFinished(() => void tunnel.kill());
     await once(tunnel.stdout, "data");
+    return `http://127.0.0.1:${port}`;
+  }
+
+  test("behind `connect`, the page asks no other address, and shows each member's report", async () => {
+    for (const { url } of cluster.nodes)
+      expect((await createRequester(url)("GET /mistakes/raw")).status).toBe(500);
+    const origin = await startConnect();
+    const page = await browser.newPage();
+    const origins = new Set<string>();
+    page.on("request", (request) => origins.add(new URL(request.url()).origin));
+    await page.goto(origin);
+    await expect
+      .poll(() => page.locator('.figures [data-name="Version"]').allTextContents(), patience)
+      .toEqual(cluster.nodes.map(() => expect.stringMatching(/^\d+\.\d+\.\d+/)));
+    await expect.poll(() => page.locator(".ring line.up").count(), patience).toBe(3);
+    const warning = await page.getByText("The service lots has failures").textContent();
+    for (const { name } of cluster.nodes)
+      expect(warning).toContain(`GET /mistakes/raw (1 at ${name})`);
+    expect(await page.getByText("no response").count()).toBe(0);
+    expect([...origins]).toEqual([origin]);
+  });
+
+  test("a session behind `connect` survives a failover, and stays with `connect`", async () => {
+    const origin = await startConnect();
     const { page, tokenOrigins } = await openPage();
-    await signInAt(page, `http://127.0.0.1:${port}`);
+    await signInAt(page, origin);
     const name = await page
       .locator(".members tr", { hasText: "this node" })
       .locator("strong")
@@ -63,7 +94,7 @@ describe.skipIf(noBrowser !== null)("the console in the production shape", () =>
     );
     await page.getByRole("heading", { name: /^1 of 3 down/ }).waitFor();
     await expectIncrement(page);
-    expect([...tokenOrigins]).toEqual([`http://127.0.0.1:${port}`]);
+    expect([...tokenOrigins]).toEqual([origin]);
   });
 
   test("a session continues at another member of the same machine", async () => {

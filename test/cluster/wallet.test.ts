@@ -22,7 +22,7 @@ test("an unaffordable payment shows at every member and in doctor, until root gi
     await expect.poll(list, patience).toMatch(new RegExp(`^spender +pay +${id} .* add funds`, "m"));
     expect(await list()).toMatch(/^spender +0x[0-9a-f]{40} +0 ETH$/m);
   }
-  const members = [url, ...otherUrls].map((endpoint) => ({ member: { endpoint } }));
+  const members = cluster.nodes.map(({ name, url: endpoint }) => ({ name, member: { endpoint } }));
   const diagnose = () => checkEffects(members, patienceMs);
   await expect
     .poll(diagnose, patience)

@@ -249,6 +249,30 @@ tests:
             exp_annotations:
               summary: The effect pay of the service payer keeps failing
               description: The command dstack-cluster effects shows its last error, and the balance of the service's wallet.
+  - interval: 1m
+    input_series:
+      - {
+          series: 'dstack_cluster_service_failing{instance="node2",service="lots",what="GET /lots",reason="exception"}',
+          values: "3x14 stale",
+        }
+      - {
+          series: 'dstack_cluster_service_failing{instance="node3",service="lots",what="GET /lots",reason="exception"}',
+          values: "1x14 stale",
+        }
+      - {
+          series: 'dstack_cluster_service_failing{instance="node1",service="lots",what="the timer close",reason="other"}',
+          values: "_x4 1x2 stale",
+        }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: ServiceFailing, exp_alerts: [] }
+      - eval_time: 10m
+        alertname: ServiceFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, service: lots, what: GET /lots }
+            exp_annotations:
+              summary: The service lots fails in GET /lots
+              description: The command dstack-cluster doctor names the member, whose log has the error.
+      - { eval_time: 17m, alertname: ServiceFailing, exp_alerts: [] }
   - interval: 15s
     input_series:
       - { series: 'dstack_cluster_store_full{instance="node1"}', values: "1x20" }

@@ -128,6 +128,23 @@ function describeOutages(localStatus, reports) {
   });
 }
 
+/**
+ * One sentence for each service that fails at some member.
+ *
+ * @param {Report} local
+ * @param {Reports} reports
+ */
+function describeServiceFailures(local, reports) {
+  const all = (local.members ?? []).flatMap(({ wallet, name, attestation }) => {
+    const report = attestation === "self" ? local : reports.get(wallet);
+    return (report?.serviceFailures ?? []).map((failure) => ({ ...failure, at: name }));
+  });
+  return [...Map.groupBy(all, ({ service }) => service)].map(([service, failures]) => {
+    const parts = failures.map(({ what, count, at }) => `${what} (${count} at ${at})`);
+    return `the service ${service} has failures: ${parts.join(", ")}`;
+  });
+}
+
 /** @param {Status} status */
 function describeUnrecorded({ unrecorded }) {
   if (unrecorded === undefined) return null;
@@ -146,13 +163,15 @@ export function refusalReason({ attested }) {
  * @param {Report} report
  * @param {Reports} reports
  */
-export function warnings({ status, health, members }, reports = new Map()) {
+export function warnings(report, reports = new Map()) {
+  const { status, health, members } = report;
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [
     health.ok ? null : health.reason,
     describeUnrecorded(status),
     ...(status.suspended ?? []).map(({ message }) => message),
     ...describeOutages(status, reports),
+    ...describeServiceFailures(report, reports),
     status.chain.disagreeing.length === 0
       ? null
       : `RPC endpoints disagree with the majority: ${status.chain.disagreeing.join(", ")}`,

@@ -3,7 +3,6 @@ import { get, isDenial } from "./api.js";
 import { h, panel, setText } from "./dom.js";
 import { arePermissionsOn } from "./etcd.js";
 import { abbreviate, amount, count, duration, pluralize } from "./format.js";
-import { serialize } from "./serialize.js";
 import { onSession, userName } from "./session.js";
 import { liveTable } from "./table.js";
 
@@ -13,8 +12,6 @@ import { liveTable } from "./table.js";
 
 /** @typedef {{ service: string, count: number, ageMs: number }} FailureGroup `ageMs` is the age of the oldest effect. */
 
-/** Each request makes the leader ask the chain for the wallets' balances. */
-const warningIntervalMs = 10_000;
 const pendingShownMax = 5;
 
 /** @type {Columns<Effect>} */
@@ -102,34 +99,18 @@ export function effectTables() {
 }
 
 /**
- * The overview's warning, with a link to the Services tab. It comes from the leader's report, which needs no login. If
- * the browser cannot reach the leader, this node fetches the effects instead, but only for root.
+ * The overview's warning, with a link to the Services tab. It comes from the leader's report, which needs no login.
  *
  * @returns {Panel}
  */
 export function effectWarning() {
   const link = h("a", { href: "#services" });
   const element = h("ul", { class: "failing", hidden: "" }, h("li", {}, link));
-  /** @type {readonly FailureGroup[]} */
-  let fetched = [];
-  let fetchedMs = Number.NEGATIVE_INFINITY;
-  const load = serialize(async () => {
-    fetchedMs = Number.POSITIVE_INFINITY;
-    // If this fails, the cluster has no leader or the node is down, which the headline reports.
-    const effects = selectFailing(await fetchEffects().catch(() => null));
-    fetched = effects.map(({ service, ageMs }) => ({ service, ageMs, count: 1 }));
-    fetchedMs = performance.now();
-  });
   return {
     element,
-    update({ status, health, failingEffects }, reports) {
+    update({ status, failingEffects }, reports) {
       const leaderReport = reports.get(status.leader?.wallet ?? "");
-      const reported = failingEffects ?? leaderReport?.failingEffects;
-      if (reported !== undefined) fetched = [];
-      const isVisible = !document.hidden && element.parentElement?.checkVisibility();
-      const isDue = health.ok && isVisible && performance.now() - fetchedMs > warningIntervalMs;
-      if (reported === undefined && leaderReport === null && isDue) void load();
-      const text = describeFailing(reported ?? fetched);
+      const text = describeFailing(failingEffects ?? leaderReport?.failingEffects ?? []);
       setText(link, text);
       element.hidden = text === "";
     },

@@ -1,13 +1,14 @@
 /** The table of what each member reports about itself: its version, its disk and its latency. */
 import { panel } from "./dom.js";
 import { bytes, latency } from "./format.js";
+import { isBehindConnect } from "./source.js";
 import { liveTable } from "./table.js";
 
 /** @import { Report } from "../../browser/responses.ts" */
 /** @import { Panel } from "./dom.js" */
 
 /**
- * `own` is null if the member does not respond to the browser, and undefined until it has been asked. Members of
+ * `own` is null if the member has sent no report, and undefined until it has been asked. Members of
  * earlier releases report only their version.
  *
  * @typedef {{ name: string, wallet: string, own: Report | null | undefined }} Row
@@ -18,7 +19,7 @@ const title = "Versions, disks and latency";
 /** @type {Record<string, (row: Row) => string>} */
 export const memberFigureColumns = {
   Member: ({ name }) => name,
-  Version: ({ own }) => (own === null ? "no response" : (own?.status.node.version ?? "…")),
+  Version: ({ own }) => describeVersion(own),
   "Free disk space": ({ own }) => describeSpace(own?.storage?.fileSystem),
   "Disk sync": ({ own }) => describeLatency(own?.timings?.disk),
   "Write latency": ({ own }) => describeLatency(own?.timings?.writes),
@@ -42,6 +43,12 @@ export function memberFigures() {
       element.hidden = rows.length === 0;
     },
   };
+}
+
+/** @param {Row["own"]} own */
+function describeVersion(own) {
+  if (own === null) return isBehindConnect() ? "–" : "no response";
+  return own?.status.node.version ?? "…";
 }
 
 /** @param {NonNullable<Report["storage"]>["fileSystem"] | undefined} space */

@@ -1,4 +1,5 @@
 /** Polls each member's own report. This reveals a member that is cut off or gets false data. */
+import { isBehindConnect, sourceUrl } from "./source.js";
 
 /** @import { Member, Report, Reports } from "../../browser/responses.ts" */
 
@@ -7,32 +8,41 @@ const timeoutMs = 1_500;
 
 /**
  * @param {() => readonly Member[]} getMembers returns the members to poll
- * @returns {Reports} by wallet, each member's report; null if it does not respond to this browser
+ * @returns {Reports} by wallet, each member's report; null if there is none
  */
 export function pollMembers(getMembers) {
   /** @type {Map<string, Report | null>} */
   const reports = new Map();
 
   /** @param {Member} member */
-  async function fetchReport({ wallet, endpoint }) {
-    try {
-      const signal = AbortSignal.timeout(timeoutMs);
-      const response = await fetch(new URL("/ws/metrics", endpoint), {
-        signal,
-        credentials: "omit",
-      });
-      reports.set(wallet, response.ok ? await response.json() : null);
-    } catch {
-      reports.set(wallet, null);
-    }
+  async function poll({ wallet, endpoint }) {
+    // A browser refuses attested certificates. The page's node then fetches the report over its own channel.
+    const direct = isBehindConnect() ? null : await fetchReport("/ws/metrics", endpoint);
+    const report = direct ?? (await fetchReport(sourceUrl(`ws/metrics?member=${wallet}`)));
+    // A node of 0.6.0 or earlier ignores `member`.
+    reports.set(wallet, direct ?? (report?.status.node.wallet === wallet ? report : null));
   }
 
   async function pollAll() {
     const members = document.hidden ? [] : getMembers();
-    await Promise.all(members.map(fetchReport));
+    await Promise.all(members.map(poll));
     setTimeout(pollAll, pollIntervalMs);
   }
 
   void pollAll();
   return reports;
+}
+
+/**
+ * @param {string} path
+ * @returns {Promise<Report | null>}
+ */
+async function fetchReport(path, base = location.href) {
+  try {
+    const signal = AbortSignal.timeout(timeoutMs);
+    const response = await fetch(new URL(path, base), { signal, credentials: "omit" });
+    return response.ok ? await response.json() : null;
+  } catch {
+    return null;
+  }
 }

@@ -135,7 +135,7 @@ function contractStatus({ slot, role }, state) {
 /** @param {Report | null | undefined} own */
 function describeReportedLeader(own) {
   if (own === undefined) return "…";
-  // Behind `connect`, the browser is not expected to reach the members' own addresses.
+  // Behind `connect`, a healthy member of 0.6.0 or earlier has no report either.
   if (own === null) return isBehindConnect() ? "–" : "no response";
   const { leader, term } = own.status;
   return leader === null || !own.health.ok ? "none" : `${memberName(leader.wallet)}, term ${term}`;

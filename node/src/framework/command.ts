@@ -28,7 +28,7 @@ import { type Alias, createCommandFinder, type FindCommand } from "./alias.ts";
 import type { AnyService } from "./anyService.ts";
 import { chargeWrites, requireRoomForWrites } from "./charging.ts";
 import type { CallInputs, Command, Host } from "./commandTypes.ts";
-import { createCommandContext } from "./context.ts";
+import { type CaughtFailure, createCommandContext } from "./context.ts";
 import type { Budget } from "./declarations.ts";
 import { createDraft, listFinalWrites } from "./draft.ts";
 import { executeCommand } from "./executeCommand.ts";
@@ -152,7 +152,12 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       }
       if (isRefusal(error)) return toRefusalOutcome(error, command);
       const concealed = concealError(service, error);
-      host.onFailure(service.name, description, concealed);
+      host.onFailure(
+        service.name,
+        description,
+        concealed,
+        ["timer", "effect", "sent"].includes(kind),
+      );
       throw concealed;
     } finally {
       host.onDuration(service.name, description, host.nowMs() - startMs);
@@ -174,7 +179,12 @@ function run(
   const chargeTo = (chosen: Budget): void => {
     budget = chosen;
   };
-  const context = createCommandContext(service, { draft, transaction, clearance, chargeTo }, host);
+  const caught: CaughtFailure[] = [];
+  const context = createCommandContext(
+    service,
+    { draft, transaction, clearance, chargeTo, caught },
+    host,
+  );
   try {
     const response = host.runInServiceScope(service, () =>
       executeCommand(service, findCommand, { transaction, user, draft, writes, context }, command),
@@ -193,6 +203,8 @@ function run(
     return result;
   } finally {
     buffer.end();
+    for (const { what, error } of caught)
+      host.onFailure(service.name, what, concealError(service, error), false);
   }
 }
 

@@ -64,6 +64,11 @@ export type Host = {
     run: () => Result,
   ) => Result;
   /** Called when the command that `description` describes has thrown an exception. Nothing was written. */
-  readonly onFailure: (service: string, description: string, error: unknown) => void;
+  readonly onFailure: (
+    service: string,
+    description: string,
+    error: unknown,
+    isDuty: boolean,
+  ) => void;
   readonly onDuration: (service: string, description: string, ms: number) => void;
 };

@@ -27,6 +27,16 @@ type Host = {
   readonly servedMsInLast?: (ms: number) => number;
 };
 
+export type CaughtFailure = { readonly what: string; readonly error: unknown };
+
+/** A service may import another copy of this file than the node runs. */
+const caughtKey = Symbol.for("dstack-cluster.caughtFailures");
+
+/** Has the node report an exception that the command survives, once the command has ended. */
+export function reportCaught(context: object, failure: CaughtFailure): void {
+  (context as { [caughtKey]?: CaughtFailure[] })[caughtKey]?.push(failure);
+}
+
 export function createCommandContext(
   service: AnyService,
   {
@@ -34,11 +44,13 @@ export function createCommandContext(
     transaction,
     clearance,
     chargeTo,
+    caught,
   }: {
     readonly draft: Draft;
     readonly transaction: Pick<Transaction, "position" | "lookup">;
     readonly clearance: Duty["clearance"];
     readonly chargeTo: (budget: Budget) => void;
+    readonly caught: CaughtFailure[];
   },
   host: Host,
 ): object {
@@ -81,6 +93,7 @@ export function createCommandContext(
         dueMs: timeMs,
       }),
     chargeTo,
+    [caughtKey]: caught,
     eraseHistory() {
       if (!hasPrivateFields(service))
         throw new Error(

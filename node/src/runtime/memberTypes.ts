@@ -16,6 +16,7 @@ import type { ClusterClock } from "./clock/clusterClock.ts";
 import type { ContractStatus, LatestView } from "./contract/contractStatus.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
 import type { Duties } from "./hosting/duties.ts";
+import type { RecentExceptions } from "./hosting/failures.ts";
 import type { OpenSharedWallet } from "./hosting/sharedWallet.ts";
 import type { ProgressCallback } from "./lib/runInTurns.ts";
 import type {
@@ -85,6 +86,7 @@ export type MemberOptions = {
   readonly elections: ElectionLog;
   readonly explainRecordingDelay: UnrecordedLogOptions["explainRecordingDelay"];
   readonly count: Count;
+  readonly exceptions?: RecentExceptions;
   /** By default the member has timers of its own. */
   readonly repeat?: Repeat;
   /** Called when this process must end, with the exit code and the reason. */

@@ -19,7 +19,7 @@ import type { BootProof, GracePeriods, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
 import type { EffectsReport } from "./hosting/effectsReport.ts";
-import type { FailingEffects } from "./hosting/failures.ts";
+import type { FailingEffects, ServiceFailure } from "./hosting/failures.ts";
 import type { AtMember } from "./hosting/memberServices.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { SignedStateProof } from "./proofs/proof.ts";
@@ -387,8 +387,11 @@ export type NodeApi = {
   effects(): Promise<EffectsReport>;
   /** null unless this member leads. */
   failingEffects(): readonly FailingEffects[] | null;
+  serviceFailures(): readonly ServiceFailure[];
   /** Available at any time, also while the node starts. */
   live(): LiveReport;
+  /** Another member's `live`; null if it sends none. */
+  peerReport(wallet: string): Promise<LiveReport | null>;
   /** @param mayRead values of other keys are left out */
   log(from: number, limit: number, mayRead: MayRead): LogPage;
   /** @param index 1 or greater. For an entry that reveals leases, the caller must be allowed to see them. */
@@ -470,6 +473,8 @@ export type LiveReport = {
   readonly storage: StorageReport | null;
   /** Only the leader reports them. */
   readonly failingEffects?: readonly FailingEffects[];
+  /** Members of 0.6.0 and earlier report none. */
+  readonly serviceFailures?: readonly ServiceFailure[];
 };
 
 /** `quotaBytes` is null if there is no quota. */

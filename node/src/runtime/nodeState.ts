@@ -8,6 +8,7 @@ import type { Mandates } from "./contract/mandates.ts";
 import { createMemberNames, type MemberNames } from "./contract/memberNames.ts";
 import type { NameLookup } from "./contract/nameLookup.ts";
 import type { DaemonName } from "./hosting/daemons.ts";
+import { type RecentExceptions, type ServiceFailure, trackExceptions } from "./hosting/failures.ts";
 import type { MemberServices } from "./hosting/memberServices.ts";
 import type { Member } from "./memberTypes.ts";
 import type { Attestation, NodeApi } from "./nodeApi.ts";
@@ -30,6 +31,7 @@ export type NodeState = Readonly<Progress> & {
   readonly attestationRoot: "intel" | "other";
   readonly dependencies: Dependencies;
   readonly failingDaemons: Set<DaemonName>;
+  readonly exceptions: RecentExceptions;
   readonly names: MemberNames;
   readonly timings: TimingTracker;
 };
@@ -142,6 +144,15 @@ export function canReadChain({ member, parts }: NodeState): boolean {
   return findChainProblem({ parts }) === null && member?.chainView()?.isStored !== true;
 }
 
+/** Only the leader lists timers. */
+export function listServiceFailures({ member, exceptions }: NodeState): readonly ServiceFailure[] {
+  const timers = member?.duties.listFailing("timer") ?? [];
+  return [
+    ...timers.map(({ effect, ...group }) => ({ ...group, what: `the timer ${effect}` })),
+    ...exceptions.list(),
+  ];
+}
+
 /** The cluster time, in milliseconds since the Unix epoch. Until the member has started, this is the wall clock. */
 export function getClusterTime({ member }: NodeState): number {
   return member === null ? Date.now() : member.clock.nowMs();
@@ -156,6 +167,7 @@ export function newNodeState(
     ...self,
     dependencies: createDependencies(count),
     failingDaemons: new Set(),
+    exceptions: trackExceptions(() => performance.now()),
     names: createMemberNames(),
     timings: createTimingTracker(() => performance.now()),
     identity: null,

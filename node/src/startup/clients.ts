@@ -80,6 +80,7 @@ export async function serveClients(
     tls,
     log: log.child({ part: "http" }),
     count,
+    exceptions: nodeState.exceptions,
     observe,
     drainMs,
   });

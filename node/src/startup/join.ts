@@ -13,6 +13,7 @@ import { readsService } from "../runtime/contract/memberReads.ts";
 import { startDaemons } from "../runtime/hosting/daemons.ts";
 import type { MemberServices } from "../runtime/hosting/memberServices.ts";
 import type { WritableNodeState } from "../runtime/nodeState.ts";
+import { liveService } from "../runtime/report/peerReports.ts";
 import { toReadiness } from "../runtime/report/readiness.ts";
 import { getHealth } from "../runtime/report/report.ts";
 import { secretsService } from "../runtime/secrets/secretExchange.ts";
@@ -93,6 +94,7 @@ export async function join(
     pollViewFaster: watch.speedUp,
     async handleMemberRequest(service, payload, from) {
       if (service === secretsService) return secrets.handleRequest(from, payload);
+      if (service === liveService) return Buffer.from(JSON.stringify(clients.service.live()));
       if (service === readsService) return reads.encodeOwn();
       if (service === anchoringService) return await anchoring.handleRequest(payload);
       return await services.handleRequest(service, payload);

@@ -81,6 +81,7 @@ export async function createMember(
     elections: context.elections,
     explainRecordingDelay: () => explainRecordingDelay(context.nodeState),
     count: metrics.count,
+    exceptions: context.nodeState.exceptions,
     repeat,
     onHalt,
     onRestoring: (fraction) =>

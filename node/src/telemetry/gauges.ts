@@ -3,7 +3,7 @@
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeStatus } from "../runtime/nodeApi.ts";
-import { getClusterTime, type NodeState } from "../runtime/nodeState.ts";
+import { getClusterTime, listServiceFailures, type NodeState } from "../runtime/nodeState.ts";
 import { measureAnchorOverdueMs } from "../runtime/report/anchors.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, getHealth, getNodeStatus, hasLeader } from "../runtime/report/report.ts";
@@ -61,6 +61,12 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
     (status().deadlines ?? []).map(({ cause, subject, remainingMs }) => ({
       labels: { cause, subject },
       value: remainingMs / 1_000,
+    })),
+  );
+  gauge("service_failing", () =>
+    listServiceFailures(nodeState).map(({ count, ageMs: _, ...labels }) => ({
+      labels,
+      value: count,
     })),
   );
   gauge("os_mismatched_apps", () => {

@@ -1,4 +1,4 @@
-/** Checks whether effects of services keep failing. Only the leader runs effects, so only its report lists any. */
+/** Checks whether services keep failing. Only the leader lists effects and timers, but any member lists exceptions. */
 import { z } from "zod";
 import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
@@ -10,8 +10,12 @@ const groupSchema = z.object({
   count: z.number(),
   ageMs: z.number(),
 });
-/** Members of earlier releases lack the field. */
-const healthSchema = z.object({ failingEffects: z.array(groupSchema).nullish() });
+const failureSchema = groupSchema.omit({ effect: true }).extend({ what: z.string() });
+/** Members of earlier releases lack the fields. */
+const healthSchema = z.object({
+  failingEffects: z.array(groupSchema).nullish(),
+  serviceFailures: z.array(failureSchema).default([]),
+});
 const reportSchema = z.object({
   effects: z.array(
     z.object({ service: z.string(), name: z.string(), lastError: z.string().nullable() }),
@@ -19,30 +23,36 @@ const reportSchema = z.object({
 });
 
 type Group = z.infer<typeof groupSchema>;
+type ServiceFailure = z.infer<typeof failureSchema>;
 
-/** Younger effects get only a warning. This is also the limit of the alert EffectFailing. */
+/** Younger effects and timers get only a warning. This is also the limit of the alert EffectFailing. */
 const ageMsMax = 300_000;
 
 const reasons: Readonly<Record<string, string>> = {
   funds: "the service's wallet lacks funds",
   unmined: "a transaction is not mined",
   held: "a transaction is held, because it may have been sent before the recovery",
+  undeclared: "the leader's version of the service does not declare it",
+  unloaded: "the leader does not run the service",
 };
 
 export async function checkEffects(
-  members: readonly { readonly member: { readonly endpoint: string } }[],
+  members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const checks = members.map(async ({ member: { endpoint } }) => {
+  const checks = members.map(async ({ name: memberName, member: { endpoint } }) => {
     const client = createNodeClient(endpoint, timeoutMs);
     const health = await client.fetchJson(healthSchema, "/health?verbose");
-    const groups = health.kind === "none" ? null : health.value.failingEffects;
-    if (groups == null) return [];
-    if (groups.length === 0) return [healthy("effects", "no effect of a service is failing")];
+    if (health.kind === "none") return [];
+    const groups = health.value.failingEffects;
+    const others = health.value.serviceFailures.map((each) => diagnoseFailure(memberName, each));
+    if (groups == null) return others;
+    if (groups.length === 0)
+      return [healthy("effects", "no effect of a service is failing"), ...others];
     // With permissions on, only root may read the errors.
     const report = await client.fetchJson(reportSchema, "/@cluster/effects");
     const effects = report.kind === "none" ? [] : report.value.effects;
-    return groups.map((group) => {
+    const diagnoses = groups.map((group) => {
       const own = effects.filter(
         ({ service, name }) => service === group.service && name === group.effect,
       );
@@ -52,16 +62,43 @@ export async function checkEffects(
       );
       return diagnoseGroup(group, isOnlyGroup ? own[0]?.lastError : null);
     });
+    return [...diagnoses, ...others];
   });
   return (await Promise.all(checks)).flat();
 }
 
-function diagnoseGroup(
-  { service, effect, reason, count, ageMs }: Group,
-  lastError: string | null | undefined,
-): Diagnosis {
-  const cause = lastError ?? reasons[reason] ?? "it throws an error";
-  const found = `${count} failing, the oldest started ${Math.round(ageMs / 1_000)} s ago: ${cause}`;
+function diagnoseGroup(group: Group, lastError: string | null | undefined): Diagnosis {
   const remedy = "`dstack-cluster effects` lists their errors and the services' wallets";
-  return (ageMs > ageMsMax ? failure : doubtful)(`${service}: effect ${effect}`, found, remedy);
+  return diagnosePending(
+    "effects",
+    { ...group, what: `effect ${group.effect}` },
+    remedy,
+    lastError,
+  );
+}
+
+function diagnoseFailure(memberName: string, found: ServiceFailure): Diagnosis {
+  const { service, what, reason, count, ageMs } = found;
+  const remedy = `the log of ${memberName} has the error`;
+  if (reason !== "exception") return diagnosePending("timers", found, remedy);
+  // Never a failure, because anyone may be able to make an open route throw.
+  const summary = `${count} failed at ${memberName}, the last ${Math.round(ageMs / 1_000)} s ago`;
+  return doubtful(`${service}: ${what}`, summary, remedy);
+}
+
+function diagnosePending(
+  scope: "effects" | "timers",
+  { service, what, reason, count, ageMs }: ServiceFailure,
+  errorRemedy: string,
+  lastError?: string | null,
+): Diagnosis {
+  const isUnknown = reason === "undeclared" || reason === "unloaded";
+  const cause = (isUnknown ? null : lastError) ?? reasons[reason] ?? "its last attempt has failed";
+  const found = `${count} failing, the oldest started ${Math.round(ageMs / 1_000)} s ago: ${cause}`;
+  const remedy = isUnknown
+    ? `deploy a version that declares it, or drop ALL of the service's ${scope} with \`dstack-cluster shares services/${service} --drop ${scope}\``
+    : errorRemedy;
+  // A service may have been switched off on purpose.
+  const isFailure = ageMs > ageMsMax && reason !== "unloaded";
+  return (isFailure ? failure : doubtful)(`${service}: ${what}`, found, remedy);
 }

@@ -23,7 +23,7 @@ const {
 } as {
   headline(report: object, reports: Reports): Line;
   summarizeAttestation(wallet: string, report: object, reports: Reports): Line;
-  warnings(report: object): readonly string[];
+  warnings(report: object, reports?: Reports): readonly string[];
   leaderChanges(report: object): readonly object[];
   withNames(report: object): { readonly members: readonly { readonly name: string }[] };
   slowestMember(report: object): unknown;
@@ -146,6 +146,21 @@ test("the overview warns about a suspended member", () => {
   const message = "The cluster has suspended node3";
   const report = reportOf("FLF", { suspended: [{ message }], chain: { disagreeing: [] } });
   expect(warnings(report)).toEqual([message]);
+});
+
+test("the overview names a service's failures at all members, also beside one of 0.6.0", () => {
+  const earlier = reportOf("FLF", { chain: { disagreeing: [] } });
+  const failing = (what: string) => ({
+    ...earlier,
+    serviceFailures: [{ service: "lots", what, count: 2 }],
+  });
+  const local = failing("GET /lots");
+  const reports = new Map(
+    [local, failing("the timer close"), earlier].map((each, at) => [walletOf(at + 1), each]),
+  );
+  expect(warnings(local, reports)).toEqual([
+    "The service lots has failures: GET /lots (2 at node1), the timer close (2 at node2)",
+  ]);
 });
 
 test("the headline blames the chain for a missing leader only if the node waits for it", () => {

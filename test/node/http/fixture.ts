@@ -196,6 +196,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     peers: () => [],
     transactions: () => [],
     live: () => live,
+    peerReport: async () => null,
     log(from, limit) {
       asked.push(["log", from, limit]);
       return { entries: [], firstIndex: 1, lastIndex: 1_230 };
@@ -224,6 +225,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     },
     effects: async () => ({ effects: [], wallets: [] }),
     failingEffects: () => null,
+    serviceFailures: () => [],
     appCompose: () => '{ "name":"Zürich" }\n',
     admit: () => Promise.reject(new Error("there is nobody to judge quotes here")),
     appSecret: () => Promise.resolve("5e".repeat(32)),

@@ -120,7 +120,11 @@ export function consolePageResponse(
   return { ...page, headers, body };
 }
 
-/** @throws RequestError request.unknownPath */
+/**
+ * During an upgrade, a page behind `connect` gets its files from members of different releases. So a file can import
+ * only what the previous release exports too.
+ * @throws RequestError request.unknownPath
+ */
 export function consoleFileResponse(name: string): HttpResponse {
   if (!isName(name)) {
     const message = `the console has no file ${quoted(name)}`;

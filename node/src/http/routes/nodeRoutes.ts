@@ -131,7 +131,7 @@ export const nodeRoutes: readonly Endpoint[] = [
       "A node is healthy if it has recently confirmed that it has a leader, and no daemon keeps failing. Otherwise it returns 503 with the reason, and with `ready: true` if it serves requests all the same.",
     query: {
       verbose:
-        "adds the services, their failing effects, the clock, missing channels to other members, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
+        "adds the services, their failing effects, their other failures, the clock, missing channels to other members, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
     },
     handle: health,
   },
@@ -233,7 +233,11 @@ export const nodeRoutes: readonly Endpoint[] = [
     about:
       "the console's data, with the reason for each part that is null; over a WebSocket, once a second",
     details:
-      "It includes the latest elections, the store's size in `storage`, the roles that the contract grants in `contract.grants`, the leader's `failingEffects`, and recent latencies in `timings`. A WebSocket also gets it whenever the leader changes.",
+      "It includes the latest elections, the store's size in `storage`, the roles that the contract grants in `contract.grants`, the leader's `failingEffects`, this node's `serviceFailures`, and recent latencies in `timings`. A WebSocket also gets it whenever the leader changes.",
+    query: {
+      member:
+        "a member's wallet in lower case: returns that member's data, or null if it sends none",
+    },
     handle: live,
   },
   {
@@ -278,9 +282,11 @@ function peers({ service }: AppOptions): HttpResponse {
   return jsonResponse(service.peers());
 }
 
-function live({ service }: AppOptions): HttpResponse {
-  const report = service.live();
-  return jsonResponse({ ...report, reasons: explainNullFields(report) });
+async function live({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+  const wallet = new URLSearchParams(getQueryString(context)).get("member");
+  const isOwn = wallet === null || wallet === service.position().wallet;
+  const report = isOwn ? service.live() : await service.peerReport(wallet);
+  return jsonResponse(report && { ...report, reasons: explainNullFields(report) });
 }
 
 async function log(
@@ -383,6 +389,7 @@ async function health(
     files: service.filesHealth(),
     space: getSpaceHealth(service.store),
     failingEffects: service.failingEffects(),
+    serviceFailures: service.serviceFailures(),
     certificates: listCertificates?.(),
     services: services.filter(isActive).map(({ name }) => name),
   };

@@ -23,12 +23,18 @@ import { coalesce } from "../lib/coalesce.ts";
 import { createThrottle } from "../lib/throttle.ts";
 import type { Member } from "../memberTypes.ts";
 import type { Attestation, CommandResult, Consistency, NodeApi, Query } from "../nodeApi.ts";
-import { getClusterTime, type NodeState, requireMemberServices } from "../nodeState.ts";
+import {
+  getClusterTime,
+  listServiceFailures,
+  type NodeState,
+  requireMemberServices,
+} from "../nodeState.ts";
 import type { CallFault, Count, PeerFault, PeerRequest, PeerResponse } from "../ports.ts";
 import { getChannelsHealth } from "../report/channelsHealth.ts";
 import { getFilesHealth } from "../report/filesHealth.ts";
 import { createLiveReporter } from "../report/live.ts";
 import { leaderHeardAgoMs, memberStatuses, peerStatuses } from "../report/memberReport.ts";
+import { createPeerReportFetcher } from "../report/peerReports.ts";
 import { findMemberRecord, getHealth, getNodePosition, getNodeStatus } from "../report/report.ts";
 import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults } from "./calls.ts";
 import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
@@ -128,7 +134,9 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     transactions: () => nodeState.chain?.funds.recentTransactions() ?? [],
     effects: () => fetchEffects(options),
     failingEffects: () => nodeState.member?.duties.listFailing() ?? null,
+    serviceFailures: () => listServiceFailures(nodeState),
     live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
+    peerReport: createPeerReportFetcher(nodeState, nowMs),
     ...createMachineReports(nodeState),
     log(from, limit, mayRead) {
       const { replicated, runner } = requireCaughtUp(nodeState);

@@ -65,7 +65,7 @@ export type Duties = {
   /** It lists no effects unless this member leads. */
   report(): Promise<EffectsReport>;
   /** null unless this member leads. */
-  listFailing(): readonly FailingEffects[] | null;
+  listFailing(kind?: Duty["kind"]): readonly FailingEffects[] | null;
   /** Resolves once nothing is in progress. */
   settled(): Promise<void>;
 };
@@ -90,9 +90,9 @@ export function createDuties(options: DutiesOptions): Duties {
   const setGauges = createFailureGauges(options.count);
   let nextGaugesMs = 0;
 
-  function listFailing(): readonly FailingEffects[] {
+  function listFailing(kind: Duty["kind"] = "effect"): readonly FailingEffects[] {
     return groupFailures(
-      dutyQueue.list().filter(({ kind }) => kind === "effect"),
+      dutyQueue.list().filter((duty) => duty.kind === kind),
       wallMs(),
     );
   }
@@ -112,8 +112,13 @@ export function createDuties(options: DutiesOptions): Duties {
     task.attempts += 1;
     task.nextAttemptMs = Number.POSITIVE_INFINITY;
     const service = byName.get(duty.service);
-    // This release does not have the service. Sooner or later, a member whose release has it will lead.
-    if (service === undefined) return;
+    if (service === undefined) {
+      // The duty waits for a leader that has the service, unless root drops it.
+      task.nextAttemptMs = nowMs() + retryBackoff.maxMs;
+      const message = "the leader does not run this service";
+      task.lastFailure = { ...describeDuty(duty, task), reason: "unloaded", message };
+      return;
+    }
     const work = tryOnce(service, duty, task);
     inFlight.add(work);
     void work.finally(() => inFlight.delete(work));
@@ -134,12 +139,17 @@ export function createDuties(options: DutiesOptions): Duties {
       task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return;
       task.failures += 1;
-      const { kind, name, id, dueMs } = duty;
-      const startedMs = dueMs || task.foundMs;
-      task.lastFailure = { name, startedMs, ...describeFailure(service, error) };
+      const { kind, name, id } = duty;
+      const { reason, message } = describeFailure(service, error);
+      const isDeclared = (kind === "timer" ? service.timers : service.effects).has(name);
+      task.lastFailure = {
+        ...describeDuty(duty, task),
+        reason: isDeclared ? reason : "undeclared",
+        message,
+      };
       const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
       log.warn(
-        { ...fields, reason: task.lastFailure.message },
+        { ...fields, reason: message },
         `${kind === "timer" ? "a timer" : "an effect"} failed, and will be retried`,
       );
     }
@@ -168,7 +178,7 @@ export function createDuties(options: DutiesOptions): Duties {
         else startDuty(duty, queued);
       }
     },
-    listFailing: () => (leaderTerm === null ? null : listFailing()),
+    listFailing: (kind) => (leaderTerm === null ? null : listFailing(kind)),
     report: createEffectsReporter({
       ...options,
       listQueued: () => dutyQueue.list(),
@@ -178,6 +188,11 @@ export function createDuties(options: DutiesOptions): Duties {
       await Promise.all(inFlight);
     },
   };
+}
+
+/** A timer's due time may be private, or long past after an outage. So its age counts from when this leader found it. */
+function describeDuty({ kind, name, dueMs }: Duty, { foundMs }: QueuedDuty) {
+  return { name, startedMs: kind === "timer" ? foundMs : dueMs || foundMs };
 }
 
 async function openServiceWallets(

@@ -1,5 +1,5 @@
 /**
- * What the operator learns about failing timers and effects. An error's text may quote rows, so it is withheld for a
+ * What the operator learns about a service's failures. An error's text may quote rows, so it is withheld for a
  * service that has private tables, unless the hardware is simulated.
  */
 import { getErrorMessage } from "../../errors.ts";
@@ -13,7 +13,8 @@ export type Failure = {
   readonly name: string;
   /** When it was started, in milliseconds since the Unix epoch. */
   readonly startedMs: number;
-  readonly reason: WalletError["reason"] | "other";
+  /** The leader's version of the service does not declare it (`undeclared`), or the leader lacks the service (`unloaded`). */
+  readonly reason: WalletError["reason"] | "undeclared" | "unloaded" | "other";
   readonly message: string;
 };
 
@@ -27,7 +28,44 @@ export type FailingEffects = {
   readonly ageMs: number;
 };
 
+/** Recent exceptions in one part of a service, or its failing timers. Anyone may see this, so it has no message. */
+export type ServiceFailure = {
+  readonly service: string;
+  /** A route as it is declared, or a phrase such as "the timer close". */
+  readonly what: string;
+  readonly reason: "exception" | Failure["reason"];
+  readonly count: number;
+  /** The age of the last exception, or of the oldest timer. */
+  readonly ageMs: number;
+};
+
+export type RecentExceptions = {
+  record(service: string, what: string): void;
+  list(): readonly ServiceFailure[];
+};
+
 const messageLengthMax = 500;
+/** Longer than the pause before a failed event is retried. */
+const exceptionAgeMsMax = 900_000;
+
+/** A success clears nothing, because a route may fail for only some rows. */
+export function trackExceptions(nowMs: () => number): RecentExceptions {
+  const byPart = new Map<string, { service: string; what: string; count: number; atMs: number }>();
+  const isRecent = ({ atMs }: { atMs: number }) => nowMs() - atMs < exceptionAgeMsMax;
+  return {
+    record(service, what) {
+      const last = byPart.get(`${service} ${what}`);
+      const count = last !== undefined && isRecent(last) ? last.count + 1 : 1;
+      byPart.set(`${service} ${what}`, { service, what, count, atMs: nowMs() });
+    },
+    list: () =>
+      [...byPart.values()].filter(isRecent).map(({ atMs, ...part }) => ({
+        ...part,
+        reason: "exception",
+        ageMs: Math.round(nowMs() - atMs),
+      })),
+  };
+}
 
 export function describeFailure(
   service: Pick<AnyService, "fields">,

@@ -12,6 +12,7 @@ import {
 import { EtcdError, errors, isDenial } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
+import type { RecentExceptions } from "./failures.ts";
 
 const currentServiceStorage = new AsyncLocalStorage<string>();
 
@@ -83,15 +84,20 @@ function createProcessorClock(): () => number {
   };
 }
 
-export type FailureReporter = { readonly log: Pick<Log, "error">; readonly count: Count };
+export type FailureReporter = {
+  readonly log: Pick<Log, "error">;
+  readonly count: Count;
+  readonly exceptions?: RecentExceptions | undefined;
+};
 
 /** @param what the part of the service that threw the exception */
 export function reportServiceFailure(
-  { log, count }: FailureReporter,
+  { log, count, exceptions }: FailureReporter,
   { service, what, error }: { readonly service: string; what: string; error: unknown },
 ): void {
   count("service_failures_total", { service });
-  log.error({ service, what, reason: describe(error) }, "a service failed: nothing was written");
+  exceptions?.record(service, what);
+  log.error({ service, what, reason: describe(error) }, "a service failed");
 }
 
 /** Neither a caller without permission nor a full store is the service's fault. A full store is logged separately. */
@@ -112,12 +118,12 @@ export function createServiceHost({
   listOtherMembers,
   log,
   count,
-}: {
+  exceptions,
+}: FailureReporter & {
   readonly url: string;
   readonly cluster: Host["cluster"];
   readonly listOtherMembers?: Host["listOtherMembers"];
-  readonly log: Pick<Log, "warn" | "error">;
-  readonly count: Count;
+  readonly log: Pick<Log, "warn">;
 }): Host {
   /**
    * The commands that have run before. A command's first run is slow, because it also compiles the code and the
@@ -130,8 +136,10 @@ export function createServiceHost({
     listOtherMembers,
     nowMs: createProcessorClock(),
     runInServiceScope: runWithServiceDeadline,
-    onFailure(service, what, error) {
-      if (!isStoreRefusal(error)) reportServiceFailure({ log, count }, { service, what, error });
+    onFailure(service, what, error, isDuty) {
+      // Timers and effects are listed for as long as they fail (duties.ts).
+      const reporter = isDuty ? { log, count } : { log, count, exceptions };
+      if (!isStoreRefusal(error)) reportServiceFailure(reporter, { service, what, error });
     },
     onDuration(service, what, ms) {
       const command = `${service} ${what}`;

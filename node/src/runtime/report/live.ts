@@ -12,7 +12,7 @@ import type {
   StorageReport,
   Unanchored,
 } from "../nodeApi.ts";
-import type { NodeState } from "../nodeState.ts";
+import { listServiceFailures, type NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";
 import { getHealth, getNodeStatus } from "./report.ts";
@@ -80,6 +80,7 @@ export function createLiveReporter({
       timings: nodeState.timings.report(peerWallets, mandates),
       storage: measureStorage(nodeState),
       ...(failingEffects && { failingEffects }),
+      serviceFailures: listServiceFailures(nodeState),
     };
   };
 }

@@ -14,6 +14,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { getErrorMessage } from "../../errors.ts";
+import { reportCaught } from "../../framework/context.ts";
 import { concealError } from "../../framework/privateTables.ts";
 import {
   type Fields,
@@ -224,6 +225,7 @@ function handleBatch(
       if (!wasSkipped) context.attempt(() => handle(event));
       context.chainHandlers.set(id, successState);
     } catch (error) {
+      reportCaught(context, { what: `the handler of ${source}`, error });
       const reason = getErrorMessage(error).slice(0, errorLengthMax).toWellFormed();
       if (!byAnyone) {
         const attempts = handlerState.attempts + 1;

@@ -1,8 +1,13 @@
 /** Events that anybody can make a contract write. None delays the others, and little is stored of each. */
 import { expect, test } from "vitest";
+import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { setShowsErrors } from "../../../../node/src/errors.ts";
+import { createHandlers, toRequest } from "../../../../node/src/framework/command.ts";
+import type { Command } from "../../../../node/src/framework/commandTypes.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
+import { trackExceptions } from "../../../../node/src/runtime/hosting/failures.ts";
+import { createServiceHost } from "../../../../node/src/runtime/hosting/serviceHost.ts";
 import { pollAllSources } from "../../../../node/src/services/events/daemon.ts";
 import { keepEventsFor, onEvents } from "../../../../node/src/services/events/handlers.ts";
 import { events, reports } from "../../../../node/src/services/events/index.ts";
@@ -11,7 +16,10 @@ import {
   newestFirst,
   onChain,
 } from "../../../../node/src/services/events/tables.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 import { paid, plainChain, shop } from "./plainChain.ts";
 
 const notes = service("notes", { ...onChain, noted: table(z.string()) });
@@ -32,6 +40,13 @@ notes
   .command("POST /absent", (c) =>
     c.chainHandlers.set("absent/stall", { ...initialHandlerState, taken: 1 }),
   )
+  .command("POST /unlucky", (c) => {
+    const place = { contract: shop, block: 1, blockHash: "", transaction: "", logIndex: 0 };
+    const event = { ...place, source: "stall", nth: 1, name: "Paid", args: { amount: unlucky } };
+    c.chainEvents.set(newestFirst("stall", 1), { ...event, state: "reverted" });
+    c.chainHandlers.set("notes/stall", { ...initialHandlerState, undo: [1] });
+    return c.at(c.now, { service: "notes", timer: "events of stall", schema: z.null() }, null);
+  })
   .command("POST /old", { body: z.int() }, (c) => {
     const [[, event] = c.refuse(404, "event.none")] = c.chainEvents.entries("stall/");
     const total = c.body;
@@ -83,6 +98,31 @@ test("an event whose handler fails or times out is skipped and listed", async ()
   await look();
   const taken = (get("/notes") as string[]).filter((one) => one.includes("reverted"));
   expect(taken).toEqual(["3 reverted: 2", "5 reverted: 3"]);
+});
+
+test("a handler's exception is reported, although its timer succeeds", () => {
+  const exceptions = trackExceptions(() => 0);
+  const host = createServiceHost({
+    url: "http://leader.test",
+    cluster: () => ({ chainId: 1, contract: "0x", members: [], departing: [], slots: {} }),
+    log: { warn: () => undefined, error: () => undefined },
+    count: () => undefined,
+    exceptions,
+  });
+  const machine = createStateMachine({ ...storeOptions, handlers: createHandlers([notes], host) });
+  function execute(index: number, command: Command): string {
+    const request = toRequest(notes, command, { caller: null, idempotencyKey: null });
+    const position = { index, term: term(1), timeMs: 5 };
+    const payload =
+      machine.propose(encodeRequest(request), position).payload ?? expect.unreachable();
+    const outcome = machine.apply({ ...position, payload });
+    return outcome?.kind === "applied" ? outcome.result : expect.unreachable();
+  }
+  const timerId = JSON.parse(execute(1, ["call", "POST /unlucky", {}, null]).slice(3));
+  expect(execute(2, ["timer", timerId])).toBe("204");
+  expect(exceptions.list()).toMatchObject([
+    { service: "notes", what: "the handler of stall", count: 1 },
+  ]);
 });
 
 test("long events are truncated, and only the newest events are kept", async () => {

@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import { checkEffects } from "../../../../scripts/operations/doctor/effects.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { serveHttp } from "../../../support/servers.ts";
+
+async function diagnose(health: object) {
+  const endpoint = await serveHttp(
+    (_request, response) => void response.end(JSON.stringify(health)),
+  );
+  return await checkEffects([{ name: "node2", member: { endpoint } }], patienceMs);
+}
+
+test.each([
+  ["other", 300_000, "doubtful"],
+  ["other", 300_001, "ill"],
+  ["undeclared", 300_001, "ill"],
+  ["unloaded", 300_001, "doubtful"],
+  ["exception", 300_001, "doubtful"],
+])(
+  "a service's failure with the reason %s and the age %i ms is %s",
+  async (reason, ageMs, result) => {
+    const serviceFailures = [{ service: "lots", what: "a part", reason, count: 1_000, ageMs }];
+    expect(await diagnose({ serviceFailures })).toMatchObject([{ check: "lots: a part", result }]);
+  },
+);
+
+test("a member of 0.6.0 is judged by its effects alone", async () => {
+  expect(await diagnose({ failingEffects: [] })).toMatchObject([{ result: "well" }]);
+  expect(await diagnose({ failingEffects: null })).toEqual([]);
+});
