@@ -92,7 +92,9 @@ async function start(
   });
   const metrics = createMetrics();
   const warn = (problem: string) => log.warn({}, problem);
-  services = await loadConfiguredServices(config, isSimulated ? null : warn);
+  // Under `start --watch`, a trial node has checked this version already, and its files may have changed since.
+  const { DSTACK_CLUSTER_SOURCES_CHECKED: isChecked } = process.env;
+  services = await loadConfiguredServices(config, isSimulated && !isChecked ? null : warn);
   const node = await startNode({
     config,
     environment: process.env,

@@ -44,6 +44,8 @@ export function createServiceWatcher(
   /** Two folders take turns. One has the version that the nodes run, and the other is for the next trial. */
   let [current, spare] = [join(watchDir, "a"), join(watchDir, "b")];
   let nodeCommand: Command | undefined;
+  /** The first version has no trial, so its nodes run all checks themselves. */
+  let checkedEnvironment = {};
 
   async function watch(cluster: Cluster, signal: AbortSignal): Promise<void> {
     let lastTried = current;
@@ -63,6 +65,7 @@ export function createServiceWatcher(
       const problem = await runTrial(command, lastTried, isOutdated);
       if (isOutdated()) return null;
       if (problem !== null) return `error: the old version keeps running, because ${problem}`;
+      checkedEnvironment = { DSTACK_CLUSTER_SOURCES_CHECKED: "1" };
       await switchVersions();
       const nodes = cluster.nodes.filter((_, position) => cluster.positions().includes(position));
       const haveExited = () => nodes.every(({ pid }) => pid() === null);
@@ -93,7 +96,8 @@ export function createServiceWatcher(
       // Not earlier, because only now is the data directory locked.
       if (nodeCommand === undefined) createVersion(current);
       nodeCommand = command;
-      return adaptFurther(number, withVersion(command, current));
+      const env = { ...command.env, ...checkedEnvironment };
+      return adaptFurther(number, withVersion({ ...command, env }, current));
     },
   };
 }
@@ -126,7 +130,8 @@ async function runTrial(
   });
   await pollUntil(() => trial.exitStatus() !== null || isOutdated(), trialMsMax);
   const exitStatus = trial.exitStatus();
-  trial.signal("SIGKILL");
+  // Its whole process group, because the node's checks load the service in a further process.
+  if (exitStatus === null) process.kill(-trial.identity.pid, "SIGKILL");
   await trial.exited;
   if (exitStatus === null) return `the new one has not loaded within ${trialMsMax / 1_000} s`;
   if (exitStatus.code === startedExitCode) return null;

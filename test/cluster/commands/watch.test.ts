@@ -100,6 +100,17 @@ test("a missing import is picked up once it exists", async () => {
   await expectServed("broken");
 });
 
+test("a limit that differs between members is refused, and does not keep a node from restarting", async () => {
+  const field = "z.string().max(process.pid)";
+  save("service.mts", serviceText.replace("z.string()", field));
+  await expect.poll(start.output).toContain("members would disagree");
+  await runCli(["fault", "restart", "2", ...dataDirArgs]);
+  await expectServed("broken");
+  save("service.mts", serviceText);
+  saveVersion("agreed");
+  await expectServed("agreed");
+});
+
 test("a save replaces a version that loops while it loads, a hanging node and a killed node", async () => {
   const countChanges = () => start.output().split("changed").length;
   const changeCount = countChanges();
