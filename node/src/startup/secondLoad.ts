@@ -16,11 +16,11 @@ export function compareWithSecondLoad(
   url: string,
   services: readonly AnyService[],
 ): readonly string[] {
-  const program = `(await import("node:module")).enableCompileCache();
+  const program = `process.getBuiltinModule("node:module").enableCompileCache();
     (${shiftClock})(${clockShiftMs});
     const exported = Object.values(await import(${JSON.stringify(url)}));
     const stored = exported.filter((each) => each?.fields && each.effects).flatMap(${listStoredSchemas});
-    (await import("node:fs")).writeFileSync(3, JSON.stringify((${describeFields})(stored)));
+    process.getBuiltinModule("node:fs").writeFileSync(3, JSON.stringify((${describeFields})(stored)));
     process.exit();`;
   const load = (env?: NodeJS.ProcessEnv) =>
     spawnSync(process.execPath, ["--input-type=module", "--eval", program], {

@@ -84,7 +84,7 @@ test("the stack trace of a crash names the source's file and line", async () => 
   );
   const [, line] = /at .*\/node\/src\/startup\/services\.ts:(\d+):/.exec(stderr) ?? [];
   const source = read(root, "node/src/startup/services.ts").split("\n");
-  expect(source[Number(line) - 1], stderr).toContain("{ name }] of loaded.entries()");
+  expect(source[Number(line) - 1], stderr).toContain("findDisagreements(service");
 });
 
 test("a source map that is newer than the running bundle is not used", () => {
