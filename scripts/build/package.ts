@@ -3,11 +3,11 @@
  *
  * Node.js does not run TypeScript inside `node_modules`. So `dist/` mirrors the project's folders in JavaScript, with
  * types for the modules that `package.json` exports. The node in it is bundled. `dist/clone/` has the bundles that only
- * a clone runs.
+ * a clone runs, and `dist/core/` what the core image of a service needs.
  */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { chmod, cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -29,7 +29,10 @@ const programs = [
   "node/src/services/signed.ts",
   "node/src/services/events/library.ts",
   "node/src/testing/inMemory.ts",
+  "scripts/operations/release/serviceImage.ts",
 ];
+/** A node without the optional services, and what a service can import there. */
+const corePrograms = ["node/src/main.ts", "node/src/services/signed.ts", "node/client/index.ts"];
 const template = "scripts/commands/new/template";
 /** Holds the hash of the sources from which `dist/` was built. */
 const hashFile = "sources.sha256";
@@ -80,15 +83,20 @@ async function removeAbandonedBuilds(): Promise<void> {
 
 async function buildInto(folder: string): Promise<void> {
   // All parts must have ended before a failed build's folder is removed.
-  const parts = [writePrograms(folder), writeTypes(folder), writeCloneBundles(folder)];
+  const parts = [writePrograms, writeCore, writeTypes, writeCloneBundles].map((write) =>
+    write(folder),
+  );
   await Promise.allSettled(parts);
   await Promise.all(parts);
+  removeCoreDuplicates(folder);
   if (hasBundler) {
     const lines = listFiles(folder, ["**"]).map((file) => formatSizeLine(folder, file));
     writeFileSync(join(folder, sizesFile), lines.join("\n"));
   }
   // After an edit during the build, it is unknown which text was built.
   if (hashSources() === hash) writeFileSync(join(folder, hashFile), hash);
+  // These depend on the machine, and a package must not.
+  writeFileSync(join(folder, ".npmignore"), `/clone\n/${hashFile}\n`);
   await chmod(folder, 0o755);
 }
 
@@ -114,6 +122,25 @@ async function writePrograms(folder: string): Promise<void> {
   vendorPackages(folder);
 }
 
+async function writeCore(folder: string): Promise<void> {
+  const core = join(folder, "core");
+  await run("scripts/operations/release/strip.ts", "--core", core, ...corePrograms);
+  await cp(join(root, "package.json"), join(core, "package.json"));
+  if (hasBundler) await run("scripts/operations/release/bundle.ts", core);
+  vendorPackages(core);
+}
+
+/** Users commit the package, so it should be small. `serviceImage.ts` puts the core together again. */
+function removeCoreDuplicates(folder: string): void {
+  const core = join(folder, "core");
+  const files = listFiles(core, ["**"]);
+  for (const file of files) {
+    const [own, shared] = [join(core, file), join(folder, file)];
+    if (readFileSync(own).equals(readFileSync(shared))) rmSync(own);
+  }
+  writeFileSync(join(core, "files.txt"), files.join("\n"));
+}
+
 async function writeTypes(folder: string): Promise<void> {
   // The types are checked by `npm run types`.
   const tsc = "node_modules/typescript/bin/tsc";
@@ -126,7 +153,6 @@ async function writeCloneBundles(folder: string): Promise<void> {
   if (!hasBundler) return;
   const { bundleForClone } = await import("./cloneBundles.ts");
   await bundleForClone(folder);
-  writeFileSync(join(folder, ".npmignore"), "/clone\n");
 }
 
 function listSources(): readonly string[] {

@@ -84,6 +84,7 @@ async function buildManifest(name: string, tarballName: string): Promise<object>
   const { engines, devDependencies } = await readOwnManifest();
   return {
     name,
+    version: "0.1.0",
     private: true,
     type: "module",
     engines,
@@ -93,11 +94,16 @@ async function buildManifest(name: string, tarballName: string): Promise<object>
       test: "tsc && cd build && node --test",
       start: "SERVICES=service.ts dstack-cluster start",
       stop: "dstack-cluster stop",
+      rehearse: "dstack-cluster deploy --phala --rehearse",
     },
     dependencies: { "dstack-cluster": `file:${tarballName}` },
     devDependencies: {
+      // It keeps the operator's wallet. Without it, `npx cast` would download a stranger's package.
+      "@foundry-rs/cast": devDependencies["@foundry-rs/cast"],
       "@types/node": devDependencies["@types/node"],
       typescript: devDependencies.typescript,
     },
+    // Otherwise npm warns at each installation. The script only repeats what npm has done.
+    allowScripts: { "@foundry-rs/cast": false },
   };
 }

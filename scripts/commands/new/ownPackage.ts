@@ -1,6 +1,6 @@
 /**
  * Packs this package into a tarball that npm can install. The package is not published in a registry, so a new service
- * gets a copy.
+ * gets a copy. One commit gives one tarball, from a clone or from an installed package, so that others can compare it.
  */
 import { execFile } from "node:child_process";
 import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -16,7 +16,9 @@ type Manifest = {
   readonly bin: Readonly<Record<string, string>>;
   readonly files: readonly string[];
   readonly scripts?: object;
-  readonly devDependencies: { readonly "@types/node": string; readonly typescript: string };
+  readonly devDependencies: Readonly<
+    Record<"@foundry-rs/cast" | "@types/node" | "typescript", string>
+  >;
 };
 
 const execute = promisify(execFile);
@@ -44,9 +46,11 @@ export async function packOwnPackage(destination: string): Promise<string> {
       "LICENSE",
       "README.md",
     ]) {
-      await cp(join(root, path), join(stagingDir, path), { recursive: true });
+      await cp(join(root, path), join(stagingDir, path), { recursive: true, filter: isShipped });
     }
     await writeFile(join(stagingDir, "package.json"), JSON.stringify(manifest, null, 2));
+    // npm packs the modes that the user's umask has left.
+    await execute("chmod", ["-R", "u=rwX,go=rX", stagingDir]);
     await execute("npm", ["pack", "--pack-destination", destination], { cwd: stagingDir }).catch(
       (error: NodeJS.ErrnoException) => {
         if (error.code !== "ENOENT") throw error;
@@ -59,4 +63,9 @@ export async function packOwnPackage(destination: string): Promise<string> {
     await rm(stagingDir, { recursive: true, force: true });
   }
   return `${manifest.name}-${manifest.version}.tgz`;
+}
+
+/** Commands keep their compile cache in `dist/node_modules`. */
+function isShipped(path: string): boolean {
+  return path !== join(root, "dist/node_modules");
 }

@@ -48,7 +48,7 @@ export const packageLists: Readonly<
 };
 
 type Ranges = Readonly<Record<string, string>>;
-type LockEntry = {
+export type LockEntry = {
   readonly version: string;
   readonly dependencies?: Ranges;
   readonly devDependencies?: Ranges;
@@ -100,7 +100,7 @@ export function pruneLockFile(
   return { lockfileVersion: lock.lockfileVersion, packages: Object.fromEntries(packages) };
 }
 
-function listRequired({
+export function listRequired({
   dependencies = {},
   peerDependencies = {},
   peerDependenciesMeta = {},

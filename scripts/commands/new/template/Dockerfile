@@ -1,16 +1,19 @@
-# A node of the cluster with this service. For a release, name NODE_IMAGE by its digest.
+# A node of the cluster with this service. `dstack-cluster release` builds it from a commit, and names NODE_IMAGE by its
+# digest. Every build of one commit must give the same image, so download nothing here that is not in package-lock.json.
 ARG NODE_IMAGE=node:24.24.0-bookworm-slim
 
-FROM ${NODE_IMAGE} AS packages
-WORKDIR /app
-COPY package.json package-lock.json dstack-cluster-*.tgz ./
-RUN npm ci --omit=dev --ignore-scripts
+FROM ${NODE_IMAGE} AS files
+WORKDIR /image/app
+COPY . .
+# `core` leaves out the optional services, and `node` keeps them.
+ARG VARIANT=node
+RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund --no-update-notifier && \
+    node node_modules/dstack-cluster/dist/scripts/operations/release/serviceImage.js "$VARIANT" && \
+    install -d -o node -g node /image/data && \
+    find /image -exec touch --no-dereference --date=@0 {} +
 
-FROM ${NODE_IMAGE}
-COPY --from=packages /app /app
-# Name further files and folders that the service imports here.
-COPY *.ts /app/
-RUN chmod -R a+rX /app/*.ts /app/package.json && install -d -o node -g node /data
+FROM ${NODE_IMAGE} AS service
+COPY --link --from=files /image /
 USER node
 ENV DATA_DIR=/data SERVICES=/app/service.ts NODE_DISABLE_COMPILE_CACHE=1
 # Without this, the C library keeps large buffers that were freed.

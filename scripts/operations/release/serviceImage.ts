@@ -1,0 +1,93 @@
+/**
+ * Turns a service's folder, after `npm ci`, into the files of its image: `serviceImage.js core|node`. Users' Dockerfiles
+ * name this program by its path in the package, so it cannot move.
+ *
+ * `core` keeps only the node without the optional services. Packages stay only if that node or the service depends on
+ * them. At the end the service is loaded, so an image in which it could not start is not made.
+ */
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
+import { createRequire } from "node:module";
+import { join, resolve } from "node:path";
+import { type LockEntry, type LockFile, listRequired, packageLists } from "./imagePackages.ts";
+
+const own = resolve("node_modules/dstack-cluster");
+const loadMsMax = 60_000;
+/** The user `node` of the base image, who cannot change the image's files. */
+const nodeUser = { uid: 1_000, gid: 1_000 };
+
+function keepOnlyCore(): void {
+  const [dist, core, kept] = [join(own, "dist"), join(own, "dist/core"), `${own}.core`];
+  for (const file of readFileSync(join(core, "files.txt"), "utf8").split("\n"))
+    cpSync(join(existsSync(join(core, file)) ? core : dist, file), join(kept, "dist", file));
+  // npm has put packages here if the service depends on other versions of them.
+  for (const name of ["package.json", "LICENSE", "node_modules"])
+    if (existsSync(join(own, name))) renameSync(join(own, name), join(kept, name));
+  rmSync(own, { recursive: true });
+  renameSync(kept, own);
+}
+
+/** `npm ci --omit=dev` also installs what some package could use, such as TypeScript. */
+function removeUnusedPackages(isCore: boolean): void {
+  const used = new Set([resolve(".")]);
+  // The set grows during the loop. A local package is a link, whose dependencies are found from its target.
+  for (const folder of used) {
+    const path = join(realpathSync(folder), "package.json");
+    const manifest: LockEntry = JSON.parse(readFileSync(path, "utf8"));
+    const names = [...listRequired(manifest), ...Object.keys(manifest.optionalDependencies ?? {})];
+    for (const name of isCore && folder === own ? packageLists.core : names) {
+      // With the slash, a package that is named like a module of Node.js is searched too.
+      const candidates = createRequire(path).resolve.paths(`${name}/`) ?? [];
+      const found = candidates.map((parent) => join(parent, name)).find(existsSync);
+      if (found !== undefined) used.add(found);
+    }
+  }
+  const { packages }: LockFile = JSON.parse(readFileSync("package-lock.json", "utf8"));
+  for (const path of Object.keys(packages))
+    if (path.includes("node_modules/") && !used.has(resolve(path)))
+      rmSync(path, { recursive: true, force: true });
+}
+
+/** @returns whether the image's node can load the service; if not, the reason is printed */
+function canLoadService(): boolean {
+  const program = `
+    const { loadServices } = await import("${own}/dist/node/src/startup/services.js");
+    await loadServices(["service.ts"], undefined, undefined, console.warn).catch(({ message }) => process.exit(console.error(message) ?? 1));
+    process.exit(0);`;
+  const options = {
+    ...nodeUser,
+    stdio: "inherit",
+    timeout: loadMsMax,
+    killSignal: "SIGKILL",
+  } as const;
+  return (
+    spawnSync(process.execPath, ["--input-type=module", "--eval", program], options).status === 0
+  );
+}
+
+const isCore = process.argv[2] === "core";
+if (isCore) keepOnlyCore();
+removeUnusedPackages(isCore);
+// An .npmrc may have a token, and npm's hidden lock file names the builder's registry.
+const leftovers = [
+  "*.tgz",
+  ".npmrc",
+  "node_modules/{.bin,.package-lock.json,dstack-cluster/dist/core}",
+];
+for (const path of globSync(leftovers)) rmSync(path, { recursive: true });
+execFileSync("chmod", ["-R", "u=rwX,go=rX", "."]);
+if (!canLoadService()) {
+  process.stderr.write(
+    "error: the service does not load in its image, which has only committed files and the packages in `dependencies`. " +
+      "No install script has run, and events of contracts need `release --full`.\n",
+  );
+  process.exitCode = 1;
+}
