@@ -67,7 +67,7 @@ test.each([
 
     // Only the owner may read the files that git writes into the second build's folder.
     await git(folder, "clone", "--quiet", "--config", "tar.umask=0077", here, there);
-    const checks = await checkRelease({ repository: there, record, version, oci: null, log: note });
+    const checks = await checkRelease({ repository: there, record, release, oci: null, log: note });
 
     const [, connectDigest] = release.connect?.image.split("example.org/node@") ?? [];
     expect(connectDigest).not.toBe(release.imageDigest);
@@ -81,6 +81,7 @@ test.each([
         expected: release.image,
         found: `example.org/node@${release.imageDigest}`,
       },
+      { what: "its changes", expected: "none", found: "none" },
     ]);
   },
   buildsTimeoutMs,

@@ -1,13 +1,17 @@
 /** Defines and checks the options of `release`. */
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { newCommand } from "../../lib/command.ts";
 import { toPackageVersion } from "../../operations/release/records.ts";
 
 export type ReleaseOptions = {
   readonly version?: string;
   /** Whether `version` or `check` means the core image. */
-  readonly core?: true;
-  readonly push?: true;
+  readonly core?: boolean;
+  readonly full?: true;
+  readonly push?: boolean;
+  readonly despiteSilence?: boolean;
+  /** The folder of the service that a rehearsal runs. Only `adaptCommand.ts` passes this. */
+  readonly rehearsed?: string;
   readonly image?: string;
   readonly connectImage?: string;
   readonly build?: string;
@@ -31,24 +35,26 @@ export function command(): Command {
   return newCommand({
     name: "release",
     description:
-      "Records a release: its commit, the digests of its node and connect images, and the template of app-compose.json.",
+      "Records a release: its commit, the digests of its images, and the template of app-compose.json. " +
+      "In the folder of a service, it releases that service. In a clone, it releases the node and connect.",
     notes:
       "A build uses the commit, without uncommitted files. A recorded version never changes.\n" +
       "--check needs git, tar and Docker with buildx. It builds without cache, and compares the image's\n" +
-      "digest and id, the template's hash, and the image that the template names.\n" +
+      "digest and id, and the template, which must follow from the commit and the image.\n" +
       "The digest is that of uncompressed layers, so it depends on no compressor. The base image is\n" +
       "recorded by the digest of the engine's copy; one that was built locally has none, and only that\n" +
       "engine reproduces the release. If digests differ, try the same BuildKit first, which writes the\n" +
       "image's configuration. Docker 26.1 with buildx 0.13 reproduces releases.",
     examples: [
       [
-        "release --core --build ghcr.io/owner/name --push",
-        "builds, pushes and records VERSION+core",
+        "release --build ghcr.io/owner/name --push",
+        "in a service's folder: builds, pushes and records it",
       ],
       [
-        "release --build ghcr.io/owner/name --oci image.tar",
-        "builds the full image, to push later",
+        "release --core --build ghcr.io/owner/name --push",
+        "in a clone: builds, pushes and records VERSION+core",
       ],
+      ["release --build ghcr.io/owner/name --oci image.tar", "builds an image, to push later"],
       ["release --check 1.0.0", "builds it again, and compares"],
     ],
     exitMeanings: ["recorded or reproduced", "it failed, or the build differs"],
@@ -59,14 +65,26 @@ export function command(): Command {
       parseVersion,
     )
     .option("--core", "the core image, without optional services; recorded as VERSION+core")
+    .addOption(
+      new Option(
+        "--full",
+        "the image with them (default in a clone; a service keeps the choice of its last release, and begins with --core)",
+      ).conflicts("core"),
+    )
     .option("--build <name>", "build the image, to be pushed under this name", parseImageName)
-    .option("--push", "with --build: push both images with skopeo, after `skopeo login`")
-    .option("--image <name@digest>", "record an image that is already pushed", parseImageDigest)
+    .option("--push", "with --build: push the images with skopeo, after `skopeo login`")
     .option(
-      "--connect-image <name@digest>",
-      "with --image: the pushed image of connect",
+      "--image <name@digest>",
+      "record an image that is already pushed and public; --check cannot rebuild it",
       parseImageDigest,
     )
+    .option(
+      "--connect-image <name@digest>",
+      "with --image, or for a service: the pushed image of connect",
+      parseImageDigest,
+    )
+    .option("--despite-silence", "record a pushed image although its registry gives no response")
+    .addOption(new Option("--rehearsed <folder>").hideHelp())
     .option("--check <version>", "rebuild a recorded release and compare the result", parseVersion)
     .option("--commit <revision>", "the commit to release", "HEAD")
     .option("--base <image>", "the base image (default: the Dockerfile's, by digest)")
@@ -80,14 +98,13 @@ export function command(): Command {
 function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): string | null {
   const { version, image, build, check, base, oci } = options;
   const hasRecordingOptions =
-    [version, image, build, base].some((option) => option !== undefined) || commitGiven;
-  if (options.connectImage !== undefined && image === undefined)
-    return "--connect-image requires --image; --build builds both images";
+    [version, image, build, base, options.connectImage].some((option) => option !== undefined) ||
+    commitGiven;
   if (options.push && build === undefined)
     return "--push pushes the built images, so it requires --build";
   if (check !== undefined) {
     return hasRecordingOptions
-      ? "--check reads its settings from the record, so it accepts only --core, --oci and --record"
+      ? "--check reads its settings from the record, so it accepts only --core, --full, --oci and --record"
       : null;
   }
   if ((image === undefined) === (build === undefined))

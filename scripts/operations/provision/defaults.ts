@@ -14,6 +14,7 @@ import { ignoreSecrets } from "../deploy/files.ts";
 import { estimateDailyCost, type Prices } from "../deploy/gas.ts";
 import type { DeployOptions } from "../deploy/options.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
+import { formatReleaseCommand } from "../release/project.ts";
 import { isCoreVersion, readReleases, toCoreVersion } from "../release/records.ts";
 
 export type Defaults = {
@@ -49,13 +50,14 @@ export async function chooseRelease(
     previous?.release ??
     recorded.findLast((one) => isCoreVersion(one) !== isFull) ??
     recorded.at(-1);
-  const command = `npx dstack-cluster release${isFull ? "" : " --core"} --build ghcr.io/OWNER/dstack-cluster --push`;
+  const command = formatReleaseCommand(!isFull);
   if (version === undefined)
     throw new UsageError(`${record} lists no release: make one with \`${command}\``);
   const [core, other] = [toCoreVersion(version), version.replace(/\+core$/, "")];
   const chosen = isFull ? other : core;
   if (recorded.includes(chosen)) return chosen;
-  const alternative = !isFull && recorded.includes(other) ? ", or pass --full" : "";
+  const isOtherRecorded = recorded.includes(isFull ? core : other);
+  const alternative = isOtherRecorded ? `, or pass ${isFull ? "--no-full" : "--full"}` : "";
   throw new UsageError(
     `there is no release ${chosen}; recorded are: ${recorded.join(", ") || "none"}; make it with \`${command}\`${alternative}`,
   );

@@ -19,6 +19,7 @@ import { UsageError } from "../../lib/command.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { buildGatewaySettings, findGatewayProblems, withHealthMount } from "./gatewaySettings.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
+import { imageFolder, serviceFile } from "./project.ts";
 
 /** Values by the names of a node's variables, and `NODE_MEMORY_LIMIT`. */
 export type ClusterValues = Readonly<Record<string, string>>;
@@ -30,19 +31,24 @@ const variablePattern = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
  * @param composeFile `compose/dstack.yaml`, whose image is a variable
  * @param image `name@sha256:…`
  * @param options.isCore names the core's services in the file, so that its readers see what runs
+ * @param options.hasService makes the nodes load the service that the image has
  * @throws Error unless the compose file names that variable once
  */
 export function buildTemplate(
   composeFile: string,
   image: string,
-  { isCore = false }: { readonly isCore?: boolean } = {},
+  { isCore = false, hasService = false } = {},
 ): string {
   const occurrences = composeFile.match(imageVariablePattern)?.length ?? 0;
   if (occurrences !== 1) {
     throw new Error(`the compose file names \${NODE_IMAGE} ${occurrences} times; expected once`);
   }
   const text = composeFile.replace(imageVariablePattern, () => image);
-  const docker_compose_file = isCore ? withValue(text, ["SERVICES_ON", coreNames.join()]) : text;
+  const presets = {
+    ...(isCore && { SERVICES_ON: coreNames.join() }),
+    ...(hasService && { SERVICES: `${imageFolder}/${serviceFile}` }),
+  };
+  const docker_compose_file = Object.entries(presets).reduce(withValue, text);
   return serializeAppCompose({
     manifest_version: 2,
     name: "dstack-cluster",
@@ -225,7 +231,11 @@ function withPorts(composeFile: string, range: string): string {
 
 function withValue(composeFile: string, [name, value]: readonly [string, string]): string {
   const line = matchLine(name);
-  if (!line.test(composeFile)) throw new Error(`the release's compose file has no ${name}`);
+  if (!line.test(composeFile)) {
+    const remedy =
+      "your own service keeps its settings and keys in its state, as in docs/services.md";
+    throw new Error(`the release's compose file has no ${name}; ${remedy}`);
+  }
   // Quote the value as the template does, so that giving a default value changes nothing. In a compose file, `$$` is a
   // literal `$`.
   const literal = JSON.stringify(value).replaceAll("$", "$$$$");

@@ -2,24 +2,19 @@
 
 import { dirname, join } from "node:path";
 import { readBytes } from "../../../node/src/lib/textFile.ts";
-import { readCommit } from "./commit.ts";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
 import { parseImageDigest } from "./image.ts";
-import { buildCommit } from "./make.ts";
-import {
-  isByDigest,
-  isCoreVersion,
-  type Release,
-  readReleases,
-  requireRelease,
-} from "./records.ts";
+import { buildReleaseTemplate, buildSources } from "./make.ts";
+import { findChangedFields } from "./providerFile.ts";
+import { isByDigest, type Release, toPackageVersion } from "./records.ts";
+import { type Sources, withSources } from "./sources.ts";
 
 export type Check = { readonly what: string; readonly expected: string; readonly found: string };
 
 export type CheckRequest = {
   readonly repository: string;
   readonly record: string;
-  readonly version: string;
+  readonly release: Release;
   /** Where to write the built image as an OCI archive; `null` to skip writing it. */
   readonly oci: string | null;
   readonly log: (text: string) => void;
@@ -27,50 +22,75 @@ export type CheckRequest = {
 
 /**
  * @returns every value that was compared; the release is reproduced if none differs
- * @throws RecordError if there is no such release
  * @throws Error if its commit is not here, or cannot be built
  */
-export async function checkRelease(request: CheckRequest): Promise<readonly Check[]> {
-  const { repository, record, version, oci, log } = request;
-  const release = requireRelease(await readReleases(record), version);
-  const commit = await readCommit(repository, release.gitCommit);
-  log(`building commit ${commit.id} on ${release.baseImage}`);
-  if (!isByDigest(release.baseImage)) {
+export function checkRelease(request: CheckRequest): Promise<readonly Check[]> {
+  const { repository, record, release, oci, log } = request;
+  const { baseImage, imageId, connect } = release;
+  if (imageId === null)
     log(
-      `warning: ${release.baseImage} is recorded without digest: another one gives another image`,
+      "warning: this release was recorded with --image, so its commit may not be the image's source",
     );
-  }
-  const from = { repository, commit, baseImage: release.baseImage, isCore: isCoreVersion(version) };
-  const built = await buildCommit(from, oci);
-  const { imageId, connect } = release;
-  return [
-    { what: "image digest", expected: release.imageDigest, found: built.node.digest },
-    ...(imageId === null
-      ? []
-      : [{ what: "image id", expected: imageId, found: built.node.imageId }]),
-    ...(connect === undefined
-      ? []
-      : [
-          {
-            what: "connect's digest",
-            expected: parseImageDigest(connect.image),
-            found: built.connect?.digest ?? "none",
-          },
-        ]),
-    ...(await checkFile(join(dirname(record), release.template), release)),
-  ];
+  else if (!isByDigest(baseImage))
+    log(`warning: ${baseImage} is recorded without digest: another one gives another image`);
+  return withSources(repository, release.gitCommit, async (sources) => {
+    log(`building commit ${sources.commit.id} on ${baseImage}`);
+    const built = await buildSources(sources, release, oci);
+    // A service builds no image of connect, so it can only name one.
+    const connectImage = sources.service === undefined ? connect?.image : undefined;
+    return [
+      ...checkService(sources, release),
+      { what: "image digest", expected: release.imageDigest, found: built.node.digest },
+      ...(imageId === null
+        ? []
+        : [{ what: "image id", expected: imageId, found: built.node.imageId }]),
+      ...(connectImage === undefined
+        ? []
+        : [
+            {
+              what: "connect's digest",
+              expected: parseImageDigest(connectImage),
+              found: built.connect?.digest ?? "none",
+            },
+          ]),
+      ...checkTemplate(join(dirname(record), release.template), sources, release),
+    ];
+  });
 }
 
 export function isReproduced(checks: readonly Check[]): boolean {
   return checks.every(({ expected, found }) => expected === found);
 }
 
-async function checkFile(file: string, release: Release): Promise<readonly Check[]> {
+function checkService({ service, version }: Sources, release: Release): readonly Check[] {
+  if (service === undefined && release.service === undefined) return [];
+  const { name = "none", packageHash = "none" } = release.service ?? {};
+  return [
+    {
+      what: "service",
+      expected: `${name} ${toPackageVersion(release.version)}`,
+      found: `${service?.name ?? "none"} ${version}`,
+    },
+    { what: "package hash", expected: packageHash, found: service?.packageHash ?? "none" },
+  ];
+}
+
+/** Any field of the template could run other code, so all of it must follow from the commit and the image. */
+function checkTemplate(file: string, sources: Sources, release: Release): readonly Check[] {
   const bytes = readBytes(file);
-  const { docker_compose_file } = parseAppCompose(bytes);
+  const recorded = parseAppCompose(bytes);
+  const { docker_compose_file, public_logs } = recorded;
   const templateImage = /^\s*image: (\S+)$/m.exec(String(docker_compose_file))?.[1] ?? "none";
+  const [name] = release.image.split("@");
+  const image = `${name}@${release.imageDigest}`;
+  const rebuilt = parseAppCompose(
+    buildReleaseTemplate(sources, { version: release.version, image }),
+  );
+  // Templates before 0.3.0 have public logs, of which `verify` warns.
+  const changed = findChangedFields(recorded, { ...rebuilt, public_logs });
   return [
     { what: "template hash", expected: release.templateHash, found: computeComposeHash(bytes) },
     { what: "its image", expected: release.image, found: templateImage },
+    { what: "its changes", expected: "none", found: changed.join(", ") || "none" },
   ];
 }

@@ -15,20 +15,23 @@ export const platform = "linux/amd64";
 export type ImageSources = {
   /** The root of the project's files. */
   readonly context: string;
+  readonly dockerfile: string;
   /** The base image. If it is not named by digest, only an engine that already has it can reproduce the build. */
   readonly baseImage: string;
   /** Seconds since the Unix epoch, for the times in the image's configuration. */
   readonly epochSeconds: number;
 };
 
-/** The targets of the Dockerfile that are released. */
-export type Target = "node" | "core" | "connect";
+/** The targets that are released. A service's Dockerfile has only the last one. */
+export type Target = "node" | "core" | "connect" | "service";
 
 const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;
 const digestsSchema = z.array(z.string()).nullable();
 
 export type ImageRequest = {
   readonly target: Target;
+  /** The node in a service's image. */
+  readonly variant?: "node" | "core";
   /** Where to write the image as an OCI archive, to be pushed; `null` to skip writing it. */
   readonly archive: string | null;
 };
@@ -50,8 +53,8 @@ export async function buildImages(
   const tags = connect === null ? [nodeTag] : [nodeTag, connectTag];
   const folder = await mkdtemp(join(tmpdir(), "image-"));
   try {
-    await buildTarget(sources, node.target, nodeTag);
-    if (connect !== null) await buildTarget(sources, connect.target, connectTag);
+    await buildTarget(sources, node, nodeTag);
+    if (connect !== null) await buildTarget(sources, connect, connectTag);
     const saved = await saveImages(tags, folder);
     return {
       node: await exportImage(saved, nodeTag, node),
@@ -64,8 +67,8 @@ export async function buildImages(
 }
 
 async function buildTarget(
-  { context, baseImage, epochSeconds }: ImageSources,
-  target: Target,
+  { context, dockerfile, baseImage, epochSeconds }: ImageSources,
+  { target, variant }: ImageRequest,
   tag: string,
 ): Promise<void> {
   await run("docker", [
@@ -74,8 +77,9 @@ async function buildTarget(
     ...["--provenance=false", "--sbom=false"],
     ...["--build-arg", `NODE_IMAGE=${baseImage}`],
     ...["--build-arg", `SOURCE_DATE_EPOCH=${epochSeconds}`],
+    ...(variant === undefined ? [] : ["--build-arg", `VARIANT=${variant}`]),
     ...["--target", target],
-    ...["--file", join(context, "compose/Dockerfile"), "--tag", tag, context],
+    ...["--file", dockerfile, "--tag", tag, context],
   ]);
 }
 
@@ -112,7 +116,7 @@ async function exportImage(
 export function findBaseImage(dockerfile: string): string {
   const [, image] = baseImagePattern.exec(dockerfile) ?? [];
   if (image !== undefined) return image;
-  throw new Error("compose/Dockerfile names no base image: expected ARG NODE_IMAGE=…");
+  throw new Error("the Dockerfile names no base image: expected ARG NODE_IMAGE=…");
 }
 
 /**

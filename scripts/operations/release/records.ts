@@ -1,16 +1,26 @@
 /** `compose/releases.json`: the image of each released commit. Releases are only ever added. */
 
+import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 import { readBytes, readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { computeComposeHash } from "./composeHash.ts";
+import { formatReleaseCommand } from "./project.ts";
 
 const sha256 = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 
 const releaseSchema = z.strictObject({
   version: z.string().min(1),
+  /** Absent unless the release was made in a service's folder, whose version and commit it then has. */
+  service: z
+    .strictObject({
+      name: z.string(),
+      /** SHA-256 of the commit's dstack-cluster-*.tgz after `gzip -d`, without 0x. */
+      packageHash: z.string().regex(/^[0-9a-f]{64}$/),
+    })
+    .optional(),
   /** 40 hex digits. */
   gitCommit: z.string().regex(/^[0-9a-f]{40}$/),
   /** Time of the commit, in seconds since the Unix epoch. The image has the same time. */
@@ -30,7 +40,7 @@ const releaseSchema = z.strictObject({
   template: z.string(),
   /** SHA-256 of the template's bytes, without 0x. */
   templateHash: z.string().regex(/^[0-9a-f]{64}$/),
-  /** The command that rebuilds the release and compares the result with this record. */
+  /** The command that rebuilds the release and compares the result with this record, or why there is none. */
   reproduce: z.string(),
 });
 const releasesSchema = z.array(releaseSchema).readonly();
@@ -56,6 +66,28 @@ export function toPackageVersion(version: string): string {
   return isCoreVersion(version) ? version.slice(0, -coreSuffix.length) : version;
 }
 
+/** Use this in place of the field `reproduce`, in which releases up to 0.6.0 name a check even if it must fail. */
+export function findCheckCommand({
+  version,
+  imageId,
+}: Pick<Release, "version" | "imageId">): string | null {
+  return imageId === null ? null : `npx dstack-cluster release --check ${version}`;
+}
+
+/** The commit of a release that a rehearsal has made up. */
+export const noCommit = "00".repeat(20);
+
+/** An image that exists only in a rehearsal. */
+export function toPlaceholderImage(version: string): string {
+  return `registry.example/made-up@sha256:${createHash("sha256").update(version).digest("hex")}`;
+}
+
+/** A service keeps the image of its last release unless the user chooses one, and begins with the core image. */
+export function isServiceOnCore(releases: readonly Release[], full: boolean | undefined): boolean {
+  const last = releases.at(-1);
+  return full === undefined ? last === undefined || isCoreVersion(last.version) : !full;
+}
+
 /** The records cannot be read, or contradict what should be in them. */
 export class RecordError extends Error {
   override readonly name = "RecordError";
@@ -77,7 +109,7 @@ export function requireRelease(releases: readonly Release[], version: string): R
   const match = releases.find((release) => release.version === version);
   if (match !== undefined) return match;
   const recordedVersions = releases.map((release) => release.version).join(", ");
-  const command = `npx dstack-cluster release --version ${version} --build ghcr.io/OWNER/dstack-cluster --push`;
+  const command = `${formatReleaseCommand(isCoreVersion(version))} --version ${toPackageVersion(version)}`;
   throw new RecordError(
     `there is no release ${version}; recorded are: ${recordedVersions || "none"}; ` +
       `\`${command}\` makes one`,
@@ -114,7 +146,8 @@ export function withRelease(
   if (recorded === undefined) return [...releases, release];
   const fields = Object.keys(release) as (keyof Release)[];
   const differing = fields.filter(
-    (field) => formatField(recorded, field) !== formatField(release, field),
+    (field) =>
+      field !== "reproduce" && formatField(recorded, field) !== formatField(release, field),
   );
   if (differing.length === 0) return null;
   const differences = differing.map(
@@ -125,8 +158,11 @@ export function withRelease(
   );
 }
 
-function formatField(release: Release, field: keyof Release): string {
-  return field === "connect" ? (release.connect?.image ?? "none") : String(release[field]);
+export function formatField(release: Release, field: keyof Release): string {
+  if (field === "service") return release.service?.name ?? "none";
+  return field === "connect"
+    ? (release.connect?.image ?? "none")
+    : String(release[field] ?? "not known");
 }
 
 /** Replaces the file atomically, so that nobody reads a partly written file. */

@@ -17,6 +17,7 @@ import {
 import { parseAppCompose } from "./composeHash.ts";
 import { guestAgentPort, hasPort } from "./furtherServices.ts";
 import { parseMeasuredCompose } from "./measuredCompose.ts";
+import { imageFolder, serviceFile } from "./project.ts";
 import { isCoreVersion, type Release } from "./records.ts";
 
 type Variables = Readonly<Record<string, string>>;
@@ -35,7 +36,7 @@ const nodeSchema = z.object({
 /** @param machineBytes the memory that the CVM has for a node without a limit, if that is known */
 export function findStartProblems(
   appCompose: string,
-  release: Pick<Release, "version" | "imageId">,
+  release: Pick<Release, "version" | "imageId" | "service">,
   machineBytes = Number.POSITIVE_INFINITY,
 ): readonly string[] {
   const { variables, memoryBytes = machineBytes, ports } = readMeasuredNode(appCompose);
@@ -113,16 +114,22 @@ function readAsNode(measured: Variables, host: Variables) {
 
 function findServiceFileProblem(
   { services }: Config,
-  { version, imageId }: Pick<Release, "version" | "imageId">,
+  { version, imageId, service }: Pick<Release, "version" | "imageId" | "service">,
 ): string | null {
   if (
     services.some((file) => !/^[^\s;"'[\]]+$/.test(file)) ||
     new Set(services).size < services.length
   )
     return "SERVICES: expected different files of the image, with only a comma between them";
+  if (service !== undefined) {
+    const file = `${imageFolder}/${serviceFile}`;
+    return services.join() === file
+      ? null
+      : `SERVICES: release ${version} runs ${file}, which can export several services; expected SERVICES=${file}`;
+  }
   // A release has the id of its image only if it has built that image itself.
   if (services.length === 0 || imageId === null) return null;
-  return `SERVICES: the image of release ${version} lacks your files; record an image that has them with \`release --image\`, as in docs/services.md`;
+  return `SERVICES: the image of release ${version} lacks your files; make the release in your service's folder, as in docs/services.md`;
 }
 
 function findQuotaProblem({ storeMemoryQuotaBytes }: Config, memoryBytes: number): string | null {

@@ -14,7 +14,7 @@ const stderrLinesMax = 20;
 export async function run(
   program: string,
   args: readonly string[],
-  options: { readonly cwd?: string } = {},
+  options: { readonly cwd?: string; readonly env?: NodeJS.ProcessEnv } = {},
 ): Promise<string> {
   const settings = { ...options, maxBuffer: outputBytesMax };
   try {

@@ -11,7 +11,7 @@ import { type ClusterValues, findValueProblems } from "../../release/appCompose.
 import { parseAppCompose } from "../../release/composeHash.ts";
 import { renderReleaseAppCompose } from "../../release/machine.ts";
 import { findChangedFields, readKmsCaKey } from "../../release/providerFile.ts";
-import { readReleases, readTemplate } from "../../release/records.ts";
+import { findCheckCommand, readReleases, readTemplate } from "../../release/records.ts";
 import type { FileFacts, ReleaseMatch, Unknown } from "./facts.ts";
 import { type AppComposeFields, type RecoveredInputs, recoverInputs } from "./recoverInputs.ts";
 import { readSettings } from "./settings.ts";
@@ -57,8 +57,11 @@ async function matchRelease(
 ): Promise<ReleaseMatch | Unknown> {
   const releases = (await readReleases(record)).filter(({ image }) => image === inputs.nodeImage);
   const matches = await Promise.all(
-    releases.map(async ({ version }) => ({
+    releases.map(async ({ version, service, gitCommit, imageId }) => ({
       version,
+      ...(service && { service: service.name }),
+      gitCommit,
+      reproduce: findCheckCommand({ version, imageId }),
       changedFields: await compareWithRelease(fields, inputs, { record, release: version }),
     })),
   );

@@ -17,6 +17,7 @@ export type Topic =
   | "members"
   | "contract"
   | "release"
+  | "source"
   | "services"
   | "compose hash"
   | "OS image"
@@ -81,6 +82,11 @@ export type FileFacts = {
 
 export type ReleaseMatch = {
   readonly version: string;
+  /** The name of the project, if the release was made in a service's folder. */
+  readonly service?: string;
+  readonly gitCommit: string;
+  /** The command that rebuilds it; null if `release` did not build its image. */
+  readonly reproduce: string | null;
   /** The fields of app-compose.json that differ from the release; none if the file matches it. */
   readonly changedFields: readonly string[];
 };

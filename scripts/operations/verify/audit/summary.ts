@@ -5,6 +5,7 @@ import type {
   ContractFacts,
   Controller,
   Facts,
+  FileFacts,
   KmsRoot,
   MeasuredFile,
   MeasuredMember,
@@ -36,13 +37,24 @@ function summarizeFile({ composeHash, members, content }: MeasuredFile): Rows {
   const where = `on ${members.join(", ")} (compose hash ${composeHash})`;
   if ("unknown" in content) return [["release", `unknown ${where}`]];
   const { release, services } = content;
-  const name =
-    "unknown" in release
-      ? "unknown"
-      : `${release.version}${release.changedFields.length === 0 ? "" : " with changes"}`;
   return [
-    ["release", `${name} ${where}`],
+    ...summarizeRelease(release, where),
     ...services.map(({ name, image }) => ["services", `${name}: ${image}`] as const),
+  ];
+}
+
+function summarizeRelease(release: FileFacts["release"], where: string): Rows {
+  if ("unknown" in release) return [["release", `unknown ${where}`]];
+  const { version, service, gitCommit, reproduce, changedFields } = release;
+  const name = service === undefined ? version : `${service} ${version}`;
+  return [
+    ["release", `${name}${changedFields.length === 0 ? "" : " with changes"} ${where}`],
+    [
+      "source",
+      reproduce === null
+        ? `recorded at commit ${gitCommit}, but \`release\` did not build its image`
+        : `commit ${gitCommit}; rebuild it with \`${reproduce}\``,
+    ],
   ];
 }
 

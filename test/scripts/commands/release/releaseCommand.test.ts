@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { parseReleaseOptions } from "../../../../scripts/commands/release/releaseCli.ts";
 import { formatChecks, formatRelease } from "../../../../scripts/commands/release/releaseMain.ts";
+import { publicDigest, startFakeRegistry } from "../../../support/fakeRegistry.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
 import { digest, sampleRelease } from "./samples.ts";
@@ -49,8 +50,8 @@ test("a release that is not recorded cannot be checked", async () => {
     code: 1,
     output: "",
     complaint:
-      "error: there is no release 2.0.0; recorded are: 1.0.0; `npx dstack-cluster release --version 2.0.0 " +
-      "--build ghcr.io/OWNER/dstack-cluster --push` makes one\n",
+      "error: there is no release 2.0.0; recorded are: 1.0.0; `npx dstack-cluster release " +
+      "--build ghcr.io/OWNER/dstack-cluster --push --version 2.0.0` makes one\n",
   });
 });
 
@@ -85,7 +86,7 @@ test("the version defaults to that in package.json", async () => {
   const { version } = JSON.parse(await readFile("package.json", "utf8"));
   const { output } = await run([
     "--core",
-    ...image,
+    ...["--image", `${await startFakeRegistry()}/single@${publicDigest}`],
     "--record",
     join(folder, "new.json"),
     "--json",

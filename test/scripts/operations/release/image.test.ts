@@ -12,7 +12,7 @@ test("the base image is the Dockerfile's default, and an image that is pinned by
 
 test("a Dockerfile without NODE_IMAGE is refused", () => {
   expect(() => findBaseImage("FROM node:24")).toThrow(
-    "compose/Dockerfile names no base image: expected ARG NODE_IMAGE=…",
+    "the Dockerfile names no base image: expected ARG NODE_IMAGE=…",
   );
 });
 

@@ -4,12 +4,16 @@ import { createHash } from "node:crypto";
 import { cp, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import type { ClusterValues } from "../../../../scripts/operations/release/appCompose.ts";
 import { renderReleaseAppCompose } from "../../../../scripts/operations/release/machine.ts";
 import { makeRelease } from "../../../../scripts/operations/release/make.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { digest } from "../../commands/release/samples.ts";
+
+vi.mock("../../../../scripts/operations/release/registry.ts", () => ({
+  findPullProblem: async () => null,
+}));
 
 const execute = promisify(execFile);
 const epochSeconds = 1_700_000_000;
@@ -73,13 +77,13 @@ test("a release records its commit, its image, and the hash of the template that
     imageId: null,
     template: "releases/1.0.0/template.json",
     templateHash: createHash("sha256").update(file).digest("hex"),
-    reproduce: "npx dstack-cluster release --check 1.0.0",
+    reproduce: "nothing: `release` did not build its image",
   });
   expect(JSON.parse(await readFile(record, "utf8"))).toEqual([release]);
   expect(JSON.parse(file.toString())).toMatchObject({
     docker_compose_file: `services:\n  a:\n    image: ${image}\n`,
   });
-  expect(notes.join("\n")).toContain("warning: node:24-slim has no digest");
+  expect(notes.join("\n")).not.toContain("warning");
 });
 
 test("a release is made from the commit, regardless of the working tree", async () => {

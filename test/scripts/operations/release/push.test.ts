@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { buildImages } from "../../../../scripts/operations/release/image.ts";
+import { findPullProblem } from "../../../../scripts/operations/release/registry.ts";
 import { run } from "../../../../scripts/operations/release/tools.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { digest } from "../../commands/release/samples.ts";
@@ -10,6 +11,7 @@ import { runCommand } from "../../run.ts";
 
 vi.mock("../../../../scripts/operations/release/image.ts", { spy: true });
 vi.mock("../../../../scripts/operations/release/tools.ts", () => ({ run: vi.fn() }));
+vi.mock("../../../../scripts/operations/release/registry.ts", () => ({ findPullProblem: vi.fn() }));
 const tools = await vi.importActual<{ readonly run: typeof run }>(
   "../../../../scripts/operations/release/tools.ts",
 );
@@ -23,6 +25,7 @@ beforeEach(() => {
   [record, copies, failing] = [join(temporaryFolder(), "releases.json"), [], null];
   const image = { digest, imageId: digest };
   vi.mocked(buildImages).mockReset().mockResolvedValue({ node: image, connect: image });
+  vi.mocked(findPullProblem).mockResolvedValue(null);
   vi.mocked(run).mockImplementation(async (program, args, options) => {
     if (program !== "skopeo") return await tools.run(program, args, options);
     if (args[0] === failing) throw new Error("skopeo failed");
@@ -67,4 +70,12 @@ test("nothing is built without skopeo, and nothing is recorded after a failed pu
   failing = "copy";
   expect(await release()).toMatchObject({ code: 1 });
   expect(existsSync(record)).toBe(false);
+});
+
+test("an image that is still private after its push is recorded with a warning", async () => {
+  vi.mocked(findPullProblem).mockResolvedValue({ reason: "it is private", isCertain: true });
+  expect(await release()).toMatchObject({
+    code: 0,
+    complaint: expect.stringMatching(/warning: no CVM can pull .* it is private/),
+  });
 });

@@ -33,7 +33,12 @@ export function createFacts({ contract, file, settings, lastMember, ...rest }: C
     }),
   );
   const content: FileFacts = {
-    release: { version: "1.0.0", changedFields: [] },
+    release: {
+      version: "1.0.0",
+      gitCommit: "12".repeat(20),
+      reproduce: "check",
+      changedFields: [],
+    },
     services: [],
     settings: {
       hasRootPassword: true,

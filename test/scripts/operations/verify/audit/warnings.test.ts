@@ -8,6 +8,7 @@ test("a cluster without a weakness has its facts listed, and no warning", () => 
   expect(findWarnings(facts)).toEqual([]);
   expect(Object.fromEntries(summarizeFacts(facts))).toEqual({
     release: "1.0.0 on node1, node2, node3 (compose hash 0xc1)",
+    source: `commit ${"12".repeat(20)}; rebuild it with \`check\``,
     "OS image": "dstack-0.6.5 on node1, node2, node3; pinned by the contract",
     machines: "3 for 3 members; pinned by the contract",
     "KMS root": "0xa1, the current root of the KMS 0x4b",
@@ -36,7 +37,14 @@ test.each<readonly [string, Changes]>([
   ["there is no valid quote of node4", { otherMembers: ["node4"] }],
   ["the measured file of node1 is unknown: old", { files: [unknownFile] }],
   ["matches no release: none", { file: { release: { unknown: "none" } } }],
-  ["differs from 1 in runner", { file: { release: { version: "1", changedFields: ["runner"] } } }],
+  [
+    "differs from 1 in runner",
+    {
+      file: {
+        release: { version: "1", gitCommit: "", reproduce: null, changedFields: ["runner"] },
+      },
+    },
+  ],
   ["no release covers proxy", { file: { services: [{ name: "proxy", image: "a" }] } }],
   ["with COLD_START=majority,", { settings: { weakValues: { COLD_START: "majority" } } }],
   ["anyone can read the logs", { settings: { hasPublicLogs: true } }],

@@ -1,0 +1,42 @@
+/** The folder of a user's service, as `new` creates it. `release` and rehearsals work on that in place of a clone. */
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { z } from "zod";
+import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
+import { readJson } from "../../lib/readJson.ts";
+
+export type ServiceProject = {
+  readonly folder: string;
+  readonly name: string;
+  /** What its package.json installs as dstack-cluster, such as `file:dstack-cluster-0.7.0.tgz`. */
+  readonly dependency: string;
+};
+
+/** Where an image has the project's folder. */
+export const imageFolder = "/app";
+export const serviceFile = "service.ts";
+
+const manifestSchema = z.object({
+  name: z.string().default("service"),
+  dependencies: z.record(z.string(), z.string()).default({}),
+});
+
+/** Like npm, this takes the nearest package.json. @returns null if that is not a service's, such as a clone's or a client's */
+export function findServiceProject(folder = process.cwd()): ServiceProject | null {
+  const file = join(folder, "package.json");
+  const text = readTextIfExists(file);
+  if (text === null) return dirname(folder) === folder ? null : findServiceProject(dirname(folder));
+  if (!existsSync(join(folder, serviceFile))) return null;
+  const parsed = readJson(text, manifestSchema);
+  if (!parsed.ok) throw new Error(`${file} cannot be used: ${parsed.problem}`);
+  const { name, dependencies } = parsed.value;
+  const { "dstack-cluster": dependency } = dependencies;
+  return dependency === undefined ? null : { folder, name, dependency };
+}
+
+/** The command that makes a release in the current folder, for advice. */
+export function formatReleaseCommand(isCore: boolean): string {
+  const { name } = findServiceProject() ?? {};
+  const [core, full] = name === undefined ? [" --core", ""] : ["", " --full"];
+  return `npx dstack-cluster release${isCore ? core : full} --build ghcr.io/OWNER/${name ?? "dstack-cluster"} --push`;
+}

@@ -1,0 +1,84 @@
+/**
+ * Asks a registry for an image as a CVM does: without a login.
+ *
+ * @see OCI distribution specification 1.1: pulling manifests
+ */
+import { z } from "zod";
+import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
+import { describeError } from "../../lib/failure.ts";
+import { platform } from "./image.ts";
+
+/** If `isCertain` is false, the registry gave no usable response, and a CVM may still get the image. */
+export type PullProblem = { readonly reason: string; readonly isCertain: boolean };
+
+const timeoutMs = 20_000;
+const accept = [
+  "application/vnd.oci.image.index.v1+json",
+  "application/vnd.oci.image.manifest.v1+json",
+  "application/vnd.docker.distribution.manifest.list.v2+json",
+  "application/vnd.docker.distribution.manifest.v2+json",
+].join();
+const platformSchema = z.object({ os: z.string(), architecture: z.string() });
+const manifestSchema = z.object({
+  schemaVersion: z.number(),
+  manifests: z.array(z.object({ platform: platformSchema.optional() })).optional(),
+});
+const tokenSchema = z.object({ token: z.string().optional(), access_token: z.string().optional() });
+
+/** @param image `name@sha256:…` */
+export async function findPullProblem(image: string): Promise<PullProblem | null> {
+  try {
+    const response = await fetchManifest(image);
+    const reason = await judgeResponse(response);
+    return reason === null ? null : { reason, isCertain: true };
+  } catch (error) {
+    return {
+      reason: `its registry gave no usable response (${describeError(error)})`,
+      isCertain: false,
+    };
+  }
+}
+
+async function judgeResponse(response: Response): Promise<string | null> {
+  const { status } = response;
+  if (status === 401 || status === 403)
+    return "its registry asks for a login, which a CVM lacks: check the name, and make the image public";
+  if (status === 404)
+    return "its registry does not have it: expected the digest that `docker push` prints, and not the image's id";
+  if (!response.ok) throw new Error(`status ${status}`);
+  const { manifests } = manifestSchema.parse(await response.json());
+  const platforms = manifests?.map((each) => `${each.platform?.os}/${each.platform?.architecture}`);
+  return platforms?.includes(platform) === false
+    ? `it was not built with --platform ${platform}`
+    : null;
+}
+
+async function fetchManifest(image: string): Promise<Response> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  const url = toManifestUrl(image);
+  const first = await fetch(url, { headers: { accept }, signal });
+  // Most registries ask even strangers for a token, which they then give to anyone.
+  const challenge = first.headers.get("www-authenticate") ?? "";
+  const fields = [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, name, value]) => [
+    name,
+    value,
+  ]);
+  const { realm, ...query } = Object.fromEntries(fields);
+  if (first.status !== 401 || !/^bearer /i.test(challenge)) return first;
+  const granted = await fetch(`${realm}?${new URLSearchParams(query)}`, { signal });
+  if (!granted.ok) return granted;
+  const { token, access_token } = tokenSchema.parse(await granted.json());
+  return await fetch(url, {
+    headers: { accept, authorization: `Bearer ${token ?? access_token}` },
+    signal,
+  });
+}
+
+/** Follows Docker: a name without a host is one of Docker Hub, and a registry on this machine needs no TLS. */
+export function toManifestUrl(image: string): string {
+  const [, host = "docker.io", name = "", digest] =
+    /^(?:([^/]*[.:][^/]*|localhost)\/)?(.+)@(.+)$/.exec(image) ?? [];
+  if (host !== "docker.io" && host !== "index.docker.io")
+    return `${isLoopback(`http://${host}`) ? "http" : "https"}://${host}/v2/${name}/manifests/${digest}`;
+  return `https://registry-1.docker.io/v2/${name.includes("/") ? "" : "library/"}${name}/manifests/${digest}`;
+}

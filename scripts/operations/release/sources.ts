@@ -1,0 +1,103 @@
+/** What a release is made from: the files of one commit, of this project or of a user's service. */
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { z } from "zod";
+import { readBytes, readText } from "../../../node/src/lib/textFile.ts";
+import { readJson } from "../../lib/readJson.ts";
+import { type Commit, exportCommit, readCommit } from "./commit.ts";
+import { findServiceProject, type ServiceProject, serviceFile } from "./project.ts";
+import type { Release } from "./records.ts";
+import { run } from "./tools.ts";
+
+export type Sources = {
+  readonly commit: Commit;
+  /** A temporary folder with the commit's files. */
+  readonly folder: string;
+  /** The version in its package.json. */
+  readonly version: string;
+  readonly dockerfile: { readonly path: string; readonly text: string };
+  /** `compose/dstack.yaml`. A service's is that of the package which the commit has, and not of the installed one. */
+  readonly composeFile: string;
+  readonly service: Release["service"];
+};
+
+/**
+ * @param repository the folder with package.json
+ * @throws Error if the commit lacks something that a release needs
+ */
+export async function withSources<Result>(
+  repository: string,
+  revision: string,
+  work: (sources: Sources) => Promise<Result>,
+): Promise<Result> {
+  const commit = await readCommit(repository, revision);
+  const scratch = await mkdtemp(join(tmpdir(), "release-"));
+  const folder = join(scratch, "sources");
+  try {
+    await exportCommit(repository, commit, folder);
+    const manifest = readText(locate({ commit, folder }, "package.json"));
+    const parsed = readJson(manifest, z.object({ version: z.string() }));
+    if (!parsed.ok) {
+      const remedy = "run `npm version 0.1.0 --no-git-tag-version`, and commit the change";
+      throw new Error(`package.json of commit ${commit.id} has no version: ${remedy}`);
+    }
+    const exported = { commit, folder, version: parsed.value.version };
+    const isService = findServiceProject(repository)?.folder === repository;
+    if (isService) locate(exported, serviceFile);
+    const project = findServiceProject(folder);
+    return await work(project ? await readService(exported, project) : readClone(exported));
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+type Exported = Pick<Sources, "commit" | "folder" | "version">;
+
+function readClone(exported: Exported): Sources {
+  const path = locate(exported, "compose/Dockerfile");
+  const composeFile = readBytes(locate(exported, "compose/dstack.yaml")).toString();
+  return {
+    ...exported,
+    dockerfile: { path, text: readText(path) },
+    composeFile,
+    service: undefined,
+  };
+}
+
+async function readService(
+  exported: Exported,
+  { name, dependency }: ServiceProject,
+): Promise<Sources> {
+  const [, tarballName] = /^file:(?:\.\/)?([^/]+\.tgz)$/.exec(dependency) ?? [];
+  if (tarballName === undefined) {
+    throw new Error(
+      `package.json installs dstack-cluster from ${dependency}; expected a copy in this folder, so that others can rebuild it. ` +
+        "Take dstack-cluster-*.tgz from a folder that `new` has created, run `npm install ./dstack-cluster-*.tgz`, and commit it",
+    );
+  }
+  const tarball = locate(exported, tarballName);
+  locate(exported, "package-lock.json");
+  const path = locate(exported, "Dockerfile");
+  const composeFile = await run("tar", ["-xzOf", tarball, "package/dist/compose/dstack.yaml"]);
+  // Compressors differ between machines and versions of Node.js.
+  const packageHash = createHash("sha256")
+    .update(gunzipSync(readBytes(tarball)))
+    .digest("hex");
+  return {
+    ...exported,
+    dockerfile: { path, text: readText(path) },
+    composeFile,
+    service: { name, packageHash },
+  };
+}
+
+/** @returns the file's path. @throws Error if the commit lacks it */
+function locate({ commit, folder }: Omit<Exported, "version">, file: string): string {
+  const path = join(folder, file);
+  if (existsSync(path)) return path;
+  throw new Error(`commit ${commit.id} has no ${file}: add that file, and commit it`);
+}
