@@ -45,7 +45,10 @@ export async function main(args: readonly string[]): Promise<Result> {
     throw new UsageError("--replay: expected --phala and --rehearse as well");
   if (options.cloudMachines !== undefined && !(options.phala === true && options.rehearse))
     throw new UsageError("--cloud-machines: expected --phala and --rehearse as well");
-  return (await import("./deploy/failureReport.ts")).withFailureReport(options, deployCluster);
+  const { withFailureReport } = await import("./deploy/failureReport.ts");
+  if (!options.rehearse) return withFailureReport(options, deployCluster);
+  const { withoutAbsentServices } = await import("./rehearsal/absentServices.ts");
+  return withoutAbsentServices(options, (rest) => withFailureReport(rest, deployCluster));
 }
 
 async function deployCluster(options: DeployOptions, recorder: Recorder): Promise<Result> {

@@ -55,7 +55,7 @@ export async function loadServices(
   const listener = loaded.find(({ fields }) => "chainHandlers" in fields);
   if (listener !== undefined && disabled.includes("events")) {
     throw servicesError(
-      `${listener.name} handles the events of contracts, but the service events is off: turn it on with SERVICES_ON or SERVICES_OFF`,
+      `${listener.name} handles the events of contracts, but the service events is off: turn it on with SERVICES_ON or SERVICES_OFF. A release and its deployment also need --full`,
     );
   }
   return [...builtIn.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
@@ -75,8 +75,9 @@ async function loadServiceFile(file: string, warn: Warn): Promise<readonly AnySe
     );
   // A member that only warns must run as before, so it neither makes up rows nor loads the file twice.
   const problems = services.flatMap((service) => findDisagreements(service, warn === null));
+  // A rehearsal redirects the file's URL, but only in this process.
   if (warn === null && problems.length === 0)
-    problems.push(...compareWithSecondLoad(url, services));
+    problems.push(...compareWithSecondLoad(import.meta.resolve(url), services));
   if (warn === null && problems.length > 0) throw servicesError(problems.join("\n"));
   for (const problem of problems) warn?.(problem);
   return services;

@@ -3,7 +3,7 @@
  * arguments change, so no command for real clusters knows of rehearsals. The simulator's root is added only after the checks here have
  * shown that the command stays on the rehearsal's chain, and each command reports that it is in a rehearsal.
  */
-import { resolve, sep } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { UsageError } from "../../lib/command.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -21,8 +21,6 @@ export type Invocation = {
 };
 
 const leaveHint = "For anything else, open a new terminal";
-/** These push images, or start a cluster that would outlast its folder. */
-const refusedCommands = ["release", "start"];
 const refusedOptions = ["--keystore", "--ledger", "--trezor", "--rehearse"];
 const pinnedVariables = ["ETH_RPC_URL", "PHALA_CLOUD_API_PREFIX", "PHALA_CLOUD_API_KEY"];
 
@@ -64,8 +62,11 @@ function findArgumentProblem(
   rehearsal: RunningRehearsal,
   { name, args, cwd }: Invocation,
 ): string | null {
-  if (refusedCommands.includes(name)) return `which does not need \`${name}\`: skip this step`;
-  const refused = args.find((arg) => refusedOptions.includes(arg) || /^DOCKER_SOCKET=/.test(arg));
+  // These push images, or start a cluster that would outlast its folder.
+  if (name === "start" || (name === "release" && rehearsal.project === undefined))
+    return `which does not need \`${name}\`: skip this step`;
+  const options = name === "release" ? [...refusedOptions, "--check", "--record"] : refusedOptions;
+  const refused = args.find((arg) => options.includes(arg) || /^DOCKER_SOCKET=/.test(arg));
   if (refused !== undefined) return `which cannot use ${refused}: leave it out`;
   const { workspace, vmmUrls } = rehearsal;
   const folder = listValues(args, "--dir").find((dir) => !isWithin(workspace, resolve(cwd, dir)));
@@ -89,7 +90,7 @@ function isWithin(folder: string, path: string): boolean {
 
 /** The options that a real cluster does not need, unless the user has given them. */
 function listAdditions(
-  { root, kms, pccsUrl, sharesMachines }: RunningRehearsal,
+  { dir, project = "", root, kms, pccsUrl, sharesMachines }: RunningRehearsal,
   { name, args, isInteractive }: Invocation,
 ): readonly string[] {
   const add = (option: string, ...value: readonly string[]) =>
@@ -98,6 +99,8 @@ function listAdditions(
   const consent = isInteractive ? [] : add("--yes");
   if (name === "guardian" || name === "workload") return consent;
   if (name === "verify") return trust;
+  // The release is only recorded. Its members run the commit's files.
+  if (name === "release") return ["--rehearsed", project, "--record", join(dir, "releases.json")];
   if (
     name === "logs" ||
     (name === "backup" && args.some((arg) => /^--(check|last-signed)$/.test(arg)))

@@ -11,10 +11,15 @@ import { findKmsRefusal, osImageHash } from "../../local/rehearsal/kms.ts";
 import { createMachine, type Machine, startPccs } from "../../local/rehearsal/machine.ts";
 import { createOperator, type Operator } from "../../local/rehearsal/operator.ts";
 import type { Processes } from "../../local/rehearsal/processes.ts";
+import { createServiceFiles } from "../../local/rehearsal/serviceFiles.ts";
 import { address, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
 import { readEnvironment } from "../../operations/deploy/files.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { type Deploy, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
+import {
+  type Deploy,
+  placeholderRecord,
+  recordPlaceholderRelease,
+} from "../../operations/deploy/rehearse.ts";
 import { writeEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 
@@ -94,7 +99,11 @@ async function createCluster(rehearsal: Rehearsal): Promise<Cluster> {
   const { dir, rpc } = options;
   const addresses = z.object({ kms: address, contract: address }).parse(await readDeployment(dir));
   await startPccs(processes, scratch, getPccsPort(basePort));
-  const common = { ...addresses, dir, rpc, scratch, basePort };
+  const findNodeArguments = createServiceFiles(
+    [options.record, join(dir, placeholderRecord)],
+    scratch,
+  );
+  const common = { ...addresses, dir, rpc, scratch, basePort, findNodeArguments };
   const machines = await Promise.all(
     names.map((name, index) =>
       createMachine(processes, { ...common, name, device: name, osImageHash, number: index + 1 }),

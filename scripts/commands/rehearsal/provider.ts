@@ -21,8 +21,15 @@ import { openReplay, type Replay } from "../../local/rehearsal/replay.ts";
 import { checkValues, defaultMemberCount } from "../../operations/deploy/chooseDeployment.ts";
 import { readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { placeholderValues, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
 import {
+  placeholderRecord,
+  placeholderValues,
+  placeholderVersion,
+  recordPlaceholderRelease,
+} from "../../operations/deploy/rehearse.ts";
+import { findServiceProject } from "../../operations/release/project.ts";
+import {
+  isServiceOnCore,
   readReleases,
   toCoreVersion,
   toPackageVersion,
@@ -68,6 +75,7 @@ export async function rehearseProvider(
   const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0, {
     furtherImages: replay?.options.osImage,
     machineCount: options.cloudMachines,
+    records: [join(dir, placeholderRecord)],
   });
   // Whoever wants so many members has a larger account.
   if ((options.members ?? 0) >= providers.conditions.cvmCountMax)
@@ -185,16 +193,24 @@ async function adaptOptions(
   };
 }
 
-/** The rehearsal has a record of its own, so that made-up releases can stand beside the user's. */
-async function copyReleases(options: DeployOptions): Promise<{ readonly record: string }> {
-  const { dir, record, release = "0.0.0-rehearsal" } = options;
+/**
+ * The rehearsal has a record of its own, so that made-up releases can stand beside the user's. Unless a release is
+ * named, a service is rehearsed as its files are now.
+ */
+async function copyReleases(options: DeployOptions): Promise<Partial<DeployOptions>> {
+  const { dir, record, release } = options;
   const releases = await readReleases(record);
-  if (releases.length === 0) return await makeUpRelease(options, release);
   for (const { template } of releases)
     await cp(join(dirname(record), template), join(dir, template));
-  const copy = join(dir, "releases.json");
+  const copy = join(dir, placeholderRecord);
   await writeReleases(copy, releases);
-  return { record: copy };
+  if (findServiceProject() !== null && release === undefined) {
+    const full = !isServiceOnCore(releases, options.full);
+    return { full, ...(await makeUpRelease({ dir, full }, placeholderVersion)) };
+  }
+  return releases.length > 0
+    ? { record: copy }
+    : await makeUpRelease(options, release ?? placeholderVersion);
 }
 
 async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">, version: string) {

@@ -14,6 +14,7 @@ import type { Bucket } from "../../local/rehearsal/bucket.ts";
 import type { SimulatedProviders } from "../../local/rehearsal/providers.ts";
 import type { RunningRehearsal } from "../../local/rehearsal/running.ts";
 import { newerImage } from "../../local/rehearsal/simulatedImages.ts";
+import { findServiceProject } from "../../operations/release/project.ts";
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -62,6 +63,7 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   const running: RunningRehearsal = {
     dir,
     workspace,
+    project: findServiceProject()?.folder,
     script: join(dir, "enter.sh"),
     rpc,
     kms,
@@ -109,7 +111,12 @@ export async function closeWorkspace(dir: string): Promise<void> {
 async function writePrograms(workspace: string, marker: Variables): Promise<void> {
   const folder = join(workspace, "node_modules/.bin");
   await makeFolder(folder);
-  await writeFile(join(workspace, "package.json"), '{ "private": true, "type": "module" }\n');
+  const preversion =
+    "echo 'error: this terminal is in a rehearsal: set the version in another one' >&2; exit 1";
+  await writeFile(
+    join(workspace, "package.json"),
+    JSON.stringify({ private: true, type: "module", scripts: { preversion } }),
+  );
   function write(name: string, variables: Variables, words: readonly string[]): Promise<void> {
     const lines = [...formatExports(variables), `exec ${words.map(shellWord).join(" ")} "$@"`];
     return writeFile(join(folder, name), `#!/bin/sh\n${lines.join("\n")}\n`, { mode: 0o755 });

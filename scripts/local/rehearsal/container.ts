@@ -7,6 +7,7 @@ type Variables = Readonly<Record<string, string>>;
 export type Container = {
   /** The name of its service in the compose file. */
   readonly service: string;
+  readonly image: string;
   readonly environment: Variables;
 };
 
@@ -15,20 +16,19 @@ const appComposeSchema = z.object({
   allowed_envs: z.array(z.string()),
 });
 const composeSchema = z.object({ services: z.record(z.string(), z.unknown()) });
-const nodeSchema = z.object({ environment: z.record(z.string(), z.string()) });
+const nodeSchema = z.object({ image: z.string(), environment: z.record(z.string(), z.string()) });
 
 /** @param hostVariables the member's environment file. As in dstack, only the variables in `allowed_envs` count. */
 export function createNodeContainer(appCompose: string, hostVariables: Variables): Container {
   const { docker_compose_file, allowed_envs } = appComposeSchema.parse(JSON.parse(appCompose));
   const { services } = composeSchema.parse(parse(docker_compose_file));
   const service = Object.keys(services).find((name) => /^node(?:-[0-9a-f]+)?$/.test(name)) ?? "";
-  const variables = Object.entries(nodeSchema.parse(services[service]).environment).map(
-    ([name, text]) => {
-      // The templates use a variable only as a whole value, and always give it a default.
-      const [, variable, fallback] = /^\$\{(\w+):-(.*)\}$/.exec(text) ?? [];
-      if (variable === undefined) return [name, text.replaceAll("$$", "$")];
-      return [name, (allowed_envs.includes(variable) && hostVariables[variable]) || fallback];
-    },
-  );
-  return { service, environment: Object.fromEntries(variables) };
+  const { image, environment } = nodeSchema.parse(services[service]);
+  const variables = Object.entries(environment).map(([name, text]) => {
+    // The templates use a variable only as a whole value, and always give it a default.
+    const [, variable, fallback] = /^\$\{(\w+):-(.*)\}$/.exec(text) ?? [];
+    if (variable === undefined) return [name, text.replaceAll("$$", "$")];
+    return [name, (allowed_envs.includes(variable) && hostVariables[variable]) || fallback];
+  });
+  return { service, image, environment: Object.fromEntries(variables) };
 }

@@ -9,6 +9,7 @@ import { type Boot, readRootEpoch } from "./kms.ts";
 import { createMachine } from "./machine.ts";
 import type { Processes } from "./processes.ts";
 import { openEnvironment } from "./sealedEnvironment.ts";
+import type { FindNodeArguments } from "./serviceFiles.ts";
 
 export type CvmSettings = {
   readonly name: string;
@@ -65,6 +66,7 @@ export type CvmsOptions = Pick<Boot, "rpc" | "kms" | "blockTag"> & {
   /** The folder for all sockets and disks. */
   readonly scratch: string;
   readonly basePort: number;
+  readonly findNodeArguments: FindNodeArguments;
 };
 
 export function createCvms(options: CvmsOptions): HostedCvms {
@@ -133,6 +135,8 @@ async function createCvm(
       ? await openEnvironment(appId, sealedEnv)
       : decryptEnvironment(appId, encryptedEnv);
     const container = createNodeContainer(appCompose, environment);
+    // Like an image that cannot be pulled, a commit that is missing fails the boot.
+    await options.findNodeArguments(container.image);
     // A provider does not notice whether the container runs.
     machine.startNode(container).catch(() => undefined);
     return "running";

@@ -17,6 +17,7 @@ import type { Container } from "./container.ts";
 import { type Boot, findKmsRefusal, readRootEpoch, requireKeyProvider } from "./kms.ts";
 import { localhostNamesModule } from "./localhostNames.ts";
 import type { Exit, Processes } from "./processes.ts";
+import type { FindNodeArguments } from "./serviceFiles.ts";
 
 export type MachineOptions = Boot & {
   readonly name: string;
@@ -25,6 +26,7 @@ export type MachineOptions = Boot & {
   /** The folder for all machines' sockets and disks. */
   readonly scratch: string;
   readonly basePort: number;
+  readonly findNodeArguments: FindNodeArguments;
 };
 
 export type Machine = {
@@ -91,15 +93,22 @@ export async function createMachine(
     return (await createGuestAgent(guestSocket(scratch, name)).info()).instanceId;
   }
 
-  async function startNode({ environment }: Container): Promise<void> {
+  const findNodeArguments = async (image: string) =>
+    (await options.findNodeArguments(image)) ?? [programs.nodeMain];
+
+  async function startNode({ image, environment }: Container): Promise<void> {
     const { HEALTH_FILE } = environment;
     const health = HEALTH_FILE ? { HEALTH_FILE: join(disk, "health") } : {};
     // A real node tells the boots of its CVM apart by the kernel's boot id, which never changes here.
     const env = { ...environment, ...ownVariables, ...health, HOSTNAME: randomUUID() };
-    await processes.start(name, ["--import", localhostNamesModule, programs.nodeMain], {
-      env,
-      restartsOnFailure: true,
-    });
+    await processes.start(
+      name,
+      ["--import", localhostNamesModule, ...(await findNodeArguments(image))],
+      {
+        env,
+        restartsOnFailure: true,
+      },
+    );
     await processes.waitFor(name, async () => {
       const { wallet, problem, cannotStart } = await fetchMemberState(url);
       if (cannotStart) throw new Error(`${name}: ${problem}`);
@@ -113,9 +122,12 @@ export async function createMachine(
     startNode,
     startGuest,
     addresses: { ENDPOINT: url, PEER_ENDPOINT: `${host}:${peer}` },
-    async runInstead({ environment }) {
+    async runInstead({ image, environment }) {
       await processes.stop(name);
-      return await processes.run([programs.nodeMain], { ...environment, ...ownVariables });
+      return await processes.run(await findNodeArguments(image), {
+        ...environment,
+        ...ownVariables,
+      });
     },
     waitUntilHealthy: () => processes.waitFor(name, async () => (await checkHealth(url)).problem),
     deleteDisk: () => rm(disk, { recursive: true, force: true }),

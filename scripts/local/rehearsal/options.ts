@@ -8,7 +8,7 @@ import { getDeviceId, osImageHash } from "./kms.ts";
 export const unusableValues = [
   // These name other servers, or files and programs in a CVM.
   ...["RPC_URLS", "RPC_QUORUM", "PCCS_URL", "PCCS_CERTIFICATE", "DATABASE_URL", "IPFS_API_URL"],
-  ...["REPUTATION_BOOK", "REPUTATION_RPC_URLS", "DOCKER_SOCKET", "SERVICES"],
+  ...["REPUTATION_BOOK", "REPUTATION_RPC_URLS", "DOCKER_SOCKET"],
   ...["BACKUP_S3_URL", "BACKUP_S3_ENDPOINT"],
   // A development chain has a new block only when there is a transaction.
   ...["CONFIRMATIONS", "MAX_CHAIN_LAG_MS"],

@@ -33,6 +33,7 @@ import { startPccs } from "./machine.ts";
 import { createMemberNetwork } from "./memberNetwork.ts";
 import { createPhalaConditions, type Dishonesty, type PhalaConditions } from "./phalaCatalog.ts";
 import { createProcesses } from "./processes.ts";
+import { createServiceFiles } from "./serviceFiles.ts";
 import { allImages } from "./simulatedImages.ts";
 import { createSimulatedVmm } from "./simulatedVmm.ts";
 
@@ -71,6 +72,8 @@ type SimulationOptions = {
   readonly furtherImages?: readonly Bytes32[] | undefined;
   /** How many machines Phala Cloud has. */
   readonly machineCount?: number | undefined;
+  /** The files that list the releases of the user's service. */
+  readonly records?: readonly string[];
 };
 
 const rpcTimeoutMs = 30_000;
@@ -80,7 +83,7 @@ const apiKey = "phak_simulated";
 export async function startSimulatedProviders(
   logDir: string,
   vmmCount: number,
-  { furtherImages = [], machineCount }: SimulationOptions = {},
+  { furtherImages = [], machineCount, records = [] }: SimulationOptions = {},
 ): Promise<SimulatedProviders> {
   const cleanups: (() => unknown)[] = [];
   const close = async () => {
@@ -121,6 +124,7 @@ export async function startSimulatedProviders(
       rpc,
       kms,
       blockTag: "finalized",
+      findNodeArguments: createServiceFiles(records, scratch),
     });
     const dishonesty = new Set<Dishonesty>();
     const conditions = createPhalaConditions(machineCount);

@@ -13,6 +13,8 @@ const runningSchema = z.object({
   /** The folder of the rehearsal's cluster. */
   dir: z.string(),
   workspace: z.string(),
+  /** The folder of the user's service; absent in a clone. */
+  project: z.string().optional(),
   /** The script that enters the workspace. */
   script: z.string(),
   basePort: z.int(),
@@ -69,7 +71,7 @@ export function findRunningRehearsal(): RunningRehearsal | null {
 export function readRunningRehearsal(file: string): RunningRehearsal {
   const text = readTextIfExists(file);
   if (text === null)
-    throw new UsageError("this terminal's rehearsal has ended: open a new terminal in the clone");
+    throw new UsageError("this terminal's rehearsal has ended: open a new terminal");
   try {
     return runningSchema.parse(JSON.parse(text));
   } catch (cause) {

@@ -3,7 +3,6 @@
  * files go into a folder of their own. Unless a chain is named, the rehearsal starts one and stops it.
  */
 import { spawn } from "node:child_process";
-import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -18,7 +17,18 @@ import { createViemActions } from "../../lib/viem.ts";
 import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import { buildTemplate } from "../release/appCompose.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
-import { isCoreVersion, type Release, readReleases, writeReleases } from "../release/records.ts";
+import { parseImageDigest } from "../release/image.ts";
+import { findServiceProject } from "../release/project.ts";
+import {
+  isCoreVersion,
+  isServiceOnCore,
+  noCommit,
+  type Release,
+  readReleases,
+  toCoreVersion,
+  toPlaceholderImage,
+  writeReleases,
+} from "../release/records.ts";
 import { defaultMemberCount } from "./chooseDeployment.ts";
 import type { Address } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
@@ -26,7 +36,8 @@ import type { DeployOptions } from "./options.ts";
 /** Base's chain id. Phala Cloud has a KMS on Base, so the files for Phala Cloud are written too. */
 const chainId = 8_453;
 const rpcTimeoutMs = 10_000;
-const placeholderRecord = "releases.json";
+export const placeholderRecord = "releases.json";
+export const placeholderVersion = "0.0.0-rehearsal";
 
 export type Deploy = (options: DeployOptions, isQuiet?: boolean) => Promise<Result>;
 
@@ -142,40 +153,53 @@ function placeholderWallets(count: number): DeployOptions["member"] {
   );
 }
 
-/** Chooses the named release, or else the newest. If that release is not recorded, records a placeholder for it. */
+/**
+ * Chooses the named release, or else a clone's newest. A service is rehearsed as its files are now. If that release is
+ * not recorded, records a placeholder for it.
+ */
 async function chooseRelease(
   { release, record }: DeployOptions,
   dir: string,
 ): Promise<Pick<DeployOptions, "release" | "record">> {
   const releases = await readReleases(record);
-  const version = release ?? releases.at(-1)?.version ?? "0.0.0-rehearsal";
+  const forService = isServiceOnCore(releases, undefined)
+    ? toCoreVersion(placeholderVersion)
+    : placeholderVersion;
+  const version =
+    release ?? (findServiceProject() ? forService : releases.at(-1)?.version) ?? placeholderVersion;
   if (releases.some((recorded) => recorded.version === version))
     return { release: version, record };
   return { release: version, record: await recordPlaceholderRelease(dir, version) };
 }
 
 /**
- * Records a release as `dstack-cluster release` does, but with a placeholder image.
+ * Records a release as `dstack-cluster release` does, but with a placeholder image. In a service's folder, it has that
+ * service.
+ *
  * @returns the path of the file that lists the release
  */
 export async function recordPlaceholderRelease(folder: string, version: string): Promise<string> {
-  const digest = `sha256:${createHash("sha256").update(version).digest("hex")}`;
-  const image = `registry.example/made-up@${digest}`;
+  const image = toPlaceholderImage(version);
+  const project = findServiceProject();
   const composeFile = await readFile(
     new URL("../../../compose/dstack.yaml", import.meta.url),
     "utf8",
   );
   const template = Buffer.from(
-    buildTemplate(composeFile, image, { isCore: isCoreVersion(version) }),
+    buildTemplate(composeFile, image, {
+      isCore: isCoreVersion(version),
+      hasService: project !== null,
+    }),
   );
   const release: Release = {
     version,
-    gitCommit: "00".repeat(20),
+    ...(project && { service: { name: project.name, packageHash: "00".repeat(32) } }),
+    gitCommit: noCommit,
     sourceDateEpoch: 0,
     platform: "linux/amd64",
     baseImage: image,
     image,
-    imageDigest: digest,
+    imageDigest: parseImageDigest(image),
     imageId: null,
     connect: { image, imageId: null },
     template: `releases/${version}/app-compose.json`,

@@ -12,12 +12,15 @@ test("a simulated container gets the file's values, and only the host's variable
     PCCS_URL: "a$$b",
   };
   const appCompose = JSON.stringify({
-    docker_compose_file: JSON.stringify({ services: { "a-1f": {}, "node-1f": { environment } } }),
+    docker_compose_file: JSON.stringify({
+      services: { "a-1f": {}, "node-1f": { image: "a/b", environment } },
+    }),
     allowed_envs: ["ENDPOINT", "LOG_LEVEL"],
   });
   const host = { ENDPOINT: "", LOG_LEVEL: "debug", TOKEN_ID: "7", COLD_START: "majority" };
   expect(createNodeContainer(appCompose, host)).toEqual({
     service: "node-1f",
+    image: "a/b",
     environment: {
       ENDPOINT: "https://{instanceId}",
       LOG_LEVEL: "debug",

@@ -20,10 +20,12 @@ function adapt(
   line: string,
   change: Partial<Invocation> = {},
   vmmUrls: readonly string[] = [],
+  project?: string,
 ): string {
   const rehearsal: RunningRehearsal = {
     workspace: "/clone/workspace",
     script: "/clone/enter.sh",
+    project,
     rpc,
     kms: "0xKMS",
     dir: "/clone/rehearsal",
@@ -93,4 +95,12 @@ test.each(Object.keys(environment))("a rehearsal refuses commands once %s has ch
 
 test("a rehearsal refuses commands outside its workspace, and names the way back", () => {
   expect(() => adapt("doctor", { cwd: "/clone" })).toThrow(". /clone/enter.sh");
+});
+
+test("a service's `release` is only recorded, and only in the rehearsal", () => {
+  expect(adapt("release --build a --push", {}, [], "/shop")).toBe(
+    "--build a --push --rehearsed /shop --record /clone/rehearsal/releases.json",
+  );
+  for (const option of ["--record=/shop/compose/releases.json", "--check=1.0.0"])
+    expect(() => adapt(`release ${option}`, {}, [], "/shop")).toThrow("leave it out");
 });
