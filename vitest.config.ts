@@ -95,12 +95,13 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
   /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
-const longestFile = /\/(guides|containers\/upgrade)\.test\.ts$/;
+const longestFile = /\/(guides?|containers\/upgrade)\.test\.ts$/;
 
 /** The container tests that run one at a time, after the others. */
 const aloneTests = [
-  // Its builds run in containers. Beside nodes on the host they starve, until npm loses its connections.
+  // Their builds run in containers. Beside nodes on the host they starve, until npm loses its connections.
   "test/containers/image.test.ts",
+  "test/containers/serviceImage.test.ts",
   // Whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
   "test/containers/deployments/isolation.test.ts",
 ];

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { isCoreRun } from "../levels/levels.ts";
+import { runCli } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);
@@ -61,7 +62,7 @@ beforeAll(async () => {
   const packed = stdout.trim().split("\n").at(-1) ?? "";
   await write("package.json", JSON.stringify({ private: true, type: "module" }));
   await install(folder, `./${packed}`, "@types/node@20");
-  const guide = await readFile("docs/services.md", "utf8");
+  const guide = await readFile("docs/reference/services.md", "utf8");
   await write("toggles.ts", /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide)?.[1] ?? "");
   await write("program.ts", program);
   await write("tsconfig.json", JSON.stringify({ compilerOptions, include: ["*.ts"] }));
@@ -117,7 +118,7 @@ test(
     // As a workspace it gets its own copy of the package, and shares that one's dependencies.
     await runShell("npm pkg set 'workspaces[]=my-rooms'", folder);
     await install(folder);
-    expect(await runShell("npm test")).toMatch(/^# pass 2$/m);
+    expect(await runShell("npm test")).toMatch(/^# pass 1$/m);
 
     const readme = await readFile(join(service, "README.md"), "utf8");
     const [, steps = ""] = /```sh\n(npm start.*?)```/s.exec(readme) ?? [];
@@ -130,6 +131,21 @@ test(
         .replace("--detach", `--detach --base-port ${basePort}`),
     );
     expect(output).toContain('{"a1":{"guest":"Ada"}}');
+  },
+  installMs,
+);
+
+test(
+  "`new` hands out one tarball, from the clone and from a package that has been used",
+  async () => {
+    const env = await environmentWith(oldest);
+    const installed = "npx dstack-cluster start --help && npx dstack-cluster new from-package";
+    await execute("bash", ["-ec", `umask 077; ${installed}`], { cwd: folder, env });
+    await runCli(["new", join(folder, "from-clone")]);
+    const hash = async (name: string) =>
+      (await execute("bash", ["-ec", `gzip -dc ${name}/*.tgz | shasum -a 256`], { cwd: folder }))
+        .stdout;
+    expect(await hash("from-package")).toBe(await hash("from-clone"));
   },
   installMs,
 );
