@@ -228,8 +228,9 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
   await shipUnderLoad(good.replace("const headers", `${hang}\nconst headers`), "0.4.0");
   await reserve("e5", "Eve");
   const countSilent = async () =>
-    (await openInRehearsal("npx dstack-cluster status || true").ended).match(/unreachable/g)
-      ?.length;
+    (await openInRehearsal("npx dstack-cluster status || true").ended).match(
+      /^ +node\d .*does not answer/gm,
+    )?.length;
   await expect.poll(countSilent, { timeout: stepMs / 2 }).toBeGreaterThanOrEqual(2);
 
   const output = await openInRehearsal(take("sh", "doctor").replace("0.1.0", "0.3.0")).ended;
