@@ -25,6 +25,7 @@ import {
   bootNewcomers,
   prepareContract,
   removeFormerEntries,
+  repairEarly,
   tryBackup,
   upgradeMembers,
 } from "./provisionPhases.ts";
@@ -52,8 +53,10 @@ export function provision(
 async function execute(plan: ProvisionPlan): Promise<Result> {
   const progress: Progress = { plan, choices: plan.choices, chain: plan.chain, wait: null };
   await tryBackup(progress);
-  if ((await prepareContract(progress)) === "delayed") {
-    await admitEarly(progress);
+  const outcome = await prepareContract(progress);
+  const canAdmit = await repairEarly(progress, outcome);
+  if (outcome === "delayed") {
+    if (canAdmit) await admitEarly(progress);
     return stopForTimelock(progress);
   }
   const newcomers = await bootNewcomers(progress);

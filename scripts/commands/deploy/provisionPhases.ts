@@ -1,7 +1,7 @@
 /** The phases of a run with a provider that change the contract and the members. `provision.ts` has their order. */
 import { membershipReader } from "../../contracts/membership.ts";
 import { UsageError } from "../../lib/command.ts";
-import { printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { finishImageMove } from "../../operations/deploy/apps.ts";
 import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
@@ -17,6 +17,7 @@ import {
   changeImage,
   createCvm,
   listMembers,
+  observeOutage,
   requireStart,
   updateMember,
   updateMembers,
@@ -45,6 +46,36 @@ export async function prepareContract(progress: Progress): Promise<"mined" | "de
   printLine("\nContract");
   await storeSecrets(run.options.dir, secrets);
   return await sendTransactions(progress, { name: "contract" });
+}
+
+/**
+ * A cluster that is down gets its new file first, because a change of members needs a leader, and a delay takes days.
+ *
+ * @returns false if its nodes have stopped, and nothing can be done for them before the delay has passed
+ */
+export async function repairEarly(
+  { plan, choices, chain }: Progress,
+  outcome: "mined" | "delayed",
+): Promise<boolean> {
+  const { rollout, newcomers, outdated, deployment } = plan;
+  const isDelayed = outcome === "delayed";
+  const mayBlock = isDelayed ? outdated.length > 0 : newcomers.length + deployment.lost.length > 0;
+  const members = Object.entries(choices.hosting.members);
+  const placed = Object.fromEntries(members.filter(([name]) => deployment.members[name]));
+  const states =
+    mayBlock && Object.keys(placed).length > 0 && (await observeOutage(rollout, placed));
+  if (!states) return true;
+  if (isDelayed && !chain.allowed.composeHashes.includes(rollout.composeHash)) {
+    printError(
+      "warning: no member serves, and this release cannot repair that before the timelock's delay has passed, because the contract " +
+        "does not allow its compose hash. Only a release and values whose hash is still allowed can be deployed at once",
+    );
+    return states.every(({ wallet }) => wallet !== null);
+  }
+  if (outdated.some(({ name }) => name in placed)) printLine("\nRepair");
+  await updateMembers(rollout, placed);
+  if (!isDelayed) await awaitRemovals(plan);
+  return true;
 }
 
 /** While the timelock delays an operation, this admits the newcomers that do not need it. */

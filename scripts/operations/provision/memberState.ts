@@ -28,7 +28,7 @@ export type MemberState = {
 const responseTimeoutMs = 10_000;
 const chainLostAfterMs = 300_000;
 /** Longer than an election, or the rejoin of a member that has just begun to respond. */
-const downAfterMs = 30_000;
+export const downAfterMs = 30_000;
 const statusSchema = z.object({
   node: z.object({ wallet: address.nullable(), bootKey: z.string().regex(/^\w+$/) }),
   role: z.string(),

@@ -24,7 +24,12 @@ import {
   type EnvironmentSource,
   writeEnvironment,
 } from "./memberEnvironment.ts";
-import { fetchMemberState, findRestartObstacle, type MemberState } from "./memberState.ts";
+import {
+  downAfterMs,
+  fetchMemberState,
+  findRestartObstacle,
+  type MemberState,
+} from "./memberState.ts";
 import { withOtherMachines } from "./offers.ts";
 import { claimCvms } from "./placement.ts";
 import type { App, Cvm, Image, Machine, Placement, Provider } from "./provider.ts";
@@ -199,13 +204,16 @@ export async function updateMembers(
     let next: Member | undefined;
     let canRejoin = true;
     let silent: readonly string[] = [];
-    const advise = () => adviseOnSilence(rollout, silent);
+    const advise = () => adviseOnTimeout(rollout, silent);
     await waitUntilSolved({ subject: "the next member to restart", advise }, async () => {
       const observed = await observeMembers(rollout, placed);
       if (isServing(observed)) servedMs = performance.now();
+      // A CVM on a dead host cannot restart, and must not keep the others from their repair.
+      const rank = (one: Observed) =>
+        one.member.cvm.state === "unreachable" && !isServing(observed) ? 4 : rankForRestart(one);
       next = observed
         .filter(({ member }) => mustRestart(member))
-        .toSorted((a, b) => rankForRestart(a) - rankForRestart(b))[0]?.member;
+        .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
       if (next === undefined) return null;
       silent = observed
         .filter(({ state }) => state.bootKey === null)
@@ -258,6 +266,21 @@ async function awaitRejoin(rollout: Rollout, placed: Placed, name: string): Prom
     return isServing(await observeMembers(rollout, placed)) ? state.problem : null;
   });
   if (state.problem === null) printLine(`  ${name} is healthy again`);
+}
+
+/** @returns the members' states if none serves for longer than an election takes; null otherwise */
+export async function observeOutage(
+  rollout: Rollout,
+  placed: Placed,
+): Promise<readonly MemberState[] | null> {
+  const sinceMs = performance.now();
+  let observed: readonly Observed[] = [];
+  await waitUntilSolved("the cluster", async () => {
+    observed = await observeMembers(rollout, placed);
+    const isDecided = isServing(observed) || performance.now() - sinceMs >= downAfterMs;
+    return isDecided ? null : "no member serves";
+  });
+  return isServing(observed) ? null : observed.map(({ state }) => state);
 }
 
 type Observed = { readonly member: Member; readonly state: MemberState };
@@ -381,10 +404,12 @@ function findCvmProblem(
 }
 
 /** The provider may report any state for a CVM on a dead host, so a member's silence is the only sure sign. */
-function adviseOnSilence({ members }: Rollout, silent: readonly string[]): string | null {
-  if (silent.length === 0 || members.length - silent.length < quorumSize(members.length))
-    return null;
-  return adviseReplacement(silent, members.length);
+function adviseOnTimeout({ members }: Rollout, silent: readonly string[]): string {
+  const wayBack = "if the release or a value is at fault, deploy the earlier release or value";
+  if (silent.length === 0) return wayBack;
+  const hasQuorum = members.length - silent.length >= quorumSize(members.length);
+  const loss = hasQuorum ? `; ${adviseReplacement(silent, members.length)}` : "";
+  return `check that this machine can reach ${silent.join(", ")}; ${wayBack}${loss}`;
 }
 
 export async function awaitHealth(rollout: Rollout, placed: Placed, name: string): Promise<void> {
@@ -401,7 +426,7 @@ async function awaitMember(
   let startedMs: number | null = null;
   let last: { member: Member; state: MemberState } | undefined;
   const sinceMs = performance.now();
-  const advise = () => adviseOnSilence(rollout, last?.state.bootKey ? [] : [name]);
+  const advise = () => adviseOnTimeout(rollout, last?.state.bootKey ? [] : [name]);
   await waitUntilSolved({ subject: name, advise }, async () => {
     last = undefined;
     const members = await locateMembers(rollout, placed);

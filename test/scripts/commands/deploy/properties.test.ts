@@ -7,7 +7,7 @@ import { describeError } from "../../../../scripts/lib/failure.ts";
 import { seed as firstSeed, readWholeNumber } from "../../../support/seed.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 import { playScenario } from "./properties/operator.ts";
-import { drawScenario } from "./properties/scenario.ts";
+import { drawScenario, drawWayBack, type Scenario } from "./properties/scenario.ts";
 
 const bed = await useDeployBed();
 /** Each has found a fault. A change to `drawScenario` gives them other meanings, so choose them again then. */
@@ -25,12 +25,17 @@ const newSeeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);
 
 test.each([...new Set([...newSeeds, ...keptSeeds])])(
   "deploy's advice reaches the wish of seed %i.",
-  async (seed) => {
-    const scenario = drawScenario(seed);
-    await playScenario(bed, scenario).catch((cause: unknown) => {
-      const hint = `Repeat it with FUZZ_SEED=${seed}, and add -t "seed ${seed}\\." to skip the others.`;
-      const parts = [describeError(cause), hint, JSON.stringify(scenario), ...bed.transcript];
-      throw new Error(parts.join("\n\n"), { cause });
-    });
-  },
+  (seed) => play(seed, drawScenario(seed)),
 );
+
+test.each([...new Set([...newSeeds])])("deploy takes back the bad release of seed %i.", (seed) =>
+  play(seed, drawWayBack(seed)),
+);
+
+async function play(seed: number, scenario: Scenario): Promise<void> {
+  await playScenario(bed, scenario).catch((cause: unknown) => {
+    const hint = `Repeat it with FUZZ_SEED=${seed}, and add -t "seed ${seed}\\." to skip the others.`;
+    const parts = [describeError(cause), hint, JSON.stringify(scenario), ...bed.transcript];
+    throw new Error(parts.join("\n\n"), { cause });
+  });
+}

@@ -12,7 +12,7 @@ import type { Report } from "../../../../../scripts/operations/verify/report.ts"
 import { openSeal } from "./backup.ts";
 import { findSeat, listJoined, listServing, type Model } from "./members.ts";
 import type { Program } from "./program.ts";
-import type { ModelCvm } from "./world.ts";
+import { getMemberName, type ModelCvm } from "./world.ts";
 
 /** Lets a kill strike before or after a request that changes something. */
 type Change = <Value>(what: string, send: () => Promise<Value>) => Promise<Value>;
@@ -22,7 +22,8 @@ export function replaceMembers(program: Program, model: Model, change: Change): 
 
   function reach(url: string): ModelCvm {
     const cvm = model.world.cvms.find(({ node }) => node?.url === new URL(url).origin);
-    if (cvm !== undefined) return cvm;
+    const isHidden = cvm !== undefined && model.world.hiddenMembers.has(getMemberName(cvm));
+    if (cvm !== undefined && cvm.node?.standing !== "silent" && !isHidden) return cvm;
     throw new program.request.UnavailableError("the gateway has closed the connection", {
       hasResponded: false,
     });
@@ -76,6 +77,14 @@ export function replaceMembers(program: Program, model: Model, change: Change): 
 function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, object] {
   const { roster, world } = model;
   const { identity, appId, node } = cvm;
+  const exit = {
+    startId: hash("sha256", `start ${node?.bootKey}`),
+    time: "2027-01-01T00:00:00.000Z",
+    exitCode: 1,
+    reason: "the release has a defect",
+    count: Math.max(1, node?.crashCount ?? 0),
+  };
+  if (node?.standing === "failed") return [503, { detail: exit.reason, startFailure: exit }];
   if (path === "/health")
     return listServing(model).includes(cvm)
       ? [200, { health: "true" }]
@@ -96,6 +105,7 @@ function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, o
     node: { wallet: identity.wallet, bootKey: node?.bootKey, appEpoch: 0 },
     role: listJoined(model).includes(cvm) ? role : "starting",
     chain: { ageMs: 0 },
+    ...(node !== null && node.crashCount > 0 && { lastExit: exit }),
     ...(number > 0 && { recovery: { number, isComplete: number === world.restoredRecovery } }),
   };
   return [200, status];

@@ -15,6 +15,7 @@ import { createNodeContainer } from "../../../../../scripts/local/rehearsal/cont
 import { decryptEnvironment } from "../../../../../scripts/local/rehearsal/environmentKey.ts";
 import { findKmsRefusal, requireKeyProvider } from "../../../../../scripts/local/rehearsal/kms.ts";
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
+import { applyDefect } from "./badRelease.ts";
 import type { BedChain } from "./chain.ts";
 import type { ModelCvm, World } from "./world.ts";
 
@@ -65,8 +66,12 @@ export async function stepMembers(model: Model): Promise<boolean> {
   );
   const hasJoined = join(model);
   for (const cvm of booting) await boot(model, cvm);
+  const leader = listJoined(model).find(
+    (cvm) => findSeat(model.roster.members, cvm)?.slot === model.roster.leader,
+  );
+  const hasStopped = applyDefect(world, leader);
   const hasNewBlocks = await chain.finalize();
-  if (!hasNewBlocks && !hasJoined && booting.length === 0) return false;
+  if (!hasNewBlocks && !hasJoined && !hasStopped && booting.length === 0) return false;
   model.roster = await readRoster(model);
   await countOutage(model, async () => {
     for (const cvm of world.cvms)
@@ -120,6 +125,7 @@ async function boot(model: Model, cvm: ModelCvm): Promise<void> {
     environment: createNodeContainer(appCompose, decryptEnvironment(appId, encryptedEnv))
       .environment,
     standing: "booted",
+    crashCount: 0,
   };
 }
 
@@ -136,7 +142,7 @@ function join(model: Model): boolean {
   const { world, roster } = model;
   const running = world.cvms.filter(
     (cvm) =>
-      cvm.node !== null && cvm.node.standing !== "lockedOut" && findSeat(roster.members, cvm),
+      ["booted", "joined"].includes(cvm.node?.standing ?? "") && findSeat(roster.members, cvm),
   );
   if (roster.mandate === 0) return false;
   if (listJoined(model).length === 0 && running.length < roster.members.length) return false;

@@ -16,6 +16,7 @@ import {
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { deriveKey, signatureChain } from "../../../../../simulator/src/keys/derived.ts";
 import { developmentKms, issueAppKeys } from "../../../../../simulator/src/keys/kms.ts";
+import type { BadRelease } from "./badRelease.ts";
 import type { Transaction } from "./chain.ts";
 
 export type ModelCvm = SimulatedCvm & {
@@ -35,8 +36,13 @@ type ModelNode = {
   readonly url: string;
   readonly bootKey: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** A node is locked out once the contract no longer allows its file, image or device. */
-  readonly standing: "booted" | "joined" | "lockedOut";
+  /**
+   * A node is locked out once the contract no longer allows its file, image or device. A silent one hangs or has crashed,
+   * and a failed one reports that it cannot start.
+   */
+  readonly standing: "booted" | "joined" | "lockedOut" | "silent" | "failed";
+  /** Since its CVM has booted. */
+  readonly crashCount: number;
 };
 
 export type World = {
@@ -53,6 +59,10 @@ export type World = {
   /** How often a restart or a change of the contract has cost a serving cluster its quorum. */
   outageCount: number;
   hasFirstKey: boolean;
+  /** null while no defect shows. */
+  badRelease: BadRelease | null;
+  /** The members that commands cannot reach, although they reach each other. */
+  readonly hiddenMembers: Set<string>;
 };
 
 export function createWorld(machineCount: number): World {
@@ -65,6 +75,8 @@ export function createWorld(machineCount: number): World {
     restoredRecovery: 0,
     outageCount: 0,
     hasFirstKey: false,
+    badRelease: null,
+    hiddenMembers: new Set(),
   };
 }
 

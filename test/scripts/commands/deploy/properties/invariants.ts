@@ -1,5 +1,4 @@
 /** What must hold after each run, before each delay, and in the end. */
-import { hash } from "node:crypto";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect } from "vitest";
 import { membershipAbi } from "../../../../../node/src/chain/abi/membership.abi.ts";
@@ -11,6 +10,7 @@ import { newerImage } from "../../../../../scripts/local/rehearsal/simulatedImag
 import { readDeployment } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { listAllowedEntries } from "../../../../../scripts/operations/deploy/membership.ts";
 import { readReadySeconds } from "../../../../../scripts/operations/deploy/timelockSteps.ts";
+import { hasRelease } from "../bed/badRelease.ts";
 import type { Transaction } from "../bed/chain.ts";
 import { listServing } from "../bed/members.ts";
 import type { RunResult } from "../bed/process.ts";
@@ -67,12 +67,18 @@ export async function checkDelay(story: Story): Promise<void> {
   if (servingCount === 0) delays.withoutService += 1;
   if (!hasWishedMembers(story)) delays.beforeWish += 1;
   const imageDelays = Number(isDelistedLate);
+  // The good hash has to be allowed again, or for the first time.
+  const hashDelays = Number(
+    story.removal === "executed" || (scenario.wish === "create" && "badDeploy" in scenario),
+  );
+  // The model suspends nobody. So after a bad release, the cold start waits for a lost member, until a run advises a permit.
+  const permitDelays = "badDeploy" in scenario ? repairs.replacements : 0;
   expect(delays.withoutService, "service waits for a delay too many").toBeLessThanOrEqual(
-    repairs.recoveries + imageDelays,
+    repairs.recoveries + imageDelays + hashDelays + permitDelays,
   );
   const ownDelays = ["upgrade", "grow", "new image"].includes(scenario.wish) ? 1 : 0;
   expect(delays.beforeWish, "the wish waits for a delay too many").toBeLessThanOrEqual(
-    ownDelays + repairs.recoveries + repairs.replacements + imageDelays,
+    ownDelays + repairs.recoveries + repairs.replacements + imageDelays + hashDelays,
   );
 
   const lacksSuccessor =
@@ -118,11 +124,9 @@ export async function checkEnd(story: Story): Promise<void> {
 
 function hasWishedMembers({ bed, scenario: { wish }, size }: Story): boolean {
   const serving = listServing(bed);
-  // A placeholder release has the hash of its version as its image's digest.
-  const digest = hash("sha256", wish === "upgrade" ? "1.1.0+core" : "1.0.0+core");
   return (
     serving.length === size &&
-    serving.every(({ appCompose }) => appCompose.includes(digest)) &&
+    serving.every((cvm) => hasRelease(cvm, wish === "upgrade" ? "1.1.0" : "1.0.0")) &&
     (wish !== "new image" || serving.every(({ image }) => image.hash === newerImage.hash))
   );
 }

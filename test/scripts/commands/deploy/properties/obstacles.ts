@@ -59,7 +59,8 @@ const obstacles: readonly Obstacle[] = [
       // The model has no permits, so this is their effect.
       note(story, "the guardian permits a cold start");
       for (const cvm of world.cvms)
-        if (findSeat(roster.members, cvm)) cvm.node &&= { ...cvm.node, standing: "joined" };
+        if (findSeat(roster.members, cvm) && cvm.node?.standing === "booted")
+          cvm.node = { ...cvm.node, standing: "joined" };
       await story.bed.pass(60);
     },
   },
@@ -128,7 +129,7 @@ const obstacles: readonly Obstacle[] = [
   },
   {
     pattern: /the timelock (\w+) is scheduled to .* cancel\(0x(\w+)\) first/,
-    isTrue: ({ isDelistedLate }) => isDelistedLate,
+    isTrue: ({ isDelistedLate, removal }) => isDelistedLate || removal === "scheduled",
     follow({ bed }, [to = "", id]) {
       const data = AbiFunction.encodeData(timelockControllerAbi, "cancel", [`0x${id}`]);
       return bed.chain.send({ from: bed.multisig, to, data });

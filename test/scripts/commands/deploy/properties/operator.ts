@@ -12,9 +12,10 @@ import {
 } from "../bed/advice.ts";
 import { type DeployBed, delaySeconds } from "../bed/deployBed.ts";
 import type { RunResult } from "../bed/process.ts";
+import { copyWorld } from "../bed/world.ts";
 import { checkDelay, checkEnd, checkNewOperation, checkRun } from "./invariants.ts";
 import { followAdvice } from "./obstacles.ts";
-import type { Scenario } from "./scenario.ts";
+import type { BadDeploy, Scenario } from "./scenario.ts";
 import { beginStory, note, type Story, strike } from "./story.ts";
 
 const runsMax = 16;
@@ -23,6 +24,8 @@ const scheduleBatch = AbiFunction.fromAbi(timelockControllerAbi, "scheduleBatch"
 /** @throws AssertionError if a property does not hold */
 export async function playScenario(bed: DeployBed, scenario: Scenario): Promise<void> {
   const story = await beginStory(bed, scenario);
+  if (scenario.badDeploy !== undefined) await deployBadRelease(story, scenario.badDeploy);
+  await strike(story, "start");
   for (let count = 0; count < runsMax; count += 1) {
     const run = await bed.deploy(story.args, scenario.kills[count] ?? undefined);
     await checkRun(story, run);
@@ -30,6 +33,29 @@ export async function playScenario(bed: DeployBed, scenario: Scenario): Promise<
     if ((await react(story, run)) === "done") return await checkEnd(story);
   }
   expect.fail(`the advice has not reached the wish after ${runsMax} runs`);
+}
+
+/** The operator gives up at the first error, or at the kill. */
+async function deployBadRelease(story: Story, badDeploy: BadDeploy): Promise<void> {
+  const { bed, scenario } = story;
+  const { defect, seed, isLate, kill, removal } = badDeploy;
+  const badRelease = { version: "1.1.0", defect, seed };
+  const args = story.args.map((word) => (word === "1.0.0" ? badRelease.version : word));
+  const isUpgrade = scenario.wish === "go back";
+  if (!isLate) bed.world.badRelease = badRelease;
+  if (isUpgrade && scenario.owner === "timelock") await bed.approve(await bed.deploy(args));
+  const run = await bed.deploy(args, kill ?? undefined);
+  if (run.waitedMs >= 20 * 60_000 && isUpgrade)
+    expect(run.stderr, "a timeout does not name the way back").toContain("earlier release");
+  if (isUpgrade && run.code !== null && readMultisigCall(run) !== null) {
+    story.removal = removal;
+    if (removal === "scheduled") await bed.schedule(run);
+    if (removal === "executed") await bed.approve(run).then(() => bed.deploy(args));
+  }
+  note(story, `the release ${defect}, and the operator goes back`);
+  bed.world.badRelease = badRelease;
+  await bed.pass(600);
+  story.before = copyWorld(bed.world);
 }
 
 async function react(story: Story, run: RunResult): Promise<"done" | "again"> {

@@ -1,9 +1,10 @@
 /** What a seed stands for: a wish, an owner, and the mishaps on the way. */
 import { createRandom, type Random } from "../../../../../scripts/lib/random.ts";
+import { type BadRelease, defects } from "../bed/badRelease.ts";
 import type { DeadHost, Start } from "../bed/deployBed.ts";
 import type { Kill } from "../bed/process.ts";
 
-type Wish = "create" | "upgrade" | "replace" | "grow" | "new image" | "recover";
+type Wish = "create" | "upgrade" | "replace" | "grow" | "new image" | "recover" | "go back";
 
 export type Mishap = {
   /** Before the first run, after the first kill, or during the first delay. */
@@ -31,6 +32,16 @@ export type Scenario = Required<Start> & {
   readonly kills: readonly (Kill | null)[];
   /** The operator runs the command again right after a kill, and once before each delay is over. */
   readonly isImpatient: boolean;
+  /** If there is one, it is deployed first, and the wish is the release before it. */
+  readonly badDeploy?: BadDeploy;
+};
+
+export type BadDeploy = Pick<BadRelease, "defect" | "seed"> & {
+  /** Whether the defect shows only after that `deploy` has ended. */
+  readonly isLate: boolean;
+  readonly kill: Kill | null;
+  /** How far a timelock's removal of the good hash gets, if `deploy` asks for it. */
+  readonly removal: "unscheduled" | "scheduled" | "executed";
 };
 
 const wishes: readonly Wish[] = [
@@ -52,7 +63,15 @@ const sizes = [
   { machines: 4, members: 5 },
 ];
 /** About how many changes a run makes. */
-const changeCounts = { create: 24, upgrade: 5, replace: 8, grow: 12, "new image": 5, recover: 16 };
+const changeCounts = {
+  create: 24,
+  upgrade: 5,
+  replace: 8,
+  grow: 12,
+  "new image": 5,
+  recover: 16,
+  "go back": 5,
+};
 
 export function drawScenario(seed: number): Scenario {
   const random = createRandom(seed);
@@ -76,6 +95,28 @@ export function drawScenario(seed: number): Scenario {
     ),
     kills,
     isImpatient: random.chance(0.3),
+  };
+}
+
+export function drawWayBack(seed: number): Scenario {
+  const random = createRandom(seed).fork(1);
+  const scenario = drawScenario(seed);
+  const wish = random.chance(0.2) ? "create" : "go back";
+  const changeCount = changeCounts[wish];
+  return {
+    ...scenario,
+    wish,
+    mishaps: random.chance(0.3) ? scenario.mishaps : [],
+    kills: [0.3, 0.2].map((chance) =>
+      random.chance(chance) ? drawKill(random, changeCount) : null,
+    ),
+    badDeploy: {
+      defect: random.pick(defects),
+      seed,
+      isLate: random.chance(0.6),
+      kill: random.chance(0.3) ? { change: random.integer(1, changeCount), when: "after" } : null,
+      removal: random.pick(["unscheduled", "scheduled", "executed"]),
+    },
   };
 }
 

@@ -9,7 +9,7 @@ import {
 import { productionImages } from "../../../../../scripts/operations/release/osImages.ts";
 import type { DeployBed } from "../bed/deployBed.ts";
 import { copyWorld, getMemberName, type ModelCvm, type World } from "../bed/world.ts";
-import type { MachineChoice, Mishap, Scenario } from "./scenario.ts";
+import type { BadDeploy, MachineChoice, Mishap, Scenario } from "./scenario.ts";
 
 export type Operation = {
   readonly address: Address;
@@ -20,7 +20,7 @@ export type Operation = {
 export type Story = {
   readonly bed: DeployBed;
   readonly scenario: Scenario;
-  readonly before: World;
+  before: World;
   /** How many members the cluster is to have in the end. */
   readonly size: number;
   /** Those of the operator's next command. */
@@ -41,6 +41,8 @@ export type Story = {
   readonly delays: { withoutService: number; beforeWish: number };
   /** Whether the image was delisted only after an operation was scheduled, which cannot have named its successor. */
   isDelistedLate: boolean;
+  /** How far the timelock's removal of the wished release had got when the operator turned back. */
+  removal: BadDeploy["removal"];
 };
 
 export const [firstImage] = productionImages;
@@ -64,11 +66,11 @@ export async function beginStory(bed: DeployBed, scenario: Scenario): Promise<St
     repairs: { recoveries: 0, replacements: 0 },
     delays: { withoutService: 0, beforeWish: 0 },
     isDelistedLate: false,
+    removal: "unscheduled",
   };
   story.args = listWishArguments(story);
   if (wish === "replace") await loseMember(story);
   if (wish === "recover") await loseQuorum(story);
-  await strike(story, "start");
   return story;
 }
 
@@ -77,6 +79,7 @@ export function listWishArguments({ bed, scenario, size }: Story): readonly stri
   return {
     create: bed.listCreationArguments(scenario),
     upgrade: ["--release", "1.1.0"],
+    "go back": ["--release", "1.0.0"],
     grow: ["--members", `${size}`],
     "new image": ["--move-to-os-image", newerImage.hash],
     replace: [],
