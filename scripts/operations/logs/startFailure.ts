@@ -7,21 +7,29 @@ import { get } from "../../clusterAccess/request.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { createNodeClient, type NodeClient } from "../verify/node.ts";
 
-const problemSchema = z.object({ startFailure: exitReportSchema });
+const problemSchema = z.object({
+  startFailure: exitReportSchema.optional(),
+  ready: z.boolean().optional(),
+});
 
-/** A client that also notes a start failure in any of its responses. */
+/** A client that also notes a start failure in any of its responses, and a failed `/health` of a node that still serves. */
 export function createFailureAwareClient(
   url: string,
   timeoutMs: number,
-): NodeClient & { readonly getStartFailure: () => ExitReport | null } {
+): NodeClient & {
+  readonly getStartFailure: () => ExitReport | null;
+  readonly isReadyButUnhealthy: () => boolean;
+} {
   let startFailure: ExitReport | null = null;
+  let isReady = false;
   const client = createNodeClient(url, timeoutMs, async (...request) => {
     const response = await get(...request);
     const parsed = response.status === 503 ? readJson(response.text, problemSchema) : null;
-    if (parsed?.ok) ({ startFailure } = parsed.value);
+    if (parsed?.ok) startFailure = parsed.value.startFailure ?? startFailure;
+    isReady = parsed?.ok === true && parsed.value.ready === true;
     return response;
   });
-  return { ...client, getStartFailure: () => startFailure };
+  return { ...client, getStartFailure: () => startFailure, isReadyButUnhealthy: () => isReady };
 }
 
 export function describeStartFailure({ count, reason }: ExitReport): string {

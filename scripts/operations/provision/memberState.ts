@@ -21,6 +21,8 @@ export type MemberState = {
   readonly problem: string | null;
   /** Whether the node cannot start or keeps exiting, so that waiting does not help. `problem` has the reason. */
   readonly cannotStart: boolean;
+  /** Whether it is unhealthy only because a service's daemon keeps failing. It still counts for the quorum then. */
+  readonly hasFailingDaemon: boolean;
   /** `lost`: its reads have failed for several minutes. */
   readonly chain: "read" | "lost" | "unknown";
 };
@@ -48,6 +50,7 @@ export async function fetchMemberState(url: string | null): Promise<MemberState>
     bootKey: null,
     isLeader: false,
     cannotStart: false,
+    hasFailingDaemon: false,
     chain: "unknown",
   } as const;
   if (url === null) return { ...silent, problem: "its CVM boots" };
@@ -71,7 +74,9 @@ export async function fetchMemberState(url: string | null): Promise<MemberState>
         : null;
   const bootKey = lastExit?.startId ?? node.bootKey;
   const chain = judgeChainAccess(status.value);
-  return { ...node, bootKey, isLeader: role === "leader", problem, cannotStart: false, chain };
+  const isLeader = role === "leader";
+  const hasFailingDaemon = client.isReadyButUnhealthy();
+  return { ...node, bootKey, isLeader, problem, cannotStart: false, hasFailingDaemon, chain };
 }
 
 function judgeChainAccess({ chain }: z.infer<typeof statusSchema>): MemberState["chain"] {

@@ -319,8 +319,9 @@ async function observeMembers(rollout: Rollout, placed: Placed): Promise<readonl
   return await Promise.all(
     (await listMembers(rollout, placed)).map(async (member) => {
       const state = await fetchMemberState(member.url);
-      const problem =
-        member.cvm.state === "running" ? state.problem : `its CVM is ${member.cvm.state}`;
+      // A daemon of the old version may fail at all members, so waiting for their health would block its repair.
+      const own = member.isOutdated && state.hasFailingDaemon ? null : state.problem;
+      const problem = member.cvm.state === "running" ? own : `its CVM is ${member.cvm.state}`;
       return { member, state: { ...state, problem } };
     }),
   );

@@ -23,6 +23,7 @@ function listRestarts({ stdout }: RunResult): readonly string[] {
 function expectRepair(run: RunResult): void {
   expect(listRestarts(run).toSorted(), run.text).toEqual(members);
   expect(bed.listServing()).toEqual(members);
+  expect(bed.world.outageCount, "a restart has stopped a cluster that served").toBe(0);
   expect(bed.world.cvms.filter((cvm) => hasRelease(cvm, "1.1.0"))).toEqual([]);
 }
 

@@ -8,6 +8,7 @@ export const defects = [
   "hangs at once",
   "crashes at the start",
   "crashes again and again",
+  "has a failing daemon",
 ] as const;
 
 export type BadRelease = {
@@ -25,9 +26,13 @@ export function hasRelease({ appCompose }: ModelCvm, version: string): boolean {
   return appCompose.includes(hash("sha256", `${version}+core`));
 }
 
+export function hasFailingDaemon({ badRelease }: World, cvm: ModelCvm): boolean {
+  return badRelease?.defect === "has a failing daemon" && hasRelease(cvm, badRelease.version);
+}
+
 /** @returns whether a node has stopped for good. Crashes do not count, because they never end. */
 export function applyDefect({ badRelease, cvms }: World, leader: ModelCvm | undefined): boolean {
-  if (badRelease === null) return false;
+  if (badRelease === null || badRelease.defect === "has a failing daemon") return false;
   const { version, defect } = badRelease;
   const affected = cvms.filter((cvm) => cvm.node !== null && hasRelease(cvm, version));
   if (defect === "crashes again and again") {

@@ -10,6 +10,7 @@ import type { Etcd } from "../../../../../scripts/operations/store/etcd.ts";
 import type { VerifyOptions } from "../../../../../scripts/operations/verify/options.ts";
 import type { Report } from "../../../../../scripts/operations/verify/report.ts";
 import { openSeal } from "./backup.ts";
+import { hasFailingDaemon } from "./badRelease.ts";
 import { findSeat, listJoined, listServing, type Model } from "./members.ts";
 import type { Program } from "./program.ts";
 import { getMemberName, type ModelCvm } from "./world.ts";
@@ -85,6 +86,8 @@ function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, o
     count: Math.max(1, node?.crashCount ?? 0),
   };
   if (node?.standing === "failed") return [503, { detail: exit.reason, startFailure: exit }];
+  if (path === "/health" && listServing(model).includes(cvm) && hasFailingDaemon(world, cvm))
+    return [503, { detail: "a daemon keeps failing", ready: true }];
   if (path === "/health")
     return listServing(model).includes(cvm)
       ? [200, { health: "true" }]
