@@ -111,13 +111,15 @@ export async function checkEnd(story: Story): Promise<void> {
       bed.world.created.length,
     );
   if (scenario.mishaps.some(({ kind }) => kind === "dead host")) return;
+  // A silent member cannot show whether a killed run's update has reached it, so it gets another.
+  const repeatsMax = "badDeploy" in scenario ? scenario.kills.filter(Boolean).length : 0;
   for (const { id, name, bootCount, appCompose, image } of listServing(bed)) {
     const old = before.cvms.find((cvm) => cvm.id === id);
     if (old === undefined) continue;
     const changeCount =
       Number(appCompose !== old.appCompose) + Number(image.hash !== old.image.hash);
     expect(bootCount - old.bootCount, `${name} restarts too often`).toBeLessThanOrEqual(
-      changeCount,
+      changeCount + repeatsMax,
     );
   }
 }
