@@ -28,7 +28,7 @@ test.each([...new Set([...newSeeds, ...keptSeeds])])(
   (seed) => play(seed, drawScenario(seed)),
 );
 
-test.each([...new Set([...newSeeds])])("deploy takes back the bad release of seed %i.", (seed) =>
+test.each(newSeeds)("deploy takes back the bad release of seed %i.", (seed) =>
   play(seed, drawWayBack(seed)),
 );
 

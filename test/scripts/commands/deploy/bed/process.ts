@@ -100,13 +100,12 @@ export function createProcess({ dir, kill, startMs, onPause }: ProcessOptions) {
       return response;
     },
     async run(main: () => Promise<number>): Promise<RunResult> {
-      // The clocks stand still between pauses, so that a busy machine gives the same run.
-      const uptimeMs = performance.now();
+      // The clocks stand still between pauses, so that a busy machine gives the same run. Neither goes back between runs.
       const spies = [
         capture("stdout"),
         capture("stderr"),
         vi.spyOn(timers, "setTimeout").mockImplementation(pause),
-        vi.spyOn(performance, "now").mockImplementation(() => uptimeMs + result.waitedMs),
+        vi.spyOn(performance, "now").mockImplementation(() => startMs + result.waitedMs),
         vi.spyOn(Date, "now").mockImplementation(() => Math.round(startMs + result.waitedMs)),
       ];
       syncBuiltinESMExports();

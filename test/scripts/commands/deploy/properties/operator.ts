@@ -50,7 +50,11 @@ async function deployBadRelease(story: Story, badDeploy: BadDeploy): Promise<voi
   if (isUpgrade && run.code !== null && readMultisigCall(run) !== null) {
     story.removal = removal;
     if (removal === "scheduled") await bed.schedule(run);
-    if (removal === "executed") await bed.approve(run).then(() => bed.deploy(args));
+    if (removal === "executed") {
+      await bed.approve(run);
+      // The defect may stop this run before it executes the removal.
+      if (!(await bed.deploy(args)).text.includes("Verification")) story.removal = "scheduled";
+    }
   }
   note(story, `the release ${defect}, and the operator goes back`);
   bed.world.badRelease = badRelease;
