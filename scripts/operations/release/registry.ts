@@ -43,8 +43,9 @@ async function judgeResponse(response: Response): Promise<string | null> {
   const { status } = response;
   if (status === 401 || status === 403)
     return "its registry asks for a login, which a CVM lacks: check the name, and make the image public";
-  if (status === 404)
-    return "its registry does not have it: expected the digest that `docker push` prints, and not the image's id";
+  // Docker's own registry fails with 500 if the digest is that of a configuration.
+  if (status === 404 || status === 500)
+    return `its registry responds with ${status}: expected the digest that \`docker push\` prints, and not the image's id`;
   if (!response.ok) throw new Error(`status ${status}`);
   const { manifests } = manifestSchema.parse(await response.json());
   const platforms = manifests?.map((each) => `${each.platform?.os}/${each.platform?.architecture}`);
