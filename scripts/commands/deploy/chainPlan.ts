@@ -175,7 +175,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
       ...(isByHand ? findForgottenProvider(options, deployment) : []),
       ...describeRemovedDevices(desiredState),
       ...checked.warnings,
-      ...findSecrets(deployment.values),
+      ...findSecrets(deployment.values, deployment.furtherServices),
       ...findMissingProtections({
         ...settings,
         otherHashes: options.composeHash,

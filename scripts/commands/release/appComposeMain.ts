@@ -26,7 +26,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (startProblems.length > 0) throw new UsageError(startProblems.join("\nerror: "));
   const previousHash = readComposeHash(output);
   await writeFile(output, file);
-  for (const secret of findSecrets(values)) printError(`warning: ${secret}`);
+  for (const secret of findSecrets(values, extraServices)) printError(`warning: ${secret}`);
   const composeHash = computeComposeHash(file);
   const replacementNote =
     previousHash === null || previousHash === composeHash ? "" : `, replacing ${previousHash}`;

@@ -158,10 +158,13 @@ const secretRemedies: Readonly<Record<string, string>> = {
 const credentialPattern = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
 
 /** Lists values that look like secrets, one sentence each. The sentences do not contain the values. */
-export function findSecrets(values: ClusterValues): readonly string[] {
+export function findSecrets(
+  values: ClusterValues,
+  furtherServices: object = {},
+): readonly string[] {
   // Certificates and the names of buckets are skipped: they are public, but may look like API keys.
   const { CLIENT_CA: _, PCCS_CERTIFICATE: __, BACKUP_S3_URL: ___, ...others } = values;
-  return Object.entries(others).flatMap(([name, value]) =>
+  const inValues = Object.entries(others).flatMap(([name, value]) =>
     value.split(",").flatMap((entry, index) => {
       // A database URL is a secret only if it has a password.
       const pattern = name === "DATABASE_URL" ? /:[^/:@]+@/ : credentialPattern;
@@ -172,6 +175,10 @@ export function findSecrets(values: ClusterValues): readonly string[] {
       ];
     }),
   );
+  // A password with `$` is put together when the container starts.
+  return /:\/\/[^\s/@"]*:[^\s/@"$]+@/.test(JSON.stringify(furtherServices))
+    ? [...inValues, "--with: a URL seems to contain a password, but the file is public"]
+    : inValues;
 }
 
 /**

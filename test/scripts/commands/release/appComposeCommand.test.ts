@@ -44,6 +44,20 @@ test("app-compose writes a cluster's app-compose.json, and prints its hash", asy
   await rm(written);
 });
 
+test.each([
+  ["postgres://ann:secret@db/shop", true],
+  ["postgres://ann@db:5432/shop", false],
+])("the URL %s in a file of --with causes a warning: %s", async (url, isWarned) => {
+  const file = `${written}.yaml`;
+  await writeFile(
+    file,
+    `services: { a: { image: "a@sha256:${"ab".repeat(32)}", command: ["${url}"] } }`,
+  );
+  const { code, complaint } = await run(...release, RPC_URLS, CONTRACT_ADDRESS, "--with", file);
+  expect([code, complaint.includes("seems to contain a password")]).toEqual([0, isWarned]);
+  await rm(written);
+});
+
 test("a likely API key in the public file causes a warning that does not repeat the key", async () => {
   const key = "0123456789abcdef0123456789abcdef";
   const urls = `RPC_URLS=https://one.example/v2/{key},https://two.example/v3/${key}`;
