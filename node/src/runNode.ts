@@ -7,7 +7,6 @@ import { readFileSync } from "node:fs";
 import { type ReadConfigResult, readConfig } from "./config/config.ts";
 import { setShowsErrors } from "./errors.ts";
 import type { AnyService } from "./framework/anyService.ts";
-import { retainTickShape } from "./lib/tickShape.ts";
 import { describeUncaught, getCurrentService } from "./runtime/hosting/serviceHost.ts";
 import { printableLines } from "./runtime/lib/printable.ts";
 import { startNode } from "./startNode.ts";
@@ -110,7 +109,6 @@ async function start(
   });
   collectWhenFirstIdle(() => measureProcessLoad(metrics.loopDelayMs()));
   collectYoungBuffers();
-  retainTickShape();
   let stopping = false;
   function stop(signal: NodeJS.Signals): void {
     if (stopping) return;

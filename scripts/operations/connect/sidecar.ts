@@ -12,7 +12,6 @@ import type { Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
-import { retainTickShape } from "../../../node/src/lib/tickShape.ts";
 import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
@@ -109,7 +108,6 @@ function formatOwnerOptions({ rpc, dataDir }: VerifyOptions, contract: string): 
 export async function openSidecar(
   options: SidecarOptions,
 ): Promise<{ readonly server: Server; readonly user: string }> {
-  retainTickShape();
   const { port, agent, report, namespace: hasNamespace = false } = options;
   const times = { ...defaultTimes, ...options.times };
   const memberHealth = createMemberHealth();

@@ -1,6 +1,5 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
-import { retainTickShape } from "../../../node/src/lib/tickShape.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { chooseWaitPauseMs } from "../../../node/src/runtime/lib/waitPause.ts";
 import { healthTimeoutMs } from "../../clusterAccess/health.ts";
@@ -39,7 +38,6 @@ export async function connectToVerified({
   identity: files,
   ...options
 }: ConnectOptions): Promise<string> {
-  retainTickShape();
   const identity = files === null ? () => null : createIdentityLoader(files);
   const { summary, trusted, reverify, findOutage, listDeadlines } = await verifyMembers(options);
   const health = { everyMs: healthEveryMs, report: printError };
