@@ -252,8 +252,7 @@ test("a client that disconnects in the middle of its chunks is not logged as a n
   const { open, counted, logged } = await start();
   const gone = await open();
   gone.write(increment("/increment", [json, "transfer-encoding: chunked"]));
-  gone.write("5\r\n{");
-  gone.destroy();
+  gone.write("5\r\n{", () => gone.destroy());
   await expect.poll(() => counted).toContain("http_requests_total /increment 400");
   expect(logged).toEqual([]);
 });

@@ -10,8 +10,13 @@ const unreachableUrl = `http://${host}:1`;
 
 /** Answers once the client has sent everything. @returns the replica's URL */
 async function startReplica(name: string): Promise<string> {
-  const server = createServer({ allowHalfOpen: true }, async (client) => {
-    client.end(`${name} heard ${await text(client)}`);
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    // Iterating over the socket would destroy it at the end.
+    let heard = "";
+    client.on("data", (piece) => {
+      heard += piece;
+    });
+    client.on("end", () => client.end(`${name} heard ${heard}`));
   });
   return `http://${host}:${await listenLocally(server)}`;
 }
