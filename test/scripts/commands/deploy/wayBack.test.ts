@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import { readMultisigCall } from "./bed/advice.ts";
-import { type BadRelease, defects, hasRelease } from "./bed/badRelease.ts";
+import { hasRelease } from "./bed/badRelease.ts";
+import { type BadRelease, defects } from "./bed/defects.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 import type { RunResult } from "./bed/process.ts";
 

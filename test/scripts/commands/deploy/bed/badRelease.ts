@@ -3,21 +3,6 @@ import { hash } from "node:crypto";
 import { createRandom } from "../../../../../scripts/lib/random.ts";
 import type { ModelCvm, World } from "./world.ts";
 
-export const defects = [
-  "hangs as leader",
-  "hangs at once",
-  "crashes at the start",
-  "crashes again and again",
-  "has a failing daemon",
-] as const;
-
-export type BadRelease = {
-  readonly version: string;
-  readonly defect: (typeof defects)[number];
-  /** Decides when the nodes crash. It changes with each step. */
-  seed: number;
-};
-
 /** From this many crashes on, a real node reports them for a while before it starts. */
 const reportedCrashesMin = 3;
 

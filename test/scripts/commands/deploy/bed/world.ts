@@ -16,8 +16,8 @@ import {
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { deriveKey, signatureChain } from "../../../../../simulator/src/keys/derived.ts";
 import { developmentKms, issueAppKeys } from "../../../../../simulator/src/keys/kms.ts";
-import type { BadRelease } from "./badRelease.ts";
 import type { Transaction } from "./chain.ts";
+import type { BadRelease } from "./defects.ts";
 
 export type ModelCvm = SimulatedCvm & {
   /** Its disk determines all of these. */

@@ -1,6 +1,6 @@
 /** What a seed stands for: a wish, an owner, and the mishaps on the way. */
 import { createRandom, type Random } from "../../../../../scripts/lib/random.ts";
-import { type BadRelease, defects } from "../bed/badRelease.ts";
+import { type BadRelease, defects } from "../bed/defects.ts";
 import type { DeadHost, Start } from "../bed/deployBed.ts";
 import type { Kill } from "../bed/process.ts";
 
