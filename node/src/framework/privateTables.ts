@@ -41,15 +41,20 @@ export function requirePrivateState(service: Declared, lookup: Lookup): void {
   throw new TemporaryRefusal(503, "private.unavailable", { detail });
 }
 
-/**
- * A version of a private service that has no private tables would not keep its timers' inputs and its errors secret.
- * @throws TemporaryRefusal
- */
-export function requirePrivateCode(
+/** A version of a private service that has no private tables would not keep its timers' inputs and its errors secret. */
+export function lacksPrivateCode(
   service: Declared,
   { services }: Pick<Protection, "services">,
+): boolean {
+  return !hasPrivateFields(service) && services.get(service.name)?.isPrivate === true;
+}
+
+/** @throws TemporaryRefusal */
+export function requirePrivateCode(
+  service: Declared,
+  protection: Pick<Protection, "services">,
 ): void {
-  if (hasPrivateFields(service) || services.get(service.name)?.isPrivate !== true) return;
+  if (!lacksPrivateCode(service, protection)) return;
   const detail = `${service.name} has private state, but the leader's version of it has no private table: upgrade the leader, or keep a private table in the service`;
   throw new TemporaryRefusal(503, "private.unavailable", { detail });
 }

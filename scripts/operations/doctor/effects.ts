@@ -68,7 +68,8 @@ export async function checkEffects(
 }
 
 function diagnoseGroup(group: Group, lastError: string | null | undefined): Diagnosis {
-  const remedy = "`dstack-cluster effects` lists their errors and the services' wallets";
+  const remedy =
+    "`dstack-cluster effects` lists their errors and the services' wallets; on a deployed cluster, run it through `connect` with `--url URL --user root`";
   return diagnosePending(
     "effects",
     { ...group, what: `effect ${group.effect}` },
@@ -79,7 +80,16 @@ function diagnoseGroup(group: Group, lastError: string | null | undefined): Diag
 
 function diagnoseFailure(memberName: string, found: ServiceFailure): Diagnosis {
   const { service, what, reason, count, ageMs } = found;
-  const remedy = `the log of ${memberName} has the error`;
+  const remedy = `\`dstack-cluster logs ${memberName}\` shows where it was thrown`;
+  if (reason === "not-private") {
+    const cause =
+      "they are refused, because the service has private state, and this version has no private table";
+    return failure(
+      `${service}: ${what}`,
+      cause,
+      "ship a version that declares one of its private tables",
+    );
+  }
   if (reason !== "exception") return diagnosePending("timers", found, remedy);
   // Never a failure, because anyone may be able to make an open route throw.
   const summary = `${count} failed at ${memberName}, the last ${Math.round(ageMs / 1_000)} s ago`;

@@ -11,7 +11,7 @@ import type { AnyService } from "../../framework/anyService.ts";
 import { toRequest } from "../../framework/command.ts";
 import type { Host } from "../../framework/commandTypes.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
-import { requirePrivateCode } from "../../framework/privateTables.ts";
+import { lacksPrivateCode, requirePrivateCode } from "../../framework/privateTables.ts";
 import { readRecovery } from "../../framework/recovery.ts";
 import type { EffectContext, Mined } from "../../framework/service.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
@@ -66,6 +66,8 @@ export type Duties = {
   report(): Promise<EffectsReport>;
   /** null unless this member leads. */
   listFailing(kind?: Duty["kind"]): readonly FailingEffects[] | null;
+  /** The private services that this member, as the leader, cannot run, because its version of them has no private table. */
+  listNotPrivate(): readonly string[];
   /** Resolves once nothing is in progress. */
   settled(): Promise<void>;
 };
@@ -179,6 +181,11 @@ export function createDuties(options: DutiesOptions): Duties {
       }
     },
     listFailing: (kind) => (leaderTerm === null ? null : listFailing(kind)),
+    listNotPrivate() {
+      if (leaderTerm === null) return [];
+      const protection = replicated().read(readProtection);
+      return services.filter((each) => lacksPrivateCode(each, protection)).map(({ name }) => name);
+    },
     report: createEffectsReporter({
       ...options,
       listQueued: () => dutyQueue.list(),

@@ -2,7 +2,7 @@
  * What the operator learns about a service's failures. An error's text may quote rows, so it is withheld for a
  * service that has private tables, unless the hardware is simulated.
  */
-import { getErrorMessage } from "../../errors.ts";
+import { ClusterError, getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { withheldMessage, withholdsErrors } from "../../framework/privateTables.ts";
 import type { Count } from "../ports.ts";
@@ -33,7 +33,7 @@ export type ServiceFailure = {
   readonly service: string;
   /** A route as it is declared, or a phrase such as "the timer close". */
   readonly what: string;
-  readonly reason: "exception" | Failure["reason"];
+  readonly reason: "exception" | "not-private" | Failure["reason"];
   readonly count: number;
   /** The age of the last exception, or of the oldest timer. */
   readonly ageMs: number;
@@ -74,8 +74,22 @@ export function describeFailure(
   const walletError = findWalletError(error);
   const message = withholdsErrors(service)
     ? (walletError?.summary ?? withheldMessage)
-    : getErrorMessage(error).slice(0, messageLengthMax).toWellFormed();
+    : (findThrownMessage(error) ?? getErrorMessage(error))
+        .slice(0, messageLengthMax)
+        .toWellFormed();
   return { reason: walletError?.reason ?? "other", message };
+}
+
+/** A timer or `done` that throws fails as a call, whose fault has the exception's message. */
+function findThrownMessage(error: unknown): string | undefined {
+  try {
+    return error instanceof ClusterError && error.fault.code === "command.failed"
+      ? error.fault.reason
+      : undefined;
+  } catch {
+    // An effect may throw an object that throws when it is examined.
+    return undefined;
+  }
 }
 
 /** An effect may throw its own error, with the wallet's as the cause. */

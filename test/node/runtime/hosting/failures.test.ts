@@ -1,4 +1,5 @@
 /** An error's message may quote a private row, so it reaches neither the operator nor the log. */
+
 import { expect, onTestFinished, test } from "vitest";
 import { setShowsErrors } from "../../../../node/src/errors.ts";
 import { concealError } from "../../../../node/src/framework/privateTables.ts";
@@ -15,6 +16,14 @@ import { WalletError } from "../../../../node/src/runtime/hosting/sharedWallet.t
 const open = service("open", { bids: table(z.int()) });
 const sealed = service("sealed", { bids: table(z.int(), { private: true }) });
 const error = new Error("Ada bids 4711");
+
+test("a timer that has thrown is described by its exception's message", () => {
+  const error = new CallError(
+    { code: "command.failed", reason: "lots: a mistake" },
+    "the service refused the command",
+  );
+  expect(describeFailure({ fields: {} }, error).message).toBe("lots: a mistake");
+});
 
 test("an effect's error is shown, unless its service has private tables", () => {
   expect(describeFailure(open, error)).toEqual({ reason: "other", message: "Ada bids 4711" });

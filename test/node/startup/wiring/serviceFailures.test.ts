@@ -111,6 +111,20 @@ test("doctor names what a version cannot run or read after going back, until the
   expect(await diagnose(await bed.serve({ SERVICES: later }))).toEqual({});
 });
 
+test("doctor fails at once after going back to a version without the service's private table", async () => {
+  const bed = createTestBed(simulator);
+  const upgraded = await bed.serve({ SERVICES: join(folder, "lotsPrivate.ts") });
+  await until(async () => expect((await upgraded.request("PUT /lots/a")).status).toBe(204));
+  expect(await diagnose(upgraded)).toEqual({});
+  await upgraded.stop();
+
+  const node = await bed.serve({ SERVICES: first });
+  await until(async () =>
+    expect(await diagnose(node)).toMatchObject({ "lots: all commands": { result: "ill" } }),
+  );
+  expect((await node.request("PUT /lots/b")).status).toBe(503);
+});
+
 test("a dropped timer of a service that is not loaded is no longer reported", async () => {
   const bed = createTestBed(simulator);
   const before = await bed.serve({ SERVICES: later });
