@@ -44,13 +44,14 @@ export async function chooseRelease(
   const isFull =
     full ??
     (previous !== null && !isCoreVersion(release?.endsWith("+core") ? release : previous.release));
-  const recorded = (await readReleases(record)).map(({ version }) => version);
+  const releases = await readReleases(record);
+  const recorded = releases.map(({ version }) => version);
   const version =
     release ??
     previous?.release ??
     recorded.findLast((one) => isCoreVersion(one) !== isFull) ??
     recorded.at(-1);
-  const command = formatReleaseCommand(!isFull);
+  const command = formatReleaseCommand(!isFull, releases.at(-1)?.service);
   if (version === undefined)
     throw new UsageError(`${record} lists no release: make one with \`${command}\``);
   const [core, other] = [toCoreVersion(version), version.replace(/\+core$/, "")];

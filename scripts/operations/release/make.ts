@@ -129,7 +129,8 @@ async function buildAndRecord(
     template: path,
     templateHash: computeComposeHash(template),
     reproduce:
-      findCheckCommand({ version, ...image }) ?? "nothing: `release` did not build its image",
+      findCheckCommand({ version, service, ...image }) ??
+      "nothing: `release` did not build its image",
   };
   const updatedReleases = withRelease(releases, release);
   if (updatedReleases !== null) await requirePullable(request);

@@ -34,9 +34,9 @@ export function findServiceProject(folder = process.cwd()): ServiceProject | nul
   return dependency === undefined ? null : { folder, name, dependency };
 }
 
-/** The command that makes a release in the current folder, for advice. */
-export function formatReleaseCommand(isCore: boolean): string {
-  const { name } = findServiceProject() ?? {};
+/** The command that makes a release, for advice. @param service that of the last release */
+export function formatReleaseCommand(isCore: boolean, service?: { readonly name: string }): string {
+  const { name } = service ?? findServiceProject() ?? {};
   const [core, full] = name === undefined ? [" --core", ""] : ["", " --full"];
   return `npx dstack-cluster release${isCore ? core : full} --build ghcr.io/OWNER/${name ?? "dstack-cluster"} --push`;
 }

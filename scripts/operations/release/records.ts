@@ -70,8 +70,11 @@ export function toPackageVersion(version: string): string {
 export function findCheckCommand({
   version,
   imageId,
-}: Pick<Release, "version" | "imageId">): string | null {
-  return imageId === null ? null : `npx dstack-cluster release --check ${version}`;
+  service,
+}: Pick<Release, "version" | "imageId" | "service">): string | null {
+  if (imageId === null) return null;
+  // In a service's checkout, npx would run the copy that is to be checked, or download a stranger's package.
+  return `${service === undefined ? "npx " : ""}dstack-cluster release --check ${version}`;
 }
 
 /** The commit of a release that a rehearsal has made up. */
@@ -109,7 +112,7 @@ export function requireRelease(releases: readonly Release[], version: string): R
   const match = releases.find((release) => release.version === version);
   if (match !== undefined) return match;
   const recordedVersions = releases.map((release) => release.version).join(", ");
-  const command = `${formatReleaseCommand(isCoreVersion(version))} --version ${toPackageVersion(version)}`;
+  const command = `${formatReleaseCommand(isCoreVersion(version), releases.at(-1)?.service)} --version ${toPackageVersion(version)}`;
   throw new RecordError(
     `there is no release ${version}; recorded are: ${recordedVersions || "none"}; ` +
       `\`${command}\` makes one`,

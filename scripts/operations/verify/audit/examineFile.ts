@@ -61,7 +61,7 @@ async function matchRelease(
       version,
       ...(service && { service: service.name }),
       gitCommit,
-      reproduce: findCheckCommand({ version, imageId }),
+      reproduce: findCheckCommand({ version, imageId, service }),
       changedFields: await compareWithRelease(fields, inputs, { record, release: version }),
     })),
   );

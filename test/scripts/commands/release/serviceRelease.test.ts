@@ -70,7 +70,7 @@ test("a clone's `release` releases the service, and `verify` names it and its co
     service: "shop",
     version: "0.1.0+core",
     gitCommit: runShell(project, "git rev-parse HEAD"),
-    reproduce: "npx dstack-cluster release --check 0.1.0+core",
+    reproduce: "dstack-cluster release --check 0.1.0+core",
     changedFields: [],
   });
 });
@@ -153,7 +153,9 @@ test("--check prints the package's hash, and finds a record that misnames the se
   const check = () => runCommand(["release", "--check", "0.1.0"]);
   expect(await check()).toMatchObject({
     code: 0,
-    output: expect.stringMatching(`package hash +ok +${hash}`),
+    output: expect.stringMatching(
+      RegExp(`package hash +ok +${hash}.*does not show that these two are genuine`, "s"),
+    ),
   });
 
   const recorded = requireRelease(await readReleases(record), "0.1.0+core");
