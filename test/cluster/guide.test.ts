@@ -113,10 +113,12 @@ test.each(faults.slice(0, isCoreRun ? 1 : undefined))(
   },
 );
 
-const mails: { readonly key: string | undefined; readonly guest: string }[] = [];
+const mailedGuests: string[] = [];
 const mailServer = createServer(async (request, response) => {
-  mails.push({ key: request.headers.authorization, guest: await readBody(request) });
-  response.end();
+  const guest = await readBody(request);
+  const isAuthorized = request.headers.authorization === `Bearer ${apiKey}`;
+  if (isAuthorized) mailedGuests.push(guest);
+  response.writeHead(isAuthorized ? 200 : 401).end();
 });
 const acknowledged: string[] = [];
 const stopLoad = new AbortController();
@@ -194,13 +196,12 @@ test("version 0.2.0 gets an API key, which no file has and no stranger sees", as
   await open("npm test").ended;
   await once(mailServer.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(mailServer.address() as AddressInfo).port}`;
-  await openInRehearsal(
-    take("sh", "MAIL_KEY"),
-    `TOKEN=${token}; export MAIL_URL=${url} MAIL_KEY=${apiKey}`,
-  ).ended;
-  await expect
-    .poll(() => mails[0], { timeout: patienceMs })
-    .toEqual({ key: `Bearer ${apiKey}`, guest: "Load" });
+  const storeKey = take("sh", "MAIL_KEY");
+  const variables = `TOKEN=${token}; export MAIL_URL=${url}`;
+  await openInRehearsal(storeKey, `${variables} MAIL_KEY=wrong`).ended;
+  await expect.poll(() => reserve("k1", "Kim"), { timeout: patienceMs }).toBe(true);
+  await openInRehearsal(storeKey, `${variables} MAIL_KEY=${apiKey}`).ended;
+  await expect.poll(() => mailedGuests, { timeout: stepMs / 2 }).toContain("Kim");
   expect(await open(`grep -rl ${apiKey} --exclude-dir node_modules . || true`).ended).toBe("");
   const asStranger = { headers: { "content-type": "application/json" } };
   const body = JSON.stringify({ url, apiKey: "other" });
@@ -243,9 +244,7 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
   await load;
   const seats = Object.keys(Object(await (await call("/seats")).json()));
   expect(seats).toEqual(expect.arrayContaining(acknowledged));
-  await expect
-    .poll(() => mails.map(({ guest }) => guest), { timeout: patienceMs })
-    .toContain("Eve");
+  await expect.poll(() => mailedGuests, { timeout: patienceMs }).toContain("Eve");
 });
 
 test("every block of the guide was used, and the rehearsal recorded no release in the project", async () => {
