@@ -150,11 +150,14 @@ export async function upgradeMembers({ plan, choices }: Progress): Promise<void>
   await updateMembers(rollout, choices.hosting.members, imageChanges);
 }
 
-export async function awaitService({ plan: { rollout }, choices }: Progress): Promise<void> {
+export async function awaitService({ plan, choices }: Progress): Promise<void> {
+  const { rollout, deployment } = plan;
   const placed = choices.hosting.members;
   // The others may be waiting for a lost member, as they do before the cluster's first start.
   for (const { name } of rollout.loss?.members ?? []) await awaitResponse(rollout, placed, name);
   for (const name of rollout.members) await awaitHealth(rollout, placed, name);
+  // The operator deletes a removed member's CVM next.
+  if (deployment.lost.length > 0) await awaitRemovals(plan);
   for (const member of await listMembers(rollout, placed))
     if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);
 }

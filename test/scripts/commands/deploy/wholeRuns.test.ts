@@ -64,6 +64,14 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
     expect(bed.listServing()).toEqual(["node1", "node3", "node4"]);
   });
 
+  test("ends a removal only once the contract no longer counts that member", async () => {
+    await bed.reset({ owner });
+    await bed.deployFully(["--members", "4", "--share-machines"]);
+    await bed.deployFully(["--remove", "node4"]);
+    const contract = (await readDeployment(bed.dir))?.contract ?? expect.fail();
+    expect((await membershipReader(bed.chain.rpc, contract).membership()).members).toHaveLength(3);
+  });
+
   test("moves the members to a new OS image", async () => {
     await bed.reset({ owner });
     expect(await bed.deployFully(["--move-to-os-image", newerImage.hash])).toHaveLength(1 + delays);
