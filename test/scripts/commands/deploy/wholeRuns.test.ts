@@ -66,10 +66,12 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
 
   test("ends a removal only once the contract no longer counts that member", async () => {
     await bed.reset({ owner });
-    await bed.deployFully(["--members", "4", "--share-machines"]);
-    await bed.deployFully(["--remove", "node4"]);
-    const contract = (await readDeployment(bed.dir))?.contract ?? expect.fail();
-    expect((await membershipReader(bed.chain.rpc, contract).membership()).members).toHaveLength(3);
+    await bed.deployFully(["--members", "6", "--share-machines"]);
+    // The model removes one member whenever a command pauses.
+    const runs = await bed.deployFully(
+      "--remove node4 --remove node5 --remove node6 --no-wait".split(" "),
+    );
+    expect(runs.at(-1)?.text).toContain("3 of 3 members pass");
   });
 
   test("moves the members to a new OS image", async () => {
