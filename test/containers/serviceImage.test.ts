@@ -60,6 +60,8 @@ beforeAll(async () => {
   const routes =
     'import ms from "ms";\nexport const clock = service("clock", {}).query("GET /minute", {}, () => ms(60_000));\n';
   appendFileSync(join(project, "service.ts"), routes);
+  const manifest = join(project, "package.json");
+  writeFileSync(manifest, `\uFEFF${readFileSync(manifest, "utf8")}`);
   commitAll(project);
   writeFileSync(join(project, ".env"), "KEY=secret");
   writeFileSync(join(project, "untracked.ts"), "");

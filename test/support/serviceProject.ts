@@ -12,6 +12,7 @@ export const gitIdentity = {
 };
 
 const root = join(import.meta.dirname, "../..");
+const dependencies = { "dstack-cluster": "file:dstack-cluster-1.tgz" };
 
 export function runShell(folder: string, script: string): string {
   const env = { ...process.env, ...gitIdentity };
@@ -40,7 +41,6 @@ export function writePackage(project: string, change = ""): void {
 }
 
 export function writeManifest(project: string, changes: object = {}): void {
-  const dependencies = { "dstack-cluster": "file:dstack-cluster-1.tgz" };
   writeFileSync(
     join(project, "package.json"),
     JSON.stringify({ name: "shop", version: "0.1.0", dependencies, ...changes }),
@@ -53,7 +53,10 @@ export function createServiceProject(subfolder = ""): string {
   const project = join(repository, subfolder);
   cpSync(join(root, "scripts/commands/new/template"), project, { recursive: true });
   writeManifest(project);
-  writeFileSync(join(project, "package-lock.json"), "{}");
+  writeFileSync(
+    join(project, "package-lock.json"),
+    JSON.stringify({ packages: { "": { dependencies } } }),
+  );
   writePackage(project);
   runShell(repository, "git init --quiet");
   commitAll(repository);

@@ -7,6 +7,7 @@ import { parseImageDigest } from "./image.ts";
 import { buildReleaseTemplate, buildSources } from "./make.ts";
 import { findChangedFields } from "./providerFile.ts";
 import { isByDigest, type Release, toPackageVersion } from "./records.ts";
+import { hasMeasuredService } from "./serviceNames.ts";
 import { type Sources, withSources } from "./sources.ts";
 
 export type Check = { readonly what: string; readonly expected: string; readonly found: string };
@@ -86,8 +87,9 @@ function checkTemplate(file: string, sources: Sources, release: Release): readon
   const rebuilt = parseAppCompose(
     buildReleaseTemplate(sources, { version: release.version, image }),
   );
-  // Templates before 0.3.0 have public logs, of which `verify` warns.
-  const changed = findChangedFields(recorded, { ...rebuilt, public_logs });
+  // Templates before 0.3.0 had public logs, and no measured service.
+  const isOld = !hasMeasuredService(sources.composeFile);
+  const changed = findChangedFields(recorded, isOld ? { ...rebuilt, public_logs } : rebuilt);
   return [
     { what: "template hash", expected: release.templateHash, found: computeComposeHash(bytes) },
     { what: "its image", expected: release.image, found: templateImage },

@@ -135,6 +135,10 @@ async function buildAndRecord(
   const updatedReleases = withRelease(releases, release);
   if (updatedReleases !== null) await requirePullable(request);
   await publish?.(release);
+  if (request.source.kind === "build" && request.source.oci === null)
+    log(
+      `warning: the image was not kept, so no CVM can pull it: repeat this with --push --commit ${commit.id}`,
+    );
   // The template is written first, so that the record never names a missing file.
   const file = join(dirname(record), path);
   await makeFolder(dirname(file));
@@ -191,7 +195,7 @@ function chooseVersion(
   const { gitCommit = commit.id } = releases.find((each) => each.version === version) ?? {};
   if (gitCommit === commit.id) return version;
   throw new RecordError(
-    `release ${version} is already recorded for commit ${gitCommit}; expected a new version: run \`npm version patch\``,
+    `release ${version} is already recorded for commit ${gitCommit}; expected a new version: run \`npm version patch\`, and commit it. To push that release again, add --commit ${gitCommit}`,
   );
 }
 

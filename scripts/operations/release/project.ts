@@ -1,6 +1,6 @@
 /** The folder of a user's service, as `new` creates it. `release` and rehearsals work on that in place of a clone. */
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { z } from "zod";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -38,5 +38,5 @@ export function findServiceProject(folder = process.cwd()): ServiceProject | nul
 export function formatReleaseCommand(isCore: boolean, service?: { readonly name: string }): string {
   const { name } = service ?? findServiceProject() ?? {};
   const [core, full] = name === undefined ? [" --core", ""] : ["", " --full"];
-  return `npx dstack-cluster release${isCore ? core : full} --build ghcr.io/OWNER/${name ?? "dstack-cluster"} --push`;
+  return `npx dstack-cluster release${isCore ? core : full} --build ghcr.io/OWNER/${basename(name ?? "dstack-cluster")} --push`;
 }

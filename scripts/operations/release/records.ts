@@ -112,7 +112,10 @@ export function requireRelease(releases: readonly Release[], version: string): R
   const match = releases.find((release) => release.version === version);
   if (match !== undefined) return match;
   const recordedVersions = releases.map((release) => release.version).join(", ");
-  const command = `${formatReleaseCommand(isCoreVersion(version), releases.at(-1)?.service)} --version ${toPackageVersion(version)}`;
+  const { service } = releases.at(-1) ?? {};
+  const isCore =
+    isCoreVersion(version) || (service !== undefined && isServiceOnCore(releases, undefined));
+  const command = `${formatReleaseCommand(isCore, service)} --version ${toPackageVersion(version)}`;
   throw new RecordError(
     `there is no release ${version}; recorded are: ${recordedVersions || "none"}; ` +
       `\`${command}\` makes one`,

@@ -45,7 +45,7 @@ async function judgeResponse(response: Response): Promise<string | null> {
     return "its registry asks for a login, which a CVM lacks: check the name, and make the image public";
   // Docker's own registry fails with 500 if the digest is that of a configuration.
   if (status === 404 || status === 500)
-    return `its registry responds with ${status}: expected the digest that \`docker push\` prints, and not the image's id`;
+    return `its registry responds with ${status}: expected the digest that \`docker push\` prints, and not the image's id${status === 500 ? "; otherwise try again later" : ""}`;
   if (!response.ok) throw new Error(`status ${status}`);
   const { manifests } = manifestSchema.parse(await response.json());
   const platforms = manifests?.map((each) => `${each.platform?.os}/${each.platform?.architecture}`);

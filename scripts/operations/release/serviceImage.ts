@@ -17,6 +17,7 @@ import {
 } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
+import { readText } from "../../../node/src/lib/textFile.ts";
 import { type LockEntry, type LockFile, listRequired, packageLists } from "./imagePackages.ts";
 
 const own = resolve("node_modules/dstack-cluster");
@@ -41,7 +42,7 @@ function removeUnusedPackages(isCore: boolean): void {
   // The set grows during the loop. A local package is a link, whose dependencies are found from its target.
   for (const folder of used) {
     const path = join(realpathSync(folder), "package.json");
-    const manifest: LockEntry = JSON.parse(readFileSync(path, "utf8"));
+    const manifest: LockEntry = JSON.parse(readText(path));
     const names = [...listRequired(manifest), ...Object.keys(manifest.optionalDependencies ?? {})];
     for (const name of isCore && folder === own ? packageLists.core : names) {
       // With the slash, a package that is named like a module of Node.js is searched too.
@@ -50,7 +51,7 @@ function removeUnusedPackages(isCore: boolean): void {
       if (found !== undefined) used.add(found);
     }
   }
-  const { packages }: LockFile = JSON.parse(readFileSync("package-lock.json", "utf8"));
+  const { packages }: LockFile = JSON.parse(readText("package-lock.json"));
   for (const path of Object.keys(packages))
     if (path.includes("node_modules/") && !used.has(resolve(path)))
       rmSync(path, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 /** What a release is made from: the files of one commit, of this project or of a user's service. */
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -40,10 +40,10 @@ export async function withSources<Result>(
   try {
     await exportCommit(repository, commit, folder);
     const manifest = readText(locate({ commit, folder }, "package.json"));
-    const parsed = readJson(manifest, z.object({ version: z.string() }));
+    const parsed = readJson(manifest, z.object({ version: z.string().regex(/^\w[\w.+-]*$/) }));
     if (!parsed.ok) {
       const remedy = "run `npm version 0.1.0 --no-git-tag-version`, and commit the change";
-      throw new Error(`package.json of commit ${commit.id} has no version: ${remedy}`);
+      throw new Error(`package.json of commit ${commit.id} has no valid version: ${remedy}`);
     }
     const exported = { commit, folder, version: parsed.value.version };
     const isService = findServiceProject(repository)?.folder === repository;
@@ -80,12 +80,21 @@ async function readService(
     );
   }
   const tarball = locate(exported, tarballName);
-  locate(exported, "package-lock.json");
+  requireCurrentLock(exported);
   const path = locate(exported, "Dockerfile");
-  const composeFile = await run("tar", ["-xzOf", tarball, "package/dist/compose/dstack.yaml"]);
+  const composeFile = await run("tar", [
+    "-xzOf",
+    tarball,
+    "package/dist/compose/dstack.yaml",
+  ]).catch((cause: unknown) => {
+    throw new Error(
+      `${tarballName} of commit ${exported.commit.id} is not a package of dstack-cluster: commit the file itself, without Git LFS`,
+      { cause },
+    );
+  });
   // Compressors differ between machines and versions of Node.js.
   const packageHash = createHash("sha256")
-    .update(gunzipSync(readBytes(tarball)))
+    .update(gunzipSync(readFileSync(tarball)))
     .digest("hex");
   return {
     ...exported,
@@ -93,6 +102,23 @@ async function readService(
     composeFile,
     service: { name, packageHash },
   };
+}
+
+/** `npm ci` would fail too, but its reason is far above the end of its output. */
+function requireCurrentLock(exported: Exported): void {
+  const read = (file: string) => Object(JSON.parse(readText(locate(exported, file))));
+  const [manifest, locked] = [read("package.json"), read("package-lock.json").packages?.[""] ?? {}];
+  const names = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
+  const lockedNames = {
+    ...locked.dependencies,
+    ...locked.devDependencies,
+    ...locked.optionalDependencies,
+  };
+  const missing = names.find((name) => !(name in lockedNames));
+  if (missing !== undefined)
+    throw new Error(
+      `package-lock.json of commit ${exported.commit.id} lacks ${missing}: run \`npm install\`, and commit the change`,
+    );
 }
 
 /** @returns the file's path. @throws Error if the commit lacks it */

@@ -116,6 +116,21 @@ test("only --full gives the optional services, without the suffix +core, and lat
   ]);
 });
 
+test("a build that is neither pushed nor saved says how to push it, which works from a later commit", async () => {
+  const commit = runShell(project, "git rev-parse HEAD");
+  expect((await release()).complaint).toContain(`--push --commit ${commit}`);
+  commitAll(project);
+  expect((await release("--commit", commit)).output).toContain("was already recorded");
+});
+
+test("the advice for a missing release names a valid image of the service's kind", async () => {
+  writeManifest(project, { name: "@acme/shop" });
+  commitAll(project);
+  await release();
+  const { complaint } = await runCommand(["release", "--check", "9.9.9"]);
+  expect(complaint).toContain("release --build ghcr.io/OWNER/shop --push");
+});
+
 test("a version that is recorded for another commit is refused before the build", async () => {
   await release();
   commitAll(project);
@@ -128,6 +143,17 @@ test("a version that is recorded for another commit is refused before the build"
 
 test.each<readonly [string, () => unknown, string]>([
   ["no version", () => writeManifest(project, { version: undefined }), "npm version 0.1.0"],
+  ["a path as its version", () => writeManifest(project, { version: "../x" }), "no valid version"],
+  [
+    "a stale lock file",
+    () => writeManifest(project, { devDependencies: { ms: "2.1.3" } }),
+    "lacks ms: run `npm install`",
+  ],
+  [
+    "a pointer in place of the package",
+    () => writeFileSync("dstack-cluster-1.tgz", "oid"),
+    "without Git LFS",
+  ],
   ["no lock file", () => runShell(project, "git rm package-lock.json"), "has no package-lock.json"],
   ["no package", () => runShell(project, "git rm *.tgz"), "has no dstack-cluster-1.tgz"],
   [
@@ -161,7 +187,11 @@ test("--check prints the package's hash, and finds a record that misnames the se
   const recorded = requireRelease(await readReleases(record), "0.1.0+core");
   const path = join("compose", recorded.template);
   const changed = Buffer.from(
-    JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), pre_launch_script: "id" }),
+    JSON.stringify({
+      ...JSON.parse(readFileSync(path, "utf8")),
+      public_logs: true,
+      pre_launch_script: "id",
+    }),
   );
   writeFileSync(path, changed);
   const service = { name: "bank", packageHash: `${hash}` };
@@ -171,7 +201,7 @@ test("--check prints the package's hash, and finds a record that misnames the se
   expect(await check()).toMatchObject({
     code: 1,
     output: expect.stringMatching(
-      /service +differs.*template hash +ok.*its changes +differs.*pre_launch_script/s,
+      /service +differs.*template hash +ok.*its changes +differs.*public_logs, pre_launch_script/s,
     ),
   });
 });
