@@ -18,6 +18,7 @@ import { withFolderLock } from "./folderLock.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
 import { planAroundDelay } from "./provisionDelay.ts";
+import { withPermitAdvice } from "./provisionLoss.ts";
 import {
   admitEarly,
   admitNewcomers,
@@ -67,6 +68,7 @@ async function execute(plan: ProvisionPlan): Promise<Result> {
   await removeFormerEntries(progress);
   const result = await verifyCluster(progress);
   const hasFailed = result.exitCode !== exitCodes.success;
+  if (hasFailed && plan.rollout.wayBack) printError(`warning: ${plan.rollout.wayBack}`);
   return withTimelockWait(result, progress.wait, { hasFailed });
 }
 
@@ -97,14 +99,16 @@ async function planAndExecute(run: Run): Promise<Result> {
   } catch (error) {
     if (error instanceof VoteNeeded)
       return withVoteWait(toUnfinished(error.message), error.proposal);
+    if (error instanceof LossError) throw await withPermitAdvice(error, plan);
     // These say themselves how to go on.
-    if ([UsageError, InterruptedRunError, LossError].some((kind) => error instanceof kind))
-      throw error;
+    if (error instanceof UsageError || error instanceof InterruptedRunError) throw error;
     const orMove = plan.deployment.formerOsImages
       ? ", or give --move-to-os-image another image"
       : "";
-    const advice = error instanceof HopelessError ? `; fix the cause first${orMove}` : "";
-    throw new InterruptedRunError(`${describeError(error)}${advice}`, error);
+    const fix = error instanceof HopelessError ? `fix the cause first${orMove}` : null;
+    const { wayBack } = plan.rollout;
+    const advice = wayBack ? `${wayBack}; otherwise ${fix ?? "fix the cause first"}` : fix;
+    throw new InterruptedRunError([describeError(error), advice].filter(Boolean).join("; "), error);
   }
 }
 

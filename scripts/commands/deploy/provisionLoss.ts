@@ -7,10 +7,12 @@ import {
   describeLoss,
   findLostMembers,
   type Loss,
+  LossError,
   type LostMember,
 } from "../../operations/provision/lostMembers.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
 import type { Cvm, Provider } from "../../operations/provision/provider.ts";
+import type { Member, Rollout } from "../../operations/provision/rollout.ts";
 import type { Run } from "./run.ts";
 
 type LossQuery = {
@@ -46,6 +48,25 @@ export async function checkLoss(
   const names = lost.map(({ name }) => name);
   const advice = describeLoss(kept, adviseReplacement(names, members.length));
   return { members: kept, advice };
+}
+
+/** A replacement needs a leader, and a quorum that has restarted elects none while it waits for the lost members. */
+export async function withPermitAdvice(
+  error: LossError,
+  plan: { run: Run; previous: Deployment | null; rollout: Rollout; existing: readonly Member[] },
+): Promise<LossError> {
+  const { loss, contract } = plan.rollout;
+  if (!loss || !plan.previous?.hosting?.hasServed || plan.run.recovery) return error;
+  const states = await Promise.all(plan.existing.map(({ url }) => fetchMemberState(url)));
+  const waiting = states.filter(({ wallet }) => wallet !== null);
+  if (states.some(({ problem }) => problem === null) || waiting.length < quorumSize(states.length))
+    return error;
+  const names = loss.members.map(({ name }) => name).join(" ");
+  return new LossError(
+    `the cluster is still down, and can replace nobody while it waits for ${names}. If that loss is permanent, first run ` +
+      `\`dstack-cluster permit-cold-start ${names} --contract ${contract}\`, which can lose writes: see docs/recover.md. ` +
+      `The loss: ${error.message}`,
+  );
 }
 
 /** The provider's word alone is no reason for a recovery, so this also asks the members. */

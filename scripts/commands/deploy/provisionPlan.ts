@@ -49,6 +49,7 @@ import { checkOffers, chooseDevices, findRemovedOffers, placeAnywhere } from "./
 import { buildPlacementRequest } from "./provisionPlacement.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 import type { Run } from "./run.ts";
+import { findWayBack } from "./wayBack.ts";
 
 export type ProvisionPlan = {
   readonly run: Run;
@@ -175,6 +176,7 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
       bootableHashes: chain.allowed.composeHashes.filter((hash) => !retiredHashes.includes(hash)),
       owner,
       kmsRoot: hosting.kmsRoot,
+      wayBack: await findWayBack(given.record, { ...deployment, hosting }, previous, formerHashes),
     },
     chain,
     newcomers: members.filter((name) => deployment.members[name] === null),

@@ -87,7 +87,7 @@ export function findMembersAtRisk(
     if ("unknown" in measurements) {
       return [
         `${name} does not report what it runs, and an allowlist would get shorter: ${measurements.unknown}; ` +
-          "wait until it responds, or pass --despite-silence",
+          "wait until it responds; only if its machine is at fault, and not its release, pass --despite-silence",
       ];
     }
     const alreadyMissing = findMissingEntries(measurements, before);

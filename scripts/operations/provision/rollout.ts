@@ -43,6 +43,8 @@ export type Rollout = App &
     readonly gateway: string;
     readonly loss?: Loss | null;
     readonly retiredHashes?: readonly Bytes32[];
+    /** How to return to the earlier release, while an upgrade is under way. */
+    readonly wayBack?: string | null;
   };
 
 type Placed = Hosting["members"];
@@ -200,12 +202,13 @@ export async function updateMembers(
       if (member.cvm.state === "stopped" && !mustRestart(member))
         await rollout.provider.start(member.cvm);
     const startedMs = performance.now();
+    // It starts again for each member: the one that has just restarted may yet join others that only this machine misses.
     let servedMs = startedMs;
     let next: Member | undefined;
     let canRejoin = true;
     let silent: readonly string[] = [];
-    const advise = () => adviseOnTimeout(rollout, silent);
-    await waitUntilSolved({ subject: "the next member to restart", advise }, async () => {
+    const advice = createAdvice(rollout, placed, () => silent);
+    await waitUntilSolved({ subject: "the next member to restart", ...advice }, async () => {
       const observed = await observeMembers(rollout, placed);
       if (isServing(observed)) servedMs = performance.now();
       // A CVM on a dead host cannot restart, and must not keep the others from their repair.
@@ -404,13 +407,35 @@ function findCvmProblem(
   return `its CVM is unreachable, with the status "${status}"`;
 }
 
+function createAdvice(rollout: Rollout, placed: Placed, listSilent: () => readonly string[]) {
+  return {
+    advise: () => adviseOnTimeout(rollout, listSilent()),
+    findWarning: () => warnOfHang(rollout, placed),
+  };
+}
+
+/** The members blame a silent one's machine, and recommend a cold start without it, which would not help here. */
+async function warnOfHang(rollout: Rollout, placed: Placed): Promise<string | null> {
+  if (!rollout.wayBack) return null;
+  const observed = await observeMembers(rollout, placed);
+  const silent = observed.find(
+    ({ member, state }) =>
+      !member.hasOtherFile && member.cvm.state === "running" && state.bootKey === null,
+  );
+  if (silent === undefined || isServing(observed)) return null;
+  return `no member serves, and the new release may hang at ${silent.member.name}. If this lasts, stop this run; ${rollout.wayBack}`;
+}
+
 /** The provider may report any state for a CVM on a dead host, so a member's silence is the only sure sign. */
-function adviseOnTimeout({ members }: Rollout, silent: readonly string[]): string {
-  const wayBack = "if the release or a value is at fault, deploy the earlier release or value";
-  if (silent.length === 0) return wayBack;
+function adviseOnTimeout({ members, wayBack }: Rollout, silent: readonly string[]): string {
+  // The caller adds `wayBack` to every failure.
+  const undo = wayBack
+    ? "if a value is at fault, deploy the earlier one"
+    : "if the release or a value is at fault, deploy the earlier release or value";
+  if (silent.length === 0) return undo;
   const hasQuorum = members.length - silent.length >= quorumSize(members.length);
   const loss = hasQuorum ? `; ${adviseReplacement(silent, members.length)}` : "";
-  return `check that this machine can reach ${silent.join(", ")}; ${wayBack}${loss}`;
+  return `check that this machine can reach ${silent.join(", ")}; ${undo}${loss}`;
 }
 
 export async function awaitHealth(rollout: Rollout, placed: Placed, name: string): Promise<void> {
@@ -427,8 +452,8 @@ async function awaitMember(
   let startedMs: number | null = null;
   let last: { member: Member; state: MemberState } | undefined;
   const sinceMs = performance.now();
-  const advise = () => adviseOnTimeout(rollout, last?.state.bootKey ? [] : [name]);
-  await waitUntilSolved({ subject: name, advise }, async () => {
+  const advice = createAdvice(rollout, placed, () => (last?.state.bootKey ? [] : [name]));
+  await waitUntilSolved({ subject: name, ...advice }, async () => {
     last = undefined;
     const members = await locateMembers(rollout, placed);
     for (const {

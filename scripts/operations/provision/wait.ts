@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { describeError } from "../../lib/failure.ts";
 import { withProgress } from "../../lib/progress.ts";
-import { printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 
 /** Waiting any longer would not help. */
 export class HopelessError extends Error {
@@ -13,6 +13,8 @@ type AdvisedWait = {
   readonly subject: string;
   /** What to do after the timeout, if that is known. */
   readonly advise: () => string | null;
+  /** Advice that cannot wait for the timeout. It follows each report. */
+  readonly findWarning?: () => Promise<string | null>;
 };
 
 /** A first boot downloads the node's image. */
@@ -35,7 +37,7 @@ export function waitUntilSolved(
 }
 
 async function poll(
-  { subject, advise }: AdvisedWait,
+  { subject, advise, findWarning }: AdvisedWait,
   findProblem: () => Promise<string | null>,
   timeoutMs: number,
 ): Promise<void> {
@@ -56,6 +58,8 @@ async function poll(
       printLine(
         `  waiting for ${subject}, for ${Math.round((nowMs - startMs) / 1_000)} s: ${problem}`,
       );
+      const warning = await findWarning?.().catch(() => null);
+      if (warning) printError(`warning: ${warning}`);
       reportedMs = nowMs;
     }
     await pause(Math.min(Math.max(pollMs.first, (nowMs - startMs) / 10), pollMs.max));

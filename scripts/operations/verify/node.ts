@@ -145,7 +145,8 @@ const problemSchema = z.object({ detail: z.string() });
 function parseProblemDetail(text: string): string {
   try {
     const { detail } = problemSchema.parse(JSON.parse(text));
-    return `, ${detail.slice(0, 200)}`;
+    // What a member waits for ends with the remedy, so the limit must leave room for it.
+    return `, ${detail.slice(0, 2_000)}`;
   } catch {
     return "";
   }

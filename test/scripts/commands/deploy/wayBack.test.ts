@@ -1,5 +1,6 @@
 /** `deploy` repairs a cluster that a release has stopped, and still spares one that only the operator cannot reach. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { get } from "../../../../scripts/clusterAccess/request.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import { readMultisigCall } from "./bed/advice.ts";
 import { hasRelease } from "./bed/badRelease.ts";
@@ -88,4 +89,86 @@ test("a repair comes before the removal of a member, which needs a leader", asyn
   const run = await bed.deploy([...goBack, "--remove", "node1", "--members", "3"]);
   expect(listRestarts(run), run.text).toEqual(["node2", "node3"]);
   expect(run.stderr).toContain("permit a cold start without it");
+});
+
+const wayBack = "run this command with --release 1.0.0+core";
+
+test.each(defects.filter((defect) => defect !== "crashes again and again"))(
+  "each run of an upgrade to a release that %s names the way back",
+  async (defect) => {
+    await bed.reset();
+    await showDefect(defect);
+    for (const run of [await bed.deploy(upgrade), await bed.deploy(upgrade)]) {
+      expect(run.code, run.text).toBe(1);
+      expect(run.stderr).toContain(wayBack);
+    }
+  },
+);
+
+test("an upgrade names the way back while it waits for a cluster that has stopped", async () => {
+  await bed.reset();
+  await showDefect("hangs as leader");
+  const run = await bed.deploy(upgrade);
+  const [warning] = /^warning: no member serves.* may hang at node\d.*/m.exec(run.stderr) ?? [];
+  expect(warning, run.text).toContain(wayBack);
+});
+
+test("an upgrade that stops before the old hash is removed names the way back", async () => {
+  await bed.reset();
+  const respond = vi.mocked(get).getMockImplementation() ?? expect.fail("the bed has no members");
+  onTestFinished(() => void vi.mocked(get).mockImplementation(respond));
+  // The nodes serve, and exit just when the run asks what they run.
+  vi.mocked(get).mockImplementation((url, ...rest) => {
+    if (`${url}`.includes("/attestation") && hasRelease(bed.getCvm("node2"), "1.1.0"))
+      bed.world.hiddenMembers.add("node2");
+    return respond(url, ...rest);
+  });
+  const run = await bed.deploy(upgrade);
+  expect(run.stderr).toMatch(/does not report what it runs.*only if its machine is at fault/);
+  expect(run.stderr).toContain(wayBack);
+});
+
+test("a repair that leaves the cluster waiting for a dead machine names the permit first", async () => {
+  await bed.reset({ machines: 6 });
+  await bed.deployFully(upgrade);
+  await showDefect("hangs at once");
+  await bed.killHost(bed.getCvm("node2").machine, { status: "unknown", isOffered: false });
+  const run = await bed.deploy(goBack);
+  expect(listRestarts(run), run.text).toEqual(["node1", "node3"]);
+  expect(run.stderr).toMatch(/error: .*still down.*permit-cold-start node2 .*--remove node2/);
+  expect(run.text).not.toContain("--release 1.1.0");
+});
+
+test("a dead machine in a cluster that serves needs no permit", async () => {
+  await bed.reset({ machines: 6 });
+  await bed.killHost(bed.getCvm("node2").machine, { status: "unknown", isOffered: false });
+  const run = await bed.deploy(upgrade);
+  expect(run.stderr).toMatch(/error: .*--remove node2/);
+  expect(run.stderr).not.toContain("permit-cold-start");
+});
+
+test("a repaired member gets time to join a quorum that the operator cannot reach", async () => {
+  await bed.reset();
+  const cvm = bed.getCvm("node1");
+  cvm.node &&= { ...cvm.node, standing: "silent" };
+  bed.world.hiddenMembers.add("node2").add("node3");
+  const run = await bed.deploy(upgrade);
+  expect(listRestarts(run), run.text).toEqual(["node1"]);
+  expect(bed.world.outageCount).toBe(0);
+});
+
+test("a long reason of a member is shown whole, and once", async () => {
+  await bed.reset();
+  const respond = vi.mocked(get).getMockImplementation() ?? expect.fail("the bed has no members");
+  onTestFinished(() => void vi.mocked(get).mockImplementation(respond));
+  const waitingFor = `node2: ${"a long cause, ".repeat(30)}and the remedy`;
+  vi.mocked(get).mockImplementation(async (url, ...rest) => {
+    const response = await respond(url, ...rest);
+    const detail = `no leader; it waits for ${waitingFor}`;
+    const text = JSON.stringify({ ...JSON.parse(response.text), waitingFor, detail });
+    return { ...response, text, status: `${url}`.includes("/health") ? 503 : response.status };
+  });
+  const run = await bed.deploy();
+  expect(run.stderr).toContain(`no leader; it waits for ${waitingFor}`);
+  expect(run.stderr).not.toContain("it is waiting for");
 });
