@@ -143,7 +143,8 @@ test("the pure modules import no package", () => {
 
 test("only runNode.ts reads the environment variables", () => {
   const readers = listSources(node).filter((file) =>
-    readFileSync(file, "utf8").includes("process.env"),
+    // The program of the second load assigns its own.
+    /process\.env(?![.\w]* = )/.test(readFileSync(file, "utf8")),
   );
   expect(readers).toEqual([`${node}/runNode.ts`]);
 });

@@ -1,6 +1,7 @@
 import { randomInt, randomUUID } from "node:crypto";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { findDisagreements } from "../../../node/src/framework/disagreements.ts";
 import { service, table, value, z } from "../../../node/src/framework/service.ts";
 import type { FieldOptions } from "../../../node/src/framework/tables.ts";
 import { loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
@@ -9,6 +10,7 @@ import { inMemory } from "../../../node/src/testing/inMemory.ts";
 const isPast = (ms: number) => ms < Date.now();
 const newId = (): string => randomUUID();
 const word = /^[a-z]+$/g;
+const code = /^X-\d{5}$/g;
 let counter = 0;
 
 /** Each schema, with the start of its refusal. */
@@ -36,6 +38,30 @@ const refused: readonly (readonly [() => z.ZodType, string])[] = [
       }),
     "its rule depends",
   ],
+  [
+    () =>
+      z
+        .object({ email: z.email(), owner: z.custom((each) => each === "0x"), endMs: z.int() })
+        .superRefine((row, context) => {
+          if (row.email.length > 0 && isPast(row.endMs)) context.addIssue("has ended");
+        }),
+    "its rule depends",
+  ],
+  [
+    () =>
+      z.object({ id: z.uuid(), endMs: z.int() }).check(({ value, issues }) => {
+        if (isPast(value.endMs)) issues.push({ code: "custom", input: value });
+      }),
+    "its rule depends",
+  ],
+  [() => z.string().refine((text) => code.test(text)), "its rule depends"],
+  [() => z.string().default(() => Date()), "its default depends"],
+  [
+    () => z.string().superRefine(async () => Promise.reject(new Error("no"))),
+    "its rule is asynchronous",
+  ],
+  [() => z.string().check(async () => {}), "its rule is asynchronous"],
+  [() => z.custom((each) => each instanceof Date), "a Date can never be stored"],
   [() => z.string().overwrite(newId), "its rule depends"],
   [() => z.string().refine(async () => true), "its rule is asynchronous"],
   [() => z.stringFormat("code", /^X\d$/g), "its pattern remembers"],
@@ -63,6 +89,14 @@ const accepted: readonly (() => z.ZodType)[] = [
   () => z.string().refine((text) => new Date(text) > new Date(0)),
   () => z.string().refine((text) => text !== "Date.now" /* not Math.random() */),
   () => z.string().refine((text) => JSON.parse(text).length > 0),
+  () => z.object({ randomBytes: z.string() }).refine((row) => row.randomBytes.length === 64),
+  () => z.object({ randomInt: z.int() }).refine(({ randomInt }) => randomInt > 0),
+  () =>
+    z.object({ process: z.object({ env: z.string() }) }).refine((row) => row.process.env !== ""),
+  () => z.string().refine((text) => /^X\d$/g.test(text)),
+  () => z.string().refine((text) => !code.test(text) || text.replace(code, "") === ""),
+  () => z.custom((each) => each instanceof Date || each === "never"),
+  () => z.custom((each) => each instanceof Object),
   () => z.coerce.number(),
   () => z.coerce.date().pipe(z.date()).default(new Date(0)),
   () => z.hostname(),
@@ -127,10 +161,12 @@ test.each(accepted)("inMemory accepts %s at any depth", (create) => {
   );
 });
 
-test("inMemory accepts the built-in services, and leaves the clock as it was", async () => {
+test("inMemory accepts the built-in services, and leaves the globals as they were", async () => {
   const RealDate = Date;
+  const realTest = RegExp.prototype.test;
   inMemory(await loadBuiltIn(noExternalSystems));
   expect(Date).toBe(RealDate);
+  expect(RegExp.prototype.test).toBe(realTest);
 });
 
 test("an upgrade is refused only if it depends on more than the row", () => {
@@ -140,7 +176,30 @@ test("an upgrade is refused only if it depends on more than the row", () => {
   const refusal = "shop: the table lots: its upgrade depends";
   expect(start((row) => ({ id: newId(), ...(row as object) }))).toThrow(refusal);
   expect(start((row) => ({ id: `${old.parse(row).name}-${Date.now()}` }))).toThrow(refusal);
+  expect(start((row) => ({ id: old.parse(row).name + newId() }))).toThrow(refusal);
   expect(start((row) => ({ id: old.parse(row).name }))).not.toThrow();
+
+  type Old = { id?: string; name: string; tags: string[]; randomInt: number };
+  const startWith = (upgrade: (row: Old) => unknown) => start((row) => upgrade(row as Old));
+  expect(startWith((row) => [row.name.split(" ")[0], row.id ?? newId()])).toThrow(refusal);
+  expect(startWith((row) => [row.name.trim(), row.tags.map(newId)])).toThrow(refusal);
+  expect(startWith((row) => ({ id: row.randomInt }))).not.toThrow();
+  expect(
+    startWith(({ tags }) => {
+      while (tags.length > 0) tags.pop();
+    }),
+  ).not.toThrow();
+});
+
+test("the checks of a deployed member call no rule and no upgrade", () => {
+  const code = vi.fn();
+  const schema = z
+    .object({ id: z.string().refine(code) })
+    .superRefine(code)
+    .check(code);
+  const shop = service("shop", { lots: table(schema, { upgrade: code }) });
+  expect(findDisagreements(shop, false)).toEqual([]);
+  expect(code).not.toHaveBeenCalled();
 });
 
 const shared = () => ({ tags: [] as string[] });

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
@@ -60,6 +60,9 @@ test.each([
   ["z.array(z.object({ pid: z.int().catch(process.pid) }))", ""],
   ["z.int().max(new Date().getFullYear())", ""],
   ['z.string().default(process.env.PATH ?? "")', ""],
+  ['z.string().default(process.env.SHOP_REGION || "eu")', ""],
+  ["z.string().default(hostname())", 'import { hostname } from "node:os";'],
+  ["z.coerce.date().min(new Date())", ""],
   ["z.number().default(Math.random())", 'if (!process.env.PATH) throw new Error("no PATH");'],
 ])("a second load shows that %s is not a constant", (schema, prelude) => {
   expect(loadTable(`z.object({ seller: z.object({ id: ${schema} }) })`, prelude).stderr).toContain(
@@ -67,11 +70,12 @@ test.each([
   );
 });
 
-test("a second load shows a value that an upgrade takes from the first", () => {
-  const { stderr } = loadTable(
-    "z.string(), { upgrade: () => id }",
-    "const id = crypto.randomUUID();",
-  );
+test.each([
+  ["() => id", "const id = crypto.randomUUID();"],
+  ["(row) => ({ name: row.title.trim(), startMs })", "const startMs = Date.now();"],
+  ['(row) => Date.parse(row.day + "T00:00")', ""],
+])("a second load shows that the upgrade %s depends on the process", (upgrade, prelude) => {
+  const { stderr } = loadTable(`z.string(), { upgrade: ${upgrade} }`, prelude);
   expect(stderr).toContain("shop: the table lots, in its upgrade: a default or limit is computed");
 });
 
@@ -80,10 +84,29 @@ test.each([
     "prints, and keeps a timer",
     "console.log(1); setTimeout(() => {}, process.env.PATH ? 0 : 1e6);",
   ],
+  ["reads a variable", 'const url = process.env.SHOP_URL ?? "http://localhost";'],
+  ["needs a valid variable", 'new URL(process.env.SHOP_URL ?? "http://localhost");'],
   ["cannot load twice", '(await import("node:fs")).mkdirSync(import.meta.dirname + "/lock");'],
 ])("a file with constant defaults is accepted although it %s", (_, prelude) => {
   const schema = "z.int().default(24 * 60).describe(crypto.randomUUID())";
   expect(loadTable(schema, prelude)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test.each([
+  '(row) => ({ at: new Date(row.at ?? row.day + "T00:00Z"), seed: row.randomInt })',
+  '(row) => ({ at: Date.parse(row.day.split("-").reverse().join("-")) })',
+  '(row) => ({ at: new Date(row.month + "-01") })',
+])("a second load accepts a fixed date, and the upgrade %s, which parses UTC", (upgrade) => {
+  const schema = "z.object({ at: z.coerce.date().min(new Date(0)) })";
+  expect(loadTable(`${schema}, { upgrade: ${upgrade} }`)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test("a second load writes no file that a made-up variable names", () => {
+  const folder = temporaryFolder();
+  const prelude = `import { writeFileSync } from "node:fs";
+    writeFileSync(${JSON.stringify(folder)} + "/" + (process.env.SHOP_LOG ?? "log"), "");`;
+  expect(loadTable("z.string()", prelude).status).toBe(0);
+  expect(readdirSync(folder)).toEqual(["log"]);
 });
 
 const library = new URL("../framework/service.ts", loader);
