@@ -40,7 +40,10 @@ function createReporter(anchorIndex: number | null) {
       read: (read) => read(emptyStore(), currentMoment(emptyStore()), () => null),
     } as Member["replicated"],
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
-    duties: { listFailing: () => failingEffects } as Member["duties"],
+    duties: {
+      listFailing: () => failingEffects,
+      listNotPrivate: () => [] as readonly string[],
+    } as Member["duties"],
     files: { integrity: () => ({ missingValues: 0 }) } as Member["files"],
     removal: () => null,
     recovery: () => null,
