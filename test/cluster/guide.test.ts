@@ -3,6 +3,7 @@
  * cloud. `test/containers/serviceImage.test.ts` builds the real image.
  */
 import { execFile } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -139,7 +140,9 @@ function call(path: string, init: RequestInit = {}): Promise<Response> {
   });
 }
 
-async function reserve(seat: string, guest: string): Promise<boolean> {
+/** Each call takes a new seat, because an earlier one may have succeeded without a response. */
+async function reserve(guest: string): Promise<boolean> {
+  const seat = randomUUID();
   const response = await call(`/seats/${seat}`, {
     method: "PUT",
     body: JSON.stringify({ guest }),
@@ -150,8 +153,8 @@ async function reserve(seat: string, guest: string): Promise<boolean> {
 }
 
 async function keepReserving(): Promise<void> {
-  for (let count = 0; !stopLoad.signal.aborted; count += 1) {
-    await reserve(`load-${count}`, "Load");
+  while (!stopLoad.signal.aborted) {
+    await reserve("Load");
     await pause(100);
   }
 }
@@ -199,16 +202,17 @@ test("version 0.2.0 gets an API key, which no file has and no stranger sees", as
   const storeKey = take("sh", "MAIL_KEY");
   const variables = `TOKEN=${token}; export MAIL_URL=${url}`;
   await openInRehearsal(storeKey, `${variables} MAIL_KEY=wrong`).ended;
-  await expect.poll(() => reserve("k1", "Kim"), { timeout: patienceMs }).toBe(true);
+  await expect.poll(() => reserve("Kim"), { timeout: patienceMs }).toBe(true);
   await openInRehearsal(storeKey, `${variables} MAIL_KEY=${apiKey}`).ended;
-  await expect.poll(() => mailedGuests, { timeout: stepMs / 2 }).toContain("Kim");
-  expect(await open(`grep -rl ${apiKey} --exclude-dir node_modules . || true`).ended).toBe("");
   const asStranger = { headers: { "content-type": "application/json" } };
-  const body = JSON.stringify({ url, apiKey: "other" });
-  expect((await call("/mailer", { ...asStranger, method: "PUT", body })).status).toBe(401);
+  // First, because the load soon pushes the key's entry out of the newest page.
   const log = await (await call("/log?limit=1000", asStranger)).text();
   expect(log).toContain("mailer");
   expect(log).not.toContain(apiKey);
+  const body = JSON.stringify({ url, apiKey: "other" });
+  expect((await call("/mailer", { ...asStranger, method: "PUT", body })).status).toBe(401);
+  expect(await open(`grep -rl ${apiKey} --exclude-dir node_modules . || true`).ended).toBe("");
+  await expect.poll(() => mailedGuests, { timeout: stepMs / 2 }).toContain("Kim");
 });
 
 test("version 0.3.0 changes a field under load", async () => {
@@ -227,12 +231,13 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
     'await 0; if (guest === "Eve") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);';
   const good = readFileSync(join(project, "service.ts"), "utf8");
   await shipUnderLoad(good.replace("const headers", `${hang}\nconst headers`), "0.4.0");
-  await reserve("e5", "Eve");
-  const countSilent = async () =>
-    (await openInRehearsal("npx dstack-cluster status || true").ended).match(
-      /^ +node\d .*does not answer/gm,
-    )?.length;
-  await expect.poll(countSilent, { timeout: stepMs / 2 }).toBeGreaterThanOrEqual(2);
+  // The hang may swallow the response, so only the members' silence shows that a reservation has arrived.
+  async function provokeAndCountSilent(): Promise<number | undefined> {
+    await reserve("Eve");
+    const status = await openInRehearsal("npx dstack-cluster status || true").ended;
+    return status.match(/^ +node\d .*does not answer/gm)?.length;
+  }
+  await expect.poll(provokeAndCountSilent, { timeout: stepMs / 2 }).toBeGreaterThanOrEqual(2);
 
   const output = await openInRehearsal(take("sh", "doctor").replace("0.1.0", "0.3.0")).ended;
   expect(output).toMatch(/release +my-service 0\.3\.0\+core on node1, node2, node3/);
