@@ -101,7 +101,7 @@ function describeFields(
         schema.toJSONSchema({ io: "input", unrepresentable: "any", override }),
       );
     } catch {
-      // What cannot be described cannot be compared.
+      // A schema or an upgrade that throws here is left out of the comparison.
     }
   }
   return fields;

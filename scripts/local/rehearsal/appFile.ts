@@ -13,7 +13,7 @@ export type AppFile = {
   readonly command: readonly string[];
   /** The sidecar's RPC_KEYS. */
   readonly rpcKeys: string;
-  /** What the compose hash would leave open in a real CVM. */
+  /** The parts of the file that its compose hash would not fix in a real CVM. */
   readonly warnings: readonly string[];
 };
 

@@ -8,7 +8,7 @@ import { readJson } from "../../lib/readJson.ts";
 export type ServiceProject = {
   readonly folder: string;
   readonly name: string;
-  /** What its package.json installs as dstack-cluster, such as `file:dstack-cluster-0.7.0.tgz`. */
+  /** The source of dstack-cluster in its package.json, such as `file:dstack-cluster-0.7.0.tgz`. */
   readonly dependency: string;
 };
 

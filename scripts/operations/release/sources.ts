@@ -1,4 +1,4 @@
-/** What a release is made from: the files of one commit, of this project or of a user's service. */
+/** Reads the sources of a release: the files of one commit, of this project or of a user's service. */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";

@@ -145,7 +145,7 @@ const problemSchema = z.object({ detail: z.string() });
 function parseProblemDetail(text: string): string {
   try {
     const { detail } = problemSchema.parse(JSON.parse(text));
-    // What a member waits for ends with the remedy, so the limit must leave room for it.
+    // A waiting member's reason ends with the remedy, so the limit must leave room for that.
     return `, ${detail.slice(0, 2_000)}`;
   } catch {
     return "";

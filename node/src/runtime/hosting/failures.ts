@@ -1,5 +1,5 @@
 /**
- * What the operator learns about a service's failures. An error's text may quote rows, so it is withheld for a
+ * Describes a service's failures for the operator. An error's text may quote rows, so it is withheld for a
  * service that has private tables, unless the hardware is simulated.
  */
 import { ClusterError, getErrorMessage } from "../../errors.ts";

@@ -1,4 +1,4 @@
-/** What a bad release does to the model's nodes that run it. */
+/** Applies the defect of a bad release to the model's nodes that run it. */
 import { hash } from "node:crypto";
 import { createRandom } from "../../../../../scripts/lib/random.ts";
 import type { ModelCvm, World } from "./world.ts";
