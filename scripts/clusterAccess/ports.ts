@@ -9,6 +9,8 @@ export type NodePorts = {
   readonly number: number;
   readonly http: number;
   readonly peer: number;
+  /** For PUBLIC_ROUTES. */
+  readonly public: number;
 };
 
 export type Ports = {
@@ -21,6 +23,8 @@ export const host = "127.0.0.1";
 /** Maximum number of nodes at the same time. */
 export const nodeCountMax = 21;
 const peerOffset = 100;
+/** The ports below this offset belong to proxies, clones and sidecars. */
+const publicOffset = 800;
 /** A node number is never reused, and each number has its own ports. */
 export const nodeNumberMax = peerOffset - 1;
 /** How long a block of ports stays reserved: long enough for a cluster to start listening on them. */
@@ -61,7 +65,7 @@ export function getSidecarPort(basePort: number, number: number): number {
 
 export function getNodePorts(basePort: number, number: number): NodePorts {
   const http = basePort + number - 1;
-  return { number, http, peer: http + peerOffset };
+  return { number, http, peer: http + peerOffset, public: http + publicOffset };
 }
 
 /** The numbers of a new cluster's nodes. */

@@ -5,7 +5,8 @@ import { Command, Option } from "commander";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { defaultAppCompose } from "./app.ts";
 import { faultHelp } from "./faults.ts";
-import { type GatewaySettings, gatewayLimits } from "./gateway.ts";
+import type { GatewaySettings } from "./gateway.ts";
+import { gatewayLimits } from "./gatewayRelay.ts";
 import { createFakeImage, type OsImage } from "./measurement/osImage.ts";
 import type { MeasuredEvent } from "./measurement/register.ts";
 import {

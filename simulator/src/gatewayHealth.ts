@@ -6,26 +6,32 @@
 import { readFileSync } from "node:fs";
 
 export type AppInstance = {
-  readonly target: number;
   /** The app's `health_status_file`; null if the instance has no health check, and is always eligible. */
   readonly healthFile: string | null;
 };
 
 export type HealthWatch = {
-  /** The healthy instances as of the last check, or all instances if none was healthy. */
-  listTargets(): readonly number[];
+  /** The instances of one app that were healthy at the last check, or all of them if none was. */
+  selectEligible<Instance extends AppInstance>(app: readonly Instance[]): readonly Instance[];
   stop(): void;
 };
 
 const reportAgeSecondsMax = 60;
 
-export function watchHealth(instances: readonly AppInstance[], everyMs: number): HealthWatch {
-  let healthy = instances.filter(isHealthy);
+export function watchHealth(
+  listInstances: () => readonly AppInstance[],
+  everyMs: number,
+): HealthWatch {
+  const check = () => new Set(listInstances().filter(isHealthy));
+  let healthy = check();
   const timer = setInterval(() => {
-    healthy = instances.filter(isHealthy);
+    healthy = check();
   }, everyMs).unref();
   return {
-    listTargets: () => (healthy.length > 0 ? healthy : instances).map(({ target }) => target),
+    selectEligible(app) {
+      const eligible = app.filter((each) => each.healthFile === null || healthy.has(each));
+      return eligible.length > 0 ? eligible : app;
+    },
     stop: () => clearInterval(timer),
   };
 }

@@ -6,12 +6,8 @@ import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCommandLine } from "../../simulator/src/cli.ts";
-import {
-  type GatewaySettings,
-  gatewayHost,
-  gatewayLimits,
-  gatewayServers,
-} from "../../simulator/src/gateway.ts";
+import { type GatewaySettings, gatewayServers } from "../../simulator/src/gateway.ts";
+import { gatewayHost, gatewayLimits } from "../../simulator/src/gatewayRelay.ts";
 import { close, listen } from "../../simulator/src/listen.ts";
 import { alice, bob, eventually, startPeer } from "../node/transport/support.ts";
 import { temporaryFolder } from "../support/folders.ts";

@@ -27,13 +27,15 @@ function delistImages({ listedImages }: PhalaConditions): string {
 
 /** The cloud goes on offering the dead machine, and adds a new one, so that a recovery has somewhere to go. */
 async function killHost(
-  { cvms, processes }: Simulation,
+  { cvms, processes, gateway }: Simulation,
   cloud: PhalaConditions,
   machine: string,
 ): Promise<string> {
   cloud.deadHosts.set(machine, { status: "running", isOffered: true });
   const added = describeNode(cloud.machineCount);
   cloud.machineCount += 1;
+  // A gateway under another domain runs elsewhere.
+  gateway.lose(`${machine}.localhost`);
   const hosted = cvms.all.filter((cvm) => cvm.machine === machine);
   for (const cvm of hosted) {
     if (processes.findPid(cvm.processName) !== null) processes.signal(cvm.processName, "SIGKILL");

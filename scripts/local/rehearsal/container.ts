@@ -17,6 +17,7 @@ const appComposeSchema = z.object({
 });
 const composeSchema = z.object({ services: z.record(z.string(), z.unknown()) });
 const nodeSchema = z.object({ image: z.string(), environment: z.record(z.string(), z.string()) });
+const publisherSchema = z.object({ ports: z.array(z.unknown()).default([]) });
 
 /** @param hostVariables the member's environment file. As in dstack, only the variables in `allowed_envs` count. */
 export function createNodeContainer(appCompose: string, hostVariables: Variables): Container {
@@ -31,4 +32,18 @@ export function createNodeContainer(appCompose: string, hostVariables: Variables
     return [name, (allowed_envs.includes(variable) && hostVariables[variable]) || fallback];
   });
   return { service, image, environment: Object.fromEntries(variables) };
+}
+
+/** The ports that any service publishes one by one, with the ports inside to which they lead. */
+export function listPublishedPorts(
+  appCompose: string,
+): readonly { readonly outside: number; readonly inside: number }[] {
+  const { docker_compose_file } = appComposeSchema.parse(JSON.parse(appCompose));
+  const { services } = composeSchema.parse(parse(docker_compose_file));
+  return Object.values(services)
+    .flatMap((service) => publisherSchema.parse(service).ports)
+    .flatMap((entry) => {
+      const [, outside, inside] = /^(\d+):(\d+)$/.exec(String(entry)) ?? [];
+      return outside === undefined ? [] : { outside: Number(outside), inside: Number(inside) };
+    });
 }

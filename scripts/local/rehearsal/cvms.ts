@@ -1,8 +1,8 @@
 /** The CVMs of a simulated provider. As with a real one, a request returns at once, and the CVM boots afterwards. */
 import { randomUUID } from "node:crypto";
-import { getNodePorts, nodeCountMax } from "../../clusterAccess/ports.ts";
+import { getNodePorts, type NodePorts, nodeCountMax } from "../../clusterAccess/ports.ts";
 import { describeError } from "../../lib/failure.ts";
-import { createNodeContainer } from "./container.ts";
+import { type Container, createNodeContainer, listPublishedPorts } from "./container.ts";
 import { decryptEnvironment } from "./environmentKey.ts";
 import type { Gateway } from "./gateway.ts";
 import { type Boot, readRootEpoch } from "./kms.ts";
@@ -107,7 +107,7 @@ async function createCvm(
     osImageHash: image.hash,
   } as const;
   const machine = await createMachine(processes, { ...options, ...identity });
-  const { http, peer } = getNodePorts(basePort, number);
+  const ports = getNodePorts(basePort, number);
   let queue = Promise.resolve();
   let pendingCount = 0;
   /** The status stays transient until the last request is done. */
@@ -124,21 +124,32 @@ async function createCvm(
     });
   };
 
+  async function shutDown(): Promise<"stopped"> {
+    await machine.stop();
+    if (cvm.instanceId !== null) gateway.deregister(cvm.instanceId);
+    return "stopped";
+  }
+
   async function boot(): Promise<"running"> {
     const { appCompose, encryptedEnv, sealedEnv } = cvm;
-    await machine.stop();
+    await shutDown();
     cvm.instanceId = await machine.startGuest(appCompose, cvm.image.hash);
-    gateway.routes
-      .set(`${cvm.instanceId}-8080s.${domain}`, http)
-      .set(`${cvm.instanceId}-8181s.${domain}`, peer);
     const environment = sealedEnv
       ? await openEnvironment(appId, sealedEnv)
       : decryptEnvironment(appId, encryptedEnv);
     const container = createNodeContainer(appCompose, environment);
     // Like an image that cannot be pulled, a commit that is missing fails the boot.
     await options.findNodeArguments(container.image);
+    await gateway.register({
+      instanceId: cvm.instanceId,
+      appId,
+      domain,
+      appCompose,
+      ports: mapPorts(appCompose, container, ports),
+      healthFile: machine.healthFile,
+    });
     // A provider does not notice whether the container runs.
-    machine.startNode(container).catch(() => undefined);
+    machine.startNodeBehindGateway(container).catch(() => undefined);
     return "running";
   }
 
@@ -151,14 +162,14 @@ async function createCvm(
     bootCount: 0,
     processName: machine.name,
     dataDir: machine.dataDir,
-    peerPort: peer,
+    peerPort: ports.peer,
     settle: () => queue,
     start() {
       cvm.bootError = "";
       cvm.bootCount += 1;
       enqueue("starting", boot);
     },
-    stop: () => enqueue("stopping", () => machine.stop().then(() => "stopped")),
+    stop: () => enqueue("stopping", shutDown),
   };
   async function erase(): Promise<void> {
     cvm.stop();
@@ -166,4 +177,24 @@ async function createCvm(
     await machine.deleteDisk();
   }
   return { cvm, erase };
+}
+
+/** @returns the node's ports on this machine, by the ports under which the CVM publishes them */
+function mapPorts(
+  appCompose: string,
+  { environment }: Container,
+  own: NodePorts,
+): ReadonlyMap<number, number> {
+  const { HTTP_PORT, PEER_PORT, PUBLIC_PORT } = environment;
+  const byInside = new Map([
+    [Number(HTTP_PORT), own.http],
+    [Number(PEER_PORT), own.peer],
+    [Number(PUBLIC_PORT), own.public],
+  ]);
+  return new Map(
+    listPublishedPorts(appCompose).flatMap(({ outside, inside }) => {
+      const port = byInside.get(inside);
+      return port === undefined ? [] : [[outside, port] as const];
+    }),
+  );
 }

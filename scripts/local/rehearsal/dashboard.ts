@@ -6,13 +6,13 @@ import type { HostedCvm } from "./cvms.ts";
 import { injectFault, type Simulation } from "./faults.ts";
 import { faultOrderSchema, type ListedCvm } from "./running.ts";
 
-export function createDashboard(simulation: Simulation, gatewayPort: number): Hono {
-  const { cvms, processes, network } = simulation;
+export function createDashboard(simulation: Simulation): Hono {
+  const { cvms, processes, network, gateway } = simulation;
   const describeCvm = (cvm: HostedCvm): ListedCvm => ({
     id: cvm.id,
     machine: cvm.machine,
     osImageHash: cvm.image.hash,
-    url: `https://${cvm.instanceId}-8080s.${cvm.domain}:${gatewayPort}`,
+    url: `https://${cvm.instanceId}-8080s.${cvm.domain}:${gateway.port}`,
     pid: processes.findPid(cvm.processName),
     dataDir: cvm.dataDir,
     marks: network.listLabels(cvm),

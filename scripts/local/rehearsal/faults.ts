@@ -6,6 +6,7 @@ import type { FaultRequest } from "../control/messages.ts";
 import type { ProviderSet } from "../network/providerSet.ts";
 import type { RehearsalChain } from "./chain.ts";
 import type { HostedCvm, HostedCvms } from "./cvms.ts";
+import type { Gateway } from "./gateway.ts";
 import type { MemberNetwork } from "./memberNetwork.ts";
 import type { PhalaConditions } from "./phalaCatalog.ts";
 import type { Processes } from "./processes.ts";
@@ -15,6 +16,7 @@ export type Simulation = {
   readonly cvms: HostedCvms;
   readonly processes: Processes;
   readonly network: MemberNetwork;
+  readonly gateway: Gateway;
   readonly chain: RehearsalChain;
   readonly rpcProviders: ProviderSet;
   /** null if VMMs are simulated. */

@@ -33,12 +33,16 @@ export type Machine = {
   /** Its node's process has this name too. */
   readonly name: string;
   readonly dataDir: string;
+  /** Takes the place of HEALTH_FILE. */
+  readonly healthFile: string;
   /** Its addresses on this machine, as the variables of a member without a gateway. */
   readonly addresses: { readonly ENDPOINT: string; readonly PEER_ENDPOINT: string };
   /** Boots the file without starting a container. @returns the instance id. @throws Error if the KMS refuses the boot */
   startGuest(appCompose: string, osImageHash?: Boot["osImageHash"]): Promise<string>;
   /** Runs another container in place of the node, under the same measured file, and resolves once it has exited. */
   runInstead(container: Container): Promise<Exit>;
+  /** Starts a node that is called only through a gateway. Resolves once its process runs. */
+  startNodeBehindGateway(container: Container): Promise<void>;
   /** Resolves once the node has its wallet. */
   startNode(container: Container): Promise<void>;
   /** Resolves once the node reports itself healthy. */
@@ -53,23 +57,13 @@ export async function createMachine(
   options: MachineOptions,
 ): Promise<Machine> {
   const { name, number, scratch, basePort, contract, device } = options;
-  const { http, peer } = getNodePorts(basePort, number);
+  const ports = getNodePorts(basePort, number);
+  const { http, peer } = ports;
   const [url, agent, disk] = [`https://${host}:${http}`, `${name}-agent`, join(scratch, name)];
-  const { programs } = processes;
+  const healthFile = join(disk, "health");
   await makeFolder(join(disk, "keys"));
 
-  // These replace the ports, volumes and mounts that a container would have.
-  const ownVariables = {
-    ...Object.fromEntries(simulatedVariables.map((variable) => [variable, ""])),
-    HTTP_HOST: host,
-    HTTP_PORT: `${http}`,
-    PEER_HOST: host,
-    PEER_PORT: `${peer}`,
-    DATA_DIR: join(disk, "data"),
-    WALLET_SECRET: join(disk, "keys", "wallet"),
-    DSTACK_SIMULATOR_ENDPOINT: guestSocket(scratch, name),
-    ATTESTATION_ROOT: attestationRoot(scratch),
-  };
+  const ownVariables = getOwnVariables(options, disk);
 
   async function startGuest(
     appCompose: string,
@@ -82,7 +76,8 @@ export async function createMachine(
     const file = join(disk, "app-compose.json");
     await writeFile(file, appCompose);
     await processes.start(agent, [
-      ...[programs.simulatorMain, "--socket-dir", scratch, "--instance", name, "--device", device],
+      ...[processes.programs.simulatorMain, "--socket-dir", scratch],
+      ...["--instance", name, "--device", device],
       ...["--app-id", contract, "--app-compose", file, "--os-image-hash", osImageHash.slice(2)],
       ...["--root-epoch", `${rootEpoch}`],
     ]);
@@ -94,21 +89,30 @@ export async function createMachine(
   }
 
   const findNodeArguments = async (image: string) =>
-    (await options.findNodeArguments(image)) ?? [programs.nodeMain];
+    (await options.findNodeArguments(image)) ?? [processes.programs.nodeMain];
 
-  async function startNode({ image, environment }: Container): Promise<void> {
-    const { HEALTH_FILE } = environment;
-    const health = HEALTH_FILE ? { HEALTH_FILE: join(disk, "health") } : {};
+  async function spawnNode(
+    { image, environment }: Container,
+    modules: readonly string[] = [],
+  ): Promise<void> {
+    const { HEALTH_FILE, PUBLIC_PORT } = environment;
+    const health = HEALTH_FILE ? { HEALTH_FILE: healthFile } : {};
+    const publicPort = PUBLIC_PORT ? { PUBLIC_PORT: `${ports.public}` } : {};
     // A real node tells the boots of its CVM apart by the kernel's boot id, which never changes here.
-    const env = { ...environment, ...ownVariables, ...health, HOSTNAME: randomUUID() };
-    await processes.start(
-      name,
-      ["--import", localhostNamesModule, ...(await findNodeArguments(image))],
-      {
-        env,
-        restartsOnFailure: true,
-      },
-    );
+    const env = {
+      ...environment,
+      ...ownVariables,
+      ...health,
+      ...publicPort,
+      HOSTNAME: randomUUID(),
+    };
+    const imports = [localhostNamesModule, ...modules].flatMap((module) => ["--import", module]);
+    const args = [...imports, ...(await findNodeArguments(image))];
+    await processes.start(name, args, { env, restartsOnFailure: true });
+  }
+
+  async function startNode(container: Container): Promise<void> {
+    await spawnNode(container);
     await processes.waitFor(name, async () => {
       const { wallet, problem, cannotStart } = await fetchMemberState(url);
       if (cannotStart) throw new Error(`${name}: ${problem}`);
@@ -119,7 +123,9 @@ export async function createMachine(
   return {
     name,
     dataDir: ownVariables.DATA_DIR,
+    healthFile,
     startNode,
+    startNodeBehindGateway: (container) => spawnNode(container, listGatewayModules(container)),
     startGuest,
     addresses: { ENDPOINT: url, PEER_ENDPOINT: `${host}:${peer}` },
     async runInstead({ image, environment }) {
@@ -136,6 +142,42 @@ export async function createMachine(
       await processes.stop(agent);
     },
   };
+}
+
+/** These replace the ports, volumes and mounts that a container would have. */
+function getOwnVariables({ name, number, scratch, basePort }: MachineOptions, disk: string) {
+  const { http, peer } = getNodePorts(basePort, number);
+  return {
+    ...Object.fromEntries(simulatedVariables.map((variable) => [variable, ""])),
+    HTTP_HOST: host,
+    HTTP_PORT: `${http}`,
+    PEER_HOST: host,
+    PEER_PORT: `${peer}`,
+    DATA_DIR: join(disk, "data"),
+    WALLET_SECRET: join(disk, "keys", "wallet"),
+    DSTACK_SIMULATOR_ENDPOINT: guestSocket(scratch, name),
+    ATTESTATION_ROOT: attestationRoot(scratch),
+  };
+}
+
+/**
+ * A node reads PROXY headers only from the gateway's network, but the simulated gateway connects from the loopback. So a
+ * preloaded module gives every accepted connection the first address of that network.
+ */
+function listGatewayModules({
+  environment: { PROXY_PROTOCOL_FROM = "" },
+}: Container): readonly string[] {
+  const [address] = /[^,/\s]+/.exec(PROXY_PROTOCOL_FROM) ?? [];
+  if (address === undefined) return [];
+  const source = `
+    const { prototype } = process.getBuiltinModule("node:net").Socket;
+    const { _getpeername: getPeer } = prototype;
+    prototype._getpeername = function () {
+      const peer = getPeer.call(this);
+      const isAccepted = (this._parent ?? this).server && peer.address;
+      return isAccepted ? { ...peer, address: ${JSON.stringify(address)} } : peer;
+    };`;
+  return [`data:text/javascript;base64,${Buffer.from(source).toString("base64")}`];
 }
 
 /** The simulated machines fetch Intel's collateral from this service. */

@@ -1,6 +1,6 @@
 /** Starts all that `deploy --phala` and `deploy --vmm` talk to: a chain with its RPC providers, a KMS, a gateway and the providers' APIs. */
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -27,7 +27,7 @@ import { type Bucket, startBucket } from "./bucket.ts";
 import { deriveAccountKey, startRehearsalChain } from "./chain.ts";
 import { type Cvms, createCvms, type HostedCvms } from "./cvms.ts";
 import { createDashboard } from "./dashboard.ts";
-import { startGateway } from "./gateway.ts";
+import { type Gateway, startGateway } from "./gateway.ts";
 import { localhostNamesModule, resolveLocalhostNames } from "./localhostNames.ts";
 import { startPccs } from "./machine.ts";
 import { createMemberNetwork } from "./memberNetwork.ts";
@@ -51,6 +51,9 @@ export type SimulatedProviders = {
   readonly root: string;
   readonly vmmUrls: readonly string[];
   readonly gatewayPort: number;
+  /** The file with the certificate that callers of the gateways' own TLS must trust. */
+  readonly gatewayCa: string;
+  readonly gateway: Gateway;
   /** The values with which members use the chain and the collateral here. */
   readonly values: { readonly RPC_URLS: string; readonly PCCS_URL: string };
   /** The variables with which a command reaches all this. */
@@ -115,6 +118,8 @@ export async function startSimulatedProviders(
     cleanups.push(rpcProviders.close);
     const gateway = await startGateway(network.findLinks);
     cleanups.push(gateway.close, processes.close);
+    const gatewayCa = join(scratch, "gateway-ca.pem");
+    await writeFile(gatewayCa, gateway.ca);
     await startPccs(processes, scratch, getPccsPort(basePort));
     const cvms: HostedCvms = createCvms({
       processes,
@@ -161,6 +166,8 @@ export async function startSimulatedProviders(
       appOwnerKey: deriveAccountKey(4),
       root: attestationRoot(scratch),
       gatewayPort: gateway.port,
+      gatewayCa,
+      gateway,
       vmmUrls: await Promise.all(vmms.map(listen)),
       values: {
         RPC_URLS: listRpcUrls({ basePort, production: true }, "members").join(),
@@ -169,7 +176,7 @@ export async function startSimulatedProviders(
       environment,
       cvms,
       machinesUrl: await listen(
-        createDashboard({ cvms, processes, network, chain, rpcProviders, cloud }, gateway.port),
+        createDashboard({ cvms, processes, network, chain, rpcProviders, cloud, gateway }),
       ),
       dishonesty,
       conditions,
