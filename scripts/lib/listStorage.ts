@@ -14,8 +14,9 @@ import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import * as Rlp from "ox/Rlp";
 import { z } from "zod";
+import { readNewestBlock, toBlockTag } from "../../node/src/chain/contract/contractReader.ts";
 import { hexSchema } from "../../node/src/chain/contract/viewCalls.ts";
-import { type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
+import { classifyError, type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 
 /** The values by the hash of their slot. anvil also lists slots that were set back to zero. */
 export type Storage = ReadonlyMap<Hex.Hex, bigint>;
@@ -29,6 +30,8 @@ const pathLengthMax = 5;
 const quickPathLengthMax = 3;
 const hashesPerTurn = 4_096;
 const branchWidth = 16;
+/** Base's nodes build proofs in the background, so they may have none for the newest blocks. */
+const proofLagBlocks = 64n;
 const proofsSchema = z.object({
   storageHash: hexSchema,
   storageProof: z.array(z.object({ proof: z.array(hexSchema) })),
@@ -46,6 +49,7 @@ export async function listStorage(
 ): Promise<Storage | null> {
   const nodes = new Map<Hex.Hex, Hex.Hex>();
   let usedSlots: readonly Hex.Hex[] | undefined;
+  let block = "latest";
   let paths = Array.from({ length: branchWidth }, (_, digit) => digit.toString(16));
   for (let requests = 0; requests < requestsMax; requests += 1) {
     if (paths.some(({ length }) => length > quickPathLengthMax))
@@ -53,7 +57,13 @@ export async function listStorage(
     const slots = await findSlots(paths, usedSlots ?? []);
     if (slots === null) return null;
     // Some endpoints prove only the newest block. If the root changes meanwhile, the unchanged nodes still count.
-    const response = await rpc.call("eth_getProof", [address, slots, "latest"]);
+    const fetchProofs = () => rpc.call("eth_getProof", [address, slots, block]);
+    const response = await fetchProofs().catch(async (error: unknown) => {
+      if (classifyError(error) !== "behind") throw error;
+      const { number } = await readNewestBlock(rpc);
+      if (number > proofLagBlocks) block = toBlockTag(number - proofLagBlocks);
+      return await fetchProofs();
+    });
     const { storageHash, storageProof } = parseResult(proofsSchema, response, "eth_getProof");
     const knownCount = nodes.size;
     for (const node of storageProof.flatMap(({ proof }) => proof))

@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
+import { retryOn, withLagRetries } from "../../node/src/chain/endpoints/retries.ts";
 import {
   classifyError,
   createRpcEndpoint,
@@ -26,6 +27,21 @@ const triesMax = 60;
 export function createRetryingEndpoint(url: string, timeoutMs: number): Endpoint {
   const rpc = withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs);
   return withReportedBlockRetries(withReadYourWrites(rpc));
+}
+
+/**
+ * For checks that only read, and run on a schedule: only a failure that repeats itself may change their verdict. A
+ * timeout and any unknown error of a log query count as `tooLarge`, so that kind is repeated too.
+ */
+export function withReadRetries(endpoint: Endpoint, retryWindowMs: number): Endpoint {
+  const { name, call } = withLagRetries(withRateLimitRetries(endpoint, retryWindowMs));
+  return withReportedBlockRetries({
+    name,
+    call: (...args) =>
+      retryOn("unable", [retryDelayMs.initial], () =>
+        retryOn("tooLarge", [0], () => call(...args)),
+      ),
+  });
 }
 
 /** Retries rate-limited calls. It gives up once no call at all has succeeded for `retryWindowMs`. */

@@ -12,7 +12,7 @@ import { get } from "../../scripts/clusterAccess/request.ts";
 import { parseConnectOptions } from "../../scripts/commands/connect/cli.ts";
 import { deployDevelopmentKms } from "../../scripts/contracts/kms.ts";
 import { waitForReceipt } from "../../scripts/lib/viem.ts";
-import { withinPlan } from "../../scripts/local/network/providers.ts";
+import { passingFailures, withinPlan } from "../../scripts/local/network/providers.ts";
 import { verifyMembers } from "../../scripts/operations/connect/verified.ts";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { withSettings } from "../../scripts/operations/release/appCompose.ts";
@@ -168,6 +168,15 @@ test("a cluster with every protection has one warning, about its owner", async (
     /\nNOT verified: all 3 members pass\. .*--acknowledge (\w+)/.exec(alarm.stdout) ?? [];
   expect(alarm).toMatchObject({ code: 1, stdout: expect.stringContaining(`cancel(${id})`) });
   expect(await watch("--acknowledge", id)).toMatchObject({ code: 0 });
+
+  // refusedCalls.test.ts fails each call in turn, but has no members.
+  const seen = new Set<string>();
+  free.tamper((call, respond) =>
+    seen.size < seen.add(JSON.stringify(call)).size
+      ? passingFailures["a bad gateway"]()
+      : respond(),
+  );
+  expectExit(await watch("--acknowledge", id), 0);
 }, 600_000);
 
 test("verify and doctor report no permissions, another OS image, root scripts and a foreign KMS root", async () => {

@@ -1,5 +1,6 @@
 /** An RPC endpoint for one caller, which records calls and forwards them. On request it lies, delays or fails. */
 import {
+  type Gate,
   type RpcCall,
   startRpcProxy as startNodeProxy,
   type Tamper,
@@ -11,14 +12,14 @@ export type RpcProxy = {
   readonly url: string;
   readonly calls: readonly RpcCall[];
   /** Applies to all calls from now on. */
-  tamper(currentTamper: Tamper): void;
+  tamper(currentTamper: Gate): void;
   stop(): Promise<void>;
 };
 
 export async function startRpcProxy(upstream: string): Promise<RpcProxy> {
   const proxy = await startNodeProxy({ host: "127.0.0.1", upstream });
   const calls: RpcCall[] = [];
-  let currentTamper: Tamper = (_, upstreamResponse) => upstreamResponse();
+  let currentTamper: Gate = (_, upstreamResponse) => upstreamResponse();
   proxy.set(0, {
     kind: "provider",
     tamper(call, upstreamResponse) {

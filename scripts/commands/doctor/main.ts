@@ -7,7 +7,7 @@ import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { withReadRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
 import { toEndpointUse } from "../../operations/deploy/endpointProbes.ts";
@@ -97,7 +97,7 @@ async function checkDstackCluster(
   const contract = config.contractAddress as Address;
   const endpoints = rpcUrls.map((url, index) => createRpcEndpoint(url, index, timeoutMs));
   const composeHash = deployment === null ? null : await readComposeHash(dir);
-  const rpc = withRateLimitRetries(await findResponsiveEndpoint(endpoints), timeoutMs);
+  const rpc = withReadRetries(await findResponsiveEndpoint(endpoints), timeoutMs);
   const isInCvm = deployment === null;
   const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
@@ -106,7 +106,7 @@ async function checkDstackCluster(
     if (problem !== null) printError(`warning: ${problem}`);
   }
   const addresses = deployment && listMemberAddresses(dir, deployment);
-  const patient = endpoints.map((endpoint) => withRateLimitRetries(endpoint, timeoutMs));
+  const patient = endpoints.map((endpoint) => withReadRetries(endpoint, timeoutMs));
   const use = {
     ...toEndpointUse(deployment ?? { values: {} }),
     confirmations: config.confirmations,

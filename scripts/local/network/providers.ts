@@ -60,6 +60,28 @@ export function overRateLimit(calls: number): Tamper {
   };
 }
 
+/** The ways in which a healthy provider fails a single call. A tamper that throws closes the connection. */
+export const passingFailures = {
+  "a machine that lacks the block": async () => errorResponse(-32_000, "header not found"),
+  "a machine that lacks the state": async () =>
+    errorResponse(-32_603, "no state found for block number 606"),
+  "an internal error": async () => errorResponse(-32_603, "internal error"),
+  "a rate limit": async () => ({ status: 429, text: errorResponse(-32_016, "over rate limit") }),
+  "a bad gateway": async () => ({ status: 502, text: "<h1>502 Bad Gateway</h1>" }),
+  "a closed connection": () => Promise.reject(new Error("closed")),
+} as const satisfies Readonly<Record<string, Gate>>;
+
+/** Imitates Base's node while the proofs that it builds in the background are this many blocks behind. */
+export function lateProofs(blocks: number, readHead: () => Promise<number>): Tamper {
+  return async ({ method, params }, forward) => {
+    if (method !== "eth_getProof") return await forward();
+    const head = await readHead();
+    const number = params[2] === "latest" ? head : Number(params[2]);
+    if (number <= head - blocks) return await forward();
+    return errorResponse(-32_603, `no state found for block number ${number}`);
+  };
+}
+
 /** Imitates geth shortly after its start, when it serves everything except receipts. */
 export const stillIndexing: Tamper = async ({ method }, forward) =>
   method === "eth_getTransactionReceipt"

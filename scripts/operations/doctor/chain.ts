@@ -5,7 +5,7 @@ import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/e
 import { findBlockByAge } from "../../../node/src/lib/blockSearch.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { describeError } from "../../lib/failure.ts";
-import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { withReadRetries } from "../../lib/patientEndpoint.ts";
 import { describeGaps, type EndpointUse, probeEndpoint } from "../deploy/endpointProbes.ts";
 import { type Diagnosis, doubtful, failure, healthy, unjudged } from "./diagnosis.ts";
 
@@ -47,7 +47,7 @@ async function checkEndpoint(
   rawEndpoint: Endpoint,
   rateLimitWaitMs: number,
 ): Promise<{ readonly view: EndpointView | null; readonly diagnosis: Diagnosis }> {
-  const endpoint = withRateLimitRetries(rawEndpoint, rateLimitWaitMs);
+  const endpoint = withReadRetries(rawEndpoint, rateLimitWaitMs);
   const { name } = endpoint;
   try {
     const startedMs = performance.now();
@@ -88,7 +88,8 @@ export async function checkRequests(rpc: Endpoint, use: EndpointUse): Promise<Di
 async function checkRateLimit(endpoint: Endpoint): Promise<string | null> {
   const calls = Array.from({ length: burstCalls }, () => endpoint.call("eth_blockNumber", []));
   const failed = (await Promise.allSettled(calls)).filter(({ status }) => status === "rejected");
-  return failed.length === 0 ? null : `refused ${failed.length} of ${burstCalls} calls at once`;
+  // Any call may fail by chance.
+  return failed.length <= 1 ? null : `refused ${failed.length} of ${burstCalls} calls at once`;
 }
 
 async function hasOldState(endpoint: Endpoint, newest: Block): Promise<boolean> {

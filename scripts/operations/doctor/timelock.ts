@@ -4,7 +4,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { readGuardian } from "../deploy/membership.ts";
 import { hasTimelock, listNotices } from "../verify/timelock/describePending.ts";
-import { listPending, unreadOperations } from "../verify/timelock/listPending.ts";
+import { listPending, toUnreadOperations } from "../verify/timelock/listPending.ts";
 import type { PendingOperations } from "../verify/timelock/pendingTypes.ts";
 import { type ClusterAccess, checkArmedRecovery, isFullyKnown } from "./armedRecovery.ts";
 import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
@@ -38,10 +38,10 @@ async function searchInTurn(
   endpoints: readonly Endpoint[],
   contract: Address,
 ): Promise<PendingOperations> {
-  let known = unreadOperations;
+  let known: PendingOperations = { owners: [], operations: [], isComplete: false };
   for (const rpc of endpoints) {
-    const found = await listPending([rpc], { contract }).catch(() => null);
-    if (found === null) continue;
+    const found = await listPending([rpc], { contract }).catch(toUnreadOperations);
+    if (found.owners.length === 0 && known.owners.length > 0) continue;
     const operations = new Map(known.operations.map((one) => [one.timelock + one.slotHash, one]));
     for (const one of found.operations) {
       const key = one.timelock + one.slotHash;

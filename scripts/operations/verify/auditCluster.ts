@@ -1,5 +1,5 @@
 /** Verifies a cluster, and then audits it. */
-import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
+import { withReadRetries } from "../../lib/patientEndpoint.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { type AuditSources, audit } from "./audit/audit.ts";
 import type { Audit, MeasuredMember } from "./audit/facts.ts";
@@ -10,7 +10,7 @@ import type { VerifyOptions } from "./options.ts";
 import { listRecoveries } from "./recoveries/listRecoveries.ts";
 import { isAccepted, memberName, type Report } from "./report.ts";
 import { checkMinDelay, type DelayPolicy } from "./timelock/checkMinDelay.ts";
-import { listPending, unreadOperations } from "./timelock/listPending.ts";
+import { listPending, toUnreadOperations } from "./timelock/listPending.ts";
 import { examineCluster, withMemberNames } from "./verifyTarget.ts";
 
 export const simulatedAudit: Audit = {
@@ -36,12 +36,13 @@ export async function auditCluster(
   sources: AuditSources,
   delayPolicy?: DelayPolicy,
 ): Promise<Report> {
-  const verified = await withMemberNames(await examineCluster(options));
   const { root, timeoutMs, strict: isStrict = false } = options;
+  const examined = await examineCluster(options, {}, (rpc) => withReadRetries(rpc, timeoutMs));
+  const verified = await withMemberNames(examined);
   const { cluster, members } = verified.verdict;
-  const endpoints = verified.target.endpoints.map((rpc) => withRateLimitRetries(rpc, timeoutMs));
+  const { endpoints } = verified.target;
   const contract = cluster.contract as Address;
-  const pending = await listPending(endpoints, { contract }).catch(() => unreadOperations);
+  const pending = await listPending(endpoints, { contract }).catch(toUnreadOperations);
   const report = {
     ...verified,
     pendingOperations: pending,

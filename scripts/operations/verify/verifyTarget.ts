@@ -1,4 +1,5 @@
 /** Finds the cluster that the options name, verifies it and builds the report. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
@@ -27,12 +28,14 @@ export async function withMemberNames(report: Report): Promise<Report> {
 export async function examineCluster(
   requested: VerifyOptions,
   method: VerifyMethod = {},
+  wrapEndpoint = (rpc: Endpoint) => rpc,
 ): Promise<Report> {
   try {
     const options = await resolveTarget(requested);
     const localDefaults = await findLocalDefaults(options);
     const trust = loadTrust(options, localDefaults);
-    const target = await resolveVerifyTarget(options, localDefaults);
+    const resolved = await resolveVerifyTarget(options, localDefaults);
+    const target = { ...resolved, endpoints: resolved.endpoints.map(wrapEndpoint) };
     const verdict = await verifyCluster(options, target, trust, method);
     const { quorum: quorumIsEnough, verbose: isVerbose } = options;
     return { verdict, target, trust, quorumIsEnough, isVerbose };

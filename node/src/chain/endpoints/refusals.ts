@@ -40,7 +40,7 @@ const patterns: readonly (readonly [RefusalKind, RegExp])[] = [
   ["answer", /intrinsic ?gas|gas required exceeds|gas limit/i],
   ["behind", /(header|block|resource)\b.{0,80}\bnot found|unknown (block|header)/i],
   ["behind", /(cannot|could not) find (block|header)|block ?(is )?out ?of ?range/i],
-  ["behind", /beyond current head|invalid block range/i],
+  ["behind", /beyond current head|invalid block range|no state found for block/i],
   [
     "tooLarge",
     /\brange\b.{0,40}(too|exceed|limit|max|should work)|(exceed|limit|max|up to).{0,40}\brange\b/i,

@@ -40,7 +40,7 @@ export function createBusyRetrier(): <Result>(attempt: () => Promise<Result>) =>
   };
 }
 
-async function retryOn<Result>(
+export async function retryOn<Result>(
   kind: RefusalKind,
   pausesMs: readonly number[],
   attempt: () => Promise<Result>,

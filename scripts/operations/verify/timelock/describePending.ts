@@ -33,9 +33,10 @@ export function hasTimelock({ owners }: PendingOperations): boolean {
   return owners.some(({ timelock }) => timelock !== null);
 }
 
-function listGaps({ owners, isComplete }: PendingOperations): readonly Notice[] {
+function listGaps({ owners, isComplete, problem }: PendingOperations): readonly Notice[] {
+  const cause = problem === undefined ? "" : ` (${problem})`;
   if (owners.length === 0 && !isComplete) {
-    const found = "operations may be pending, because the contract's owner could not be examined";
+    const found = `operations may be pending, because the contract's owner could not be examined${cause}`;
     return [{ found, remedy: "check the RPC endpoints, and try again" }];
   }
   return owners.flatMap(({ address, timelock }) => {
@@ -45,12 +46,12 @@ function listGaps({ owners, isComplete }: PendingOperations): readonly Notice[] 
       return { found: `${start}, because its code is unknown`, remedy: "review that contract" };
     if (timelock.coverage === "announced") {
       return {
-        found: `${start}, because its storage could not be listed, and its constructor is unknown`,
+        found: `${start}, because its storage could not be listed${cause}, and its constructor is unknown`,
         remedy: "use an RPC endpoint that serves eth_getProof",
       };
     }
     return {
-      found: `${start}, because its storage could not be listed, and the search for its events was cut short`,
+      found: `${start}, because its storage could not be listed${cause}, and the search for its events was cut short`,
       remedy:
         "use an RPC endpoint that serves eth_getProof, or one that returns the events of all blocks in one query",
     };

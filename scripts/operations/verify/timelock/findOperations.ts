@@ -8,11 +8,13 @@
  */
 import * as Hex from "ox/Hex";
 import { readBlock, readNewestBlock } from "../../../../node/src/chain/contract/contractReader.ts";
-import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { describeEndpointError } from "../../../../node/src/chain/endpoints/quorumRead.ts";
+import { type Endpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
 import type { BlockRange } from "../../../../node/src/runtime/contract/logRanges.ts";
 import type { Block } from "../../../../node/src/runtime/ports.ts";
 import { type TimelockTerms, timelockCreation } from "../../../contracts/plainTimelock.ts";
 import { timelockControllerAbi as abi } from "../../../contracts/timelockController.ts";
+import { describeError } from "../../../lib/failure.ts";
 import { listStorage, type Storage } from "../../../lib/listStorage.ts";
 import { createViemActions } from "../../../lib/viem.ts";
 import { searchBackwards } from "../searchBackwards.ts";
@@ -37,6 +39,8 @@ export type OperationQuery = {
 export type OperationSearch = {
   readonly operations: readonly PendingOperation[];
   readonly coverage: Coverage;
+  /** The error that kept the storage from being listed. */
+  readonly problem?: string | undefined;
 };
 
 type Search = OperationQuery & {
@@ -60,7 +64,12 @@ export async function findOperations(
   timelock: Timelock,
   query: OperationQuery,
 ): Promise<OperationSearch> {
-  const storage = timelock.code === "unknown" ? null : await readStorage(rpc, timelock);
+  let problem: string | undefined;
+  const storage = await readStorage(rpc, timelock).catch((error: unknown) => {
+    problem =
+      error instanceof RpcRefusal ? describeEndpointError(rpc, error) : describeError(error);
+    return null;
+  });
   const search = { ...query, rpc, timelock, head: await readNewestBlock(rpc) };
   const { found, coverage } = await (storage === null
     ? findInEvents(search)
@@ -68,17 +77,18 @@ export async function findOperations(
   // Without the storage, even a complete search lacks the events that the endpoint has not indexed yet.
   const isAllKnown = storage !== null && found.every(({ calls }) => calls != null);
   const likely = isAllKnown || timelock.code !== "plain" ? [] : await findLikely(search);
-  return { operations: [...found, ...likely].map((each) => toOperation(search, each)), coverage };
+  const operations = [...found, ...likely].map((each) => toOperation(search, each));
+  return { operations, coverage, problem };
 }
 
-/** @returns null if it cannot be listed, as when the endpoint serves no proofs */
-function readStorage(rpc: Endpoint, timelock: Timelock): Promise<Storage | null> {
+/** @returns null if it cannot be listed or understood */
+async function readStorage(rpc: Endpoint, timelock: Timelock): Promise<Storage | null> {
   async function fetchUsedSlots() {
     const range = { fromBlock: 0n, toBlock: (await readNewestBlock(rpc)).number };
     const events = await readTimelockEvents(rpc, timelock, range).catch(() => null);
     return events?.announcements.map(({ id }) => computeSlot(id)) ?? [];
   }
-  return listStorage(rpc, timelock.address, fetchUsedSlots).catch(() => null);
+  return timelock.code === "unknown" ? null : listStorage(rpc, timelock.address, fetchUsedSlots);
 }
 
 async function findInStorage(search: Search, storage: Storage): Promise<Findings> {

@@ -9,6 +9,7 @@ import type { Hex } from "ox/Hex";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { readWithQuorum } from "../../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { describeError } from "../../../lib/failure.ts";
 import { createViemActions } from "../../../lib/viem.ts";
 import { readController } from "../audit/readContractFacts.ts";
 import { findOperations, type OperationQuery, type OperationSearch } from "./findOperations.ts";
@@ -27,11 +28,9 @@ const ownerGetters = [
 ] as const;
 
 /** For a report that must go on if the chain fails. */
-export const unreadOperations: PendingOperations = {
-  owners: [],
-  operations: [],
-  isComplete: false,
-};
+export function toUnreadOperations(error: unknown): PendingOperations {
+  return { owners: [], operations: [], isComplete: false, problem: describeError(error) };
+}
 
 /** @throws ChainError if the endpoints do not agree on the owners, or none can read a timelock */
 export async function listPending(
@@ -44,6 +43,7 @@ export async function listPending(
   });
   const owners: Owner[] = [];
   const operations: PendingOperation[] = [];
+  let problem: string | undefined;
   for (const { role, address, timelock } of accounts) {
     if (timelock === null) {
       owners.push({ role, address, timelock });
@@ -53,11 +53,13 @@ export async function listPending(
     const search = await searchEndpoints(endpoints, timelock, query);
     owners.push({ role, address, timelock: { delaySeconds, code, coverage: search.coverage } });
     operations.push(...search.operations);
+    if (search.coverage !== "all") problem ??= search.problem;
   }
   return {
     owners,
     operations: operations.toSorted((a, b) => a.readyAtMs - b.readyAtMs),
     isComplete: owners.every(({ timelock }) => timelock === null || timelock.coverage === "all"),
+    ...(problem && { problem }),
   };
 }
 
@@ -107,5 +109,6 @@ async function searchEndpoints(
   const best = (["all", "announced"] as const).find((wanted) =>
     searches.some(({ coverage }) => coverage === wanted),
   );
-  return { operations: [...bySlot.values()], coverage: best ?? "partial" };
+  const problem = searches.flatMap((search) => search.problem ?? []).join("; ");
+  return { operations: [...bySlot.values()], coverage: best ?? "partial", problem };
 }

@@ -8,6 +8,8 @@ export type PendingOperations = {
   readonly operations: readonly PendingOperation[];
   /** If false, further operations may be pending. */
   readonly isComplete: boolean;
+  /** The endpoints' errors, if they are why the list is incomplete. */
+  readonly problem?: string;
 };
 
 export type Owner = {

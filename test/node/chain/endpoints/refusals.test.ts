@@ -34,6 +34,7 @@ const rows: readonly Row[] = [
   ["geth", call, -32_000, "gas required exceeds allowance (30000000)", "answer"],
   ["geth", call, -32_000, "max fee per gas less than block base fee: address 0x1", "answer"],
   ["geth", call, -32_000, "header not found", "behind"],
+  ["Base", "eth_getProof", -32_603, "no state found for block number 606", "behind"],
   ["geth", call, -32_000, "missing trie node 1234 (path ) state 0x12 is not available", "unable"],
   ["geth", call, -32_602, "invalid argument 0: json: cannot unmarshal string", "answer"],
   ["geth", receipt, -32_000, "transaction indexing is in progress", "unable"],

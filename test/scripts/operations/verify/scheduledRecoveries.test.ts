@@ -12,7 +12,7 @@ import { formatRecoveries } from "../../../../scripts/operations/verify/recoveri
 import { listRecoveries } from "../../../../scripts/operations/verify/recoveries/listRecoveries.ts";
 import {
   listPending,
-  unreadOperations,
+  toUnreadOperations,
 } from "../../../../scripts/operations/verify/timelock/listPending.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
@@ -70,5 +70,7 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
   await send(AbiFunction.encodeData(timelockControllerAbi, "cancel", [operation]));
   expect(formatRecoveries(await list())).toEqual([]);
 
-  expect((await listRecoveries([rpc], cluster, unreadOperations)).hasAllScheduled).toBe(false);
+  expect((await listRecoveries([rpc], cluster, toUnreadOperations("down"))).hasAllScheduled).toBe(
+    false,
+  );
 });
