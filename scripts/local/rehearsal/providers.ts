@@ -35,7 +35,7 @@ import { createPhalaConditions, type Dishonesty, type PhalaConditions } from "./
 import { createProcesses } from "./processes.ts";
 import { createServiceFiles } from "./serviceFiles.ts";
 import { allImages } from "./simulatedImages.ts";
-import { createSimulatedVmm } from "./simulatedVmm.ts";
+import { createSimulatedVmm, type VmmConditions } from "./simulatedVmm.ts";
 
 export type SimulatedProviders = {
   readonly basePort: number;
@@ -50,6 +50,8 @@ export type SimulatedProviders = {
   /** The file with the root certificate of the machines' quotes. */
   readonly root: string;
   readonly vmmUrls: readonly string[];
+  /** For all hosts. */
+  readonly vmmConditions: VmmConditions;
   readonly gatewayPort: number;
   /** The file with the certificate that callers of the gateways' own TLS must trust. */
   readonly gatewayCa: string;
@@ -133,8 +135,9 @@ export async function startSimulatedProviders(
     });
     const dishonesty = new Set<Dishonesty>();
     const conditions = createPhalaConditions(machineCount);
+    const vmmConditions = {};
     const vmms = Array.from({ length: vmmCount }, (_, at) =>
-      createSimulatedVmm(cvms, `host${at + 1}`, gateway.port),
+      createSimulatedVmm(cvms, `host${at + 1}`, gateway.port, vmmConditions),
     );
     const environment = { ETH_RPC_URL: rpc, NODE_OPTIONS: `--import=${localhostNamesModule}` };
     if (vmmCount === 0) {
@@ -168,6 +171,7 @@ export async function startSimulatedProviders(
       gatewayPort: gateway.port,
       gatewayCa,
       gateway,
+      vmmConditions,
       vmmUrls: await Promise.all(vmms.map(listen)),
       values: {
         RPC_URLS: listRpcUrls({ basePort, production: true }, "members").join(),

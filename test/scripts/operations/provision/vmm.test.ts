@@ -3,18 +3,18 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nodeCountMax } from "../../../../scripts/clusterAccess/ports.ts";
 import { developmentRootKey } from "../../../../scripts/contracts/kms.ts";
-import type { CvmSettings, SimulatedCvm } from "../../../../scripts/local/rehearsal/cvms.ts";
+import type { SimulatedCvm } from "../../../../scripts/local/rehearsal/cvms.ts";
 import { decryptEnvironment } from "../../../../scripts/local/rehearsal/environmentKey.ts";
 import {
   openEnvironment,
   signSealingKey,
 } from "../../../../scripts/local/rehearsal/sealedEnvironment.ts";
-import { createSimulatedVmm } from "../../../../scripts/local/rehearsal/simulatedVmm.ts";
 import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
 import type { App, Cvm, Machine } from "../../../../scripts/operations/provision/provider.ts";
 import { openVmm } from "../../../../scripts/operations/provision/vmm.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { createIdleVmm } from "../../../support/idleVmm.ts";
 
 const appId = "c0".repeat(20);
 const [image] = productionImages;
@@ -24,22 +24,13 @@ const app: App = {
   contract: `0x${appId}`,
   owner: `0x${appId}`,
   kmsRoot: rootKeyToAddress(developmentRootKey(1)),
-  appCompose: "{}",
+  appCompose: JSON.stringify({ manifest_version: 2, name: "app", runner: "docker-compose" }),
   composeHash: `0x${"00".repeat(32)}`,
 };
 const proceed = async () => {};
 
-/** A host whose VMs start and stop at once, and run nothing. */
-function createHost({ rootEpoch = 1, environment = {} } = {}) {
-  const all: SimulatedCvm[] = [];
-  async function create(settings: CvmSettings) {
-    const vm = { ...settings, id: "vm", bootError: "" } as SimulatedCvm;
-    vm.start = () => Object.assign(vm, { status: "running" });
-    vm.stop = () => Object.assign(vm, { status: "stopped" });
-    all.push(vm);
-    return vm;
-  }
-  const vmm = createSimulatedVmm({ all, create, readRootEpoch: async () => rootEpoch }, "a", 443);
+function createHost({ rootEpoch = 1, environment = {}, conditions = {} } = {}) {
+  const { all, vmm } = createIdleVmm(conditions, rootEpoch);
   const dir = temporaryFolder();
   writeFileSync(join(dir, "node1.env"), "RPC_KEYS=secret\nLOG_LEVEL=\n");
   /** By method, a response that replaces the next one. */
