@@ -1,17 +1,23 @@
-/** What break-cloud.sh does to the simulated Phala Cloud of a running rehearsal. */
+/** What break-cloud.sh does to the simulated Phala Cloud and the gateways of a running rehearsal. */
 import type { Simulation } from "./faults.ts";
 import { describeNode, type PhalaConditions } from "./phalaCatalog.ts";
 import { successorImage } from "./simulatedImages.ts";
 
 /** @returns the lines that describe what was done. @throws Error for an unknown target */
 export async function breakCloud(simulation: Simulation, target: string): Promise<string> {
-  const { cvms, cloud } = simulation;
-  if (cloud === null) throw new Error("error: expected a rehearsal with --phala\n");
+  const { cvms, cloud, gateway } = simulation;
+  const domains = [...new Set(cvms.all.map(({ domain }) => domain))];
+  if (domains.includes(target)) {
+    gateway.stop(target);
+    return `The gateway of ${target} is down, until \`fault heal\`.\n`;
+  }
+  if (cloud === null)
+    throw new Error(`error: expected one of ${domains.join(", ")}, or a rehearsal with --phala\n`);
   if (target === "images") return delistImages(cloud);
   const machines = [...new Set(cvms.all.map(({ machine }) => machine))].filter(
     (machine) => !cloud.deadHosts.has(machine),
   );
-  const targets = ["images", "machines", ...machines];
+  const targets = ["images", "machines", ...machines, ...domains];
   if (!targets.includes(target))
     throw new Error(`error: expected one of ${targets.join(", ")}; got "${target}"\n`);
   const dying = target === "machines" ? machines : [target];

@@ -15,7 +15,10 @@ export function createDashboard(simulation: Simulation): Hono {
     url: `https://${cvm.instanceId}-8080s.${cvm.domain}:${gateway.port}`,
     pid: processes.findPid(cvm.processName),
     dataDir: cvm.dataDir,
-    marks: network.listLabels(cvm),
+    marks: [
+      ...network.listLabels(cvm),
+      ...(gateway.isDown(cvm.domain) ? [{ text: "gateway down", hampers: true }] : []),
+    ],
   });
   return new Hono()
     .onError((error, { text }) => text(describeError(error), 400))

@@ -80,7 +80,7 @@ async function applyToCvm(
 }
 
 async function applyToCluster(
-  { chain, network, rpcProviders }: Simulation,
+  { chain, cvms, gateway, network, rpcProviders }: Simulation,
   { act }: RequestOfKind<"part-fault">,
 ): Promise<string> {
   switch (act) {
@@ -96,6 +96,7 @@ async function applyToCluster(
     case "let-go":
       rpcProviders.heal();
       network.heal();
+      for (const { domain } of cvms.all) gateway.start(domain);
       return "no network or RPC faults remain";
   }
 }

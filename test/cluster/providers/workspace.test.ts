@@ -90,6 +90,17 @@ test("a provider and the chain fail until they are healed", async () => {
   expect(await askProvider()).toBe("8453\n");
 });
 
+test("a gateway is down until it is healed, and the members behind the other one serve on", async () => {
+  async function listServing(): Promise<readonly boolean[]> {
+    const { nodes } = JSON.parse(await run(`${cli} status --json || true`));
+    return [0, 1, 2].map((at) => nodes[at].trouble === null);
+  }
+  await run("sh deployment/break-cloud.sh prod2.localhost");
+  await expect.poll(listServing, { timeout: patienceMs }).toEqual([true, false, true]);
+  await fault("heal");
+  await expect.poll(listServing, { timeout: patienceMs }).toEqual([true, true, true]);
+});
+
 test("a fault that CVMs cannot have is refused", async () => {
   await expect(fault("clock 1 1h")).rejects.toThrow("a rehearsal cannot shift");
 });
