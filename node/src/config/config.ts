@@ -52,8 +52,6 @@ export type Config = {
   readonly hasSnakeCase: boolean;
   readonly httpHost: string;
   readonly httpPort: number;
-  /** Whether connections come through dstack's gateway, which forwards only a limited number of connections. */
-  readonly isBehindGateway: boolean;
   readonly peerHost: string;
   readonly peerPort: number;
   /** Ports of programs that run next to this node, and that programs next to the other members may connect to. */
@@ -253,7 +251,6 @@ function toConfig(variables: Variables): Config {
     peerEndpoint: variables.PEER_ENDPOINT,
     httpHost: variables.HTTP_HOST,
     httpPort: variables.HTTP_PORT,
-    isBehindGateway: variables.GATEWAY_DOMAIN !== undefined,
     peerHost: variables.PEER_HOST,
     peerPort: variables.PEER_PORT,
     sharedPorts: variables.SHARED_PORTS,

@@ -1,5 +1,4 @@
-import { hasStreams } from "../config/sharedPorts.ts";
-import { type HttpServer, httpLimits } from "../http/server.ts";
+import type { HttpServer } from "../http/server.ts";
 import type { Backups } from "../runtime/backup/backups.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
@@ -20,8 +19,6 @@ import type { NodeContext } from "./nodeContext.ts";
 import { readAppSecret } from "./secrets.ts";
 
 const drainMs = 1_500;
-/** Streams use up the gateway's connections to a CVM too, so clients get only half of those connections. */
-const limitsWithStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
 
 /** The node's API for clients, and the server that provides it. */
 export type Clients = {
@@ -70,8 +67,6 @@ export async function serveClients(
     listCertificates: listStatuses,
     host: config.httpHost,
     port: config.httpPort,
-    isBehindGateway: config.isBehindGateway,
-    limits: hasStreams(config) ? limitsWithStreams : httpLimits,
     origins: config.corsOrigins,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,

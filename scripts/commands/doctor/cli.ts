@@ -45,6 +45,10 @@ export function command(): Command {
       existingRecord,
     )
     .option("--report", "also write report.json into --dir, without secrets, for a bug report")
+    .option(
+      "--gateway-limit",
+      "also test the gateways for a limit, with 2,100 connections to one member; meant for a trial",
+    )
     .option("--wait", "first wait until changes on the chain are final, about 20 minutes", false)
     .option(
       "--timeout <seconds>",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
-import { exitCodes, type Result } from "../../lib/command.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withReadRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -25,6 +25,7 @@ import {
   formatDiagnoses,
 } from "../../operations/doctor/diagnosis.ts";
 import { checkFinality } from "../../operations/doctor/finality.ts";
+import { checkGatewayLimits } from "../../operations/doctor/gatewayLimit.ts";
 import { checkLocalCluster } from "../../operations/doctor/local.ts";
 import { checkEngine, checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
 import { checkMembers, checkMembersWithoutChain } from "../../operations/doctor/members.ts";
@@ -49,7 +50,17 @@ export async function main(
 ): Promise<Result> {
   const options = parseDoctorOptions(args);
   const target = await findTarget(options, process.env);
-  const diagnoses = await diagnose(target, options, checkProvider);
+  const { gatewayLimit, dir, timeout } = options;
+  const deployment = "deployment" in target ? target.deployment : null;
+  const probed = gatewayLimit && deployment ? listMemberAddresses(dir, deployment) : new Map();
+  if (gatewayLimit && probed.size === 0)
+    throw new UsageError(
+      "--gateway-limit: expected --dir with members of `deploy --phala` or `--vmm`",
+    );
+  const diagnoses = [
+    ...(await diagnose(target, options, checkProvider)),
+    ...(await checkGatewayLimits(probed, timeout * 1_000)),
+  ];
   const hasFailure = diagnoses.some(({ result }) => result === "ill");
   const exitCode = hasFailure ? exitCodes.failure : exitCodes.success;
   return { exitCode, document: diagnoses, text: formatDiagnoses(diagnoses) };

@@ -81,6 +81,8 @@ export type DoctorOptions = LocalOptions & {
   readonly wait: boolean;
   /** Whether to write report.json. */
   readonly report?: boolean;
+  /** Whether to test the gateways for a limit on connections. */
+  readonly gatewayLimit?: boolean;
   /** Seconds. */
   readonly timeout: number;
 };

@@ -296,14 +296,6 @@ test("connections over the limit are dropped and counted", async () => {
   expect(await nextResponse(first)).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("fewer connections are accepted behind a gateway, so that it can still forward new ones", async () => {
-  const limits = { ...httpLimits, gatewayConnectionsMax: 1 };
-  const { open, counted } = await start({}, { limits, isBehindGateway: true });
-  await open();
-  expect(await readUntilClosed(await open())).toBe("");
-  expect(counted).toEqual(["http_connections_dropped_total too-many"]);
-});
-
 test("idle connections that fill the limit do not block new clients", async () => {
   const { open } = await start(
     {},
@@ -365,8 +357,4 @@ test("web pages of other sites cannot change anything, however the browser sends
   const page = [...form, "origin: https://elsewhere.example"];
   expect([await send("/v3/kv/put", page), await send("/v3/kv/put", form)]).toEqual([400, 200]);
   expect([await send("/increment", page), await send("/increment", form)]).toEqual([403, 400]);
-});
-
-test("the limit on client connections leaves room for members within the dstack gateway's 2,000 connections", () => {
-  expect(httpLimits.gatewayConnectionsMax).toBeLessThanOrEqual(2_000 - 100);
 });

@@ -48,7 +48,8 @@ export function acceptProxyProtocol(
   function refuse(socket: Socket, reason: string): void {
     waiting.delete(socket);
     onRefused(socket.remoteAddress ?? "?", reason);
-    socket.destroy();
+    // After a normal close, dstack's gateway would count the connection until its caller closes too.
+    socket.resetAndDestroy();
   }
 
   server.removeAllListeners("connection");

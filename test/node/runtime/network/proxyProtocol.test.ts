@@ -62,11 +62,11 @@ test("a header that names no client leaves the proxy's address", async () => {
   expect(await text(socket.end("PROXY UNKNOWN\r\nhello"))).toBe("127.0.0.1 hello");
 });
 
-test("a proxy's connection without a header is refused", async () => {
+test("a proxy's connection without a header is reset, which frees its slot at the gateway", async () => {
   const { open, refusals } = await start();
-  const { socket, accepted } = await open();
+  const { socket } = await open();
   socket.write("G");
-  await once(accepted, "close");
+  expect(await once(socket.resume(), "error")).toMatchObject([{ code: "ECONNRESET" }]);
   expect(refusals).toEqual(["127.0.0.1: the connection does not begin with a PROXY header"]);
 });
 

@@ -124,17 +124,6 @@ linuxTest("HTTP_HOST, PEER_HOST: the node listens on no other address", async ()
   }
 });
 
-test("GATEWAY_DOMAIN: clients get no more connections than the gateway has for them", async () => {
-  const startHttp: Adapters["startHttp"] = (options) =>
-    realAdapters.startHttp({ ...options, limits: { ...httpLimits, gatewayConnectionsMax: 1 } });
-  const { start } = createTestBed(simulator);
-  const node = await start({ GATEWAY_DOMAIN: "gateway.invalid" }, { adapters: { startHttp } });
-  const first = connectTcp(node.config.httpPort, "127.0.0.1").on("error", () => undefined);
-  onTestFinished(() => void first.destroy());
-  await once(first, "connect");
-  await expect(node.request("GET /status")).rejects.toMatchObject({ code: "ECONNRESET" });
-});
-
 test("a WebSocket's handshake counts towards the rate limit", async () => {
   const { serve, setClockSpeed } = createTestBed(simulator);
   const node = await serve({ RATE_LIMIT: "1" });
