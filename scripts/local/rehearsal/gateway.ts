@@ -1,6 +1,7 @@
 /**
  * dstack's gateways, for all domains on one port. The server name `ID-PORT.DOMAIN` leads to a port of a CVM. The id is an
  * instance's or an app's. With `s` after the port, TLS passes through. Otherwise the gateway ends it, and the default port is 80.
+ * The suffix `g`, for HTTP/2, is not simulated.
  */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
@@ -99,18 +100,16 @@ export async function startGateway(findLinks: FindLinks): Promise<Gateway> {
   function route(caller: Socket, hello: Buffer): void {
     const destination = parseDestination(hello);
     const secureContext = contexts.get(destination?.domain ?? "");
-    if (destination === null || secureContext === undefined || outages.has(destination.domain)) {
+    const targets = destination && instances.listTargets(destination);
+    if (!destination || !secureContext || !targets || outages.has(destination.domain)) {
       caller.destroy();
       return;
     }
     sockets.set(caller, destination.domain);
     caller.pause().unshift(hello);
-    const forward = (socket: Socket) =>
-      relay(socket, instances.listTargets(destination), limits, bridge);
-    if (destination.endsTls) {
-      const socket = new TLSSocket(caller, { isServer: true, secureContext });
-      socket.on("error", () => socket.destroy()).once("secure", () => forward(socket));
-    } else forward(caller);
+    if (destination.endsTls)
+      endTls(caller, secureContext, (socket) => relay(socket, targets, limits, bridge));
+    else relay(caller, targets, limits, bridge);
   }
 
   function takeDown(domain: string, outage: "stopped" | "lost"): void {
@@ -154,6 +153,18 @@ export async function startGateway(findLinks: FindLinks): Promise<Gateway> {
   };
 }
 
+/** The handshake comes first. So if the gateway is full, or no instance accepts, the caller gets an empty response. */
+function endTls(
+  caller: Socket,
+  secureContext: SecureContext,
+  forward: (socket: Socket) => void,
+): void {
+  const socket = new TLSSocket(caller, { isServer: true, secureContext });
+  socket.on("error", () => socket.destroy());
+  // The handshake's last message is sent only after this event.
+  socket.once("secure", () => setImmediate(() => socket.destroyed || forward(socket)));
+}
+
 function createRegistry() {
   const instances = new Map<string, Instance>();
   /** An instance's count outlasts its restart. */
@@ -188,13 +199,22 @@ function createRegistry() {
       });
     },
     remove: (instanceId: string) => void instances.delete(instanceId),
-    listTargets: (destination: Destination): readonly Target[] =>
-      listCandidates(destination).flatMap(({ instanceId, ports, policy }) => {
-        const port = ports.get(destination.port);
-        const rule = policy?.ports.find((listed) => listed.port === destination.port);
-        if (port === undefined || (policy?.restrict_mode && rule === undefined)) return [];
-        return { port, callers: getCallers(instanceId), sendsProxyHeader: rule?.pp ?? false };
-      }),
+    /** @returns null if the name is unknown, or the policies forbid the port */
+    listTargets(destination: Destination): readonly Target[] | null {
+      const findRule = ({ policy }: Instance) =>
+        policy?.ports.find(({ port }) => port === destination.port);
+      const allowed = listCandidates(destination).filter(
+        (instance) => !instance.policy?.restrict_mode || findRule(instance) !== undefined,
+      );
+      if (allowed.length === 0) return null;
+      return allowed.flatMap((instance) => {
+        const port = instance.ports.get(destination.port);
+        const sendsProxyHeader = findRule(instance)?.pp ?? false;
+        return port === undefined
+          ? []
+          : { port, callers: getCallers(instance.instanceId), sendsProxyHeader };
+      });
+    },
     close: health.stop,
   };
 }

@@ -74,6 +74,13 @@ test("the gateway ends TLS 1.2 without ALPN, and its default port is 80", async 
   expect(await call(getId(2))).toBe("");
 });
 
+test("a closed port is noticed after the handshake, and an unknown name before it", async () => {
+  const { add, dial } = await open();
+  await add(1);
+  await expect(text(dial(`${getId(1)}-81`))).resolves.toBe("");
+  await expect(once(dial(getId(2)), "secureConnect")).rejects.toMatchObject({ code: "ECONNRESET" });
+});
+
 test("the gateway passes TLS through under a name with the suffix s", async () => {
   const { add, dial } = await open();
   const { promise: hello, resolve } = Promise.withResolvers<Buffer>();
