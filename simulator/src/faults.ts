@@ -25,6 +25,11 @@ const collateralFaults = {
   expiring: "TCB info, enclave identity and revocation lists expire within two hours",
   "not-found": "the PCCS has no collateral: status 404",
   unavailable: "the PCCS is overloaded: status 503",
+  "early-out-of-date": "with update=early, the platform lacks updates: status OutOfDate",
+  "early-revoked": "with update=early, the platform's TCB level is revoked",
+  "early-undated": "with update=early, no level has the date of the second pending set",
+  "early-ignored": "the PCCS is too old to know update=early, and serves standard collateral",
+  "early-not-found": "the PCCS was filled without early collateral: status 404",
 } as const;
 
 export type QuoteFault = keyof typeof quoteFaults;

@@ -222,7 +222,9 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     `\nNOT verified: all 3 members pass, but --strict refuses ${warnings.length} warnings.\n`,
   );
 
+  await fetch(`${values.PCCS_URL}/faults`, { method: "POST", body: '["early-out-of-date"]' });
   const doctor = await tryInProcess(["doctor", ...files, "--timeout", "60"]);
+  expect(doctor.stdout).toMatch(/^warning +node3: Intel's updates +its machine falls below /m);
   for (const { found, remedy } of warnings) expect(doctor.stdout).toContain(`${found}; ${remedy}`);
   expect(doctor.stdout).not.toMatch(/^ok +compose hash/m);
 }, 600_000);

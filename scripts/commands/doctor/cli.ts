@@ -25,6 +25,7 @@ export function command(): Command {
       "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
       "It warns of slow disks, slow links, stalled event loops, and leaders that were voted out while they were running. " +
       "On dstack, it also warns of each weakness that `verify` lists, and of anything that would delay a replacement or a recovery. " +
+      "It gives the day on which a member's machine falls below Intel's level, up to a year ahead. " +
       "With a node's environment, as inside a CVM, it also checks the guest agent and the container engine.",
     notes:
       "If a local cluster has a database, name it in DATABASE_URL.\n" +

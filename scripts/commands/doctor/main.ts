@@ -174,6 +174,7 @@ async function checkDstackCluster(
       record,
       kms: deployment?.kms,
       osImage: deployment?.osImages,
+      attestation: config,
       anchorEveryMs,
       formatCommand: (assignment) => `${formatDeployCommand(dir, deployment)} ${assignment}`,
       timeoutMs,

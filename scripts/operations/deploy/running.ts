@@ -46,7 +46,7 @@ export async function readAllowedIssuers(rpc: Endpoint, contract: string): Promi
 export async function fetchAttestation(
   { endpoint }: Pick<RegisteredNode, "endpoint">,
   issuers: AllowedIssuers,
-): Promise<Omit<RunningMember, "name">> {
+): Promise<Omit<RunningMember, "name"> & { readonly quote?: string }> {
   const response = await createNodeClient(endpoint, responseTimeoutMs).fetchJson(
     z.unknown(),
     "/attestation",
@@ -63,6 +63,7 @@ export async function fetchAttestation(
     } satisfies Measurements;
     return {
       measurements,
+      quote: proof.quote,
       kmsRoot: recoverKeyIssuer(proof.keyProof, appId ?? "", issuers).kmsRoot,
     };
   } catch (error) {

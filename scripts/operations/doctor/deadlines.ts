@@ -36,7 +36,7 @@ const membersSchema = z.array(
 
 /** With less time left, a warning becomes a failure. */
 const urgentMs = 3 * 86_400_000;
-const updateRemedy =
+export const updateRemedy =
   "have the host install Intel's updates and restart the CVM, or move to another machine";
 
 export async function checkDeadlines(

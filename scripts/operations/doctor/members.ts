@@ -37,6 +37,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
+import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
@@ -62,6 +63,7 @@ export type MembersOptions = AuditSources & {
   readonly composeHashes: readonly Bytes32[];
   /** For the timelock's operations, which some endpoints cannot show. */
   readonly otherEndpoints: readonly Endpoint[];
+  readonly attestation: UpdateSettings;
   readonly anchorEveryMs: number | null;
   /** The command that gives this cluster a value, such as `NAME=1`. */
   readonly formatCommand: (assignment: string) => string;
@@ -74,7 +76,7 @@ export async function checkMembers(
   rpc: Endpoint,
   { contract, names, addresses, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
-  const { timeoutMs, formatCommand, otherEndpoints } = auditOptions;
+  const { timeoutMs, formatCommand, otherEndpoints, attestation } = auditOptions;
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
@@ -88,7 +90,7 @@ export async function checkMembers(
   const checks = namedMembers.map(async (namedMember) => {
     const { member } = namedMember;
     const { id: wallet, endpoint } = member;
-    const { measurements, kmsRoot } = await fetchAttestation(member, issuers);
+    const { measurements, kmsRoot, quote } = await fetchAttestation(member, issuers);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
     const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
     const diagnoses = [
@@ -100,6 +102,7 @@ export async function checkMembers(
       await checkClientEndpoint(namedMember, timeoutMs),
       await checkPeerEndpoint(namedMember, timeoutMs),
       ...(await Promise.all(reported.map((each) => checkAllowlists(rpc, contract, each)))),
+      ...(quote ? await checkIntelUpdates(namedMember.name, quote, attestation, timeoutMs) : []),
       ...checkMemberRoot(
         namedMember.name,
         kmsRoot,

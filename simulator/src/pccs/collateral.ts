@@ -65,11 +65,17 @@ export function createCollateralHandler(
     const { faults, path } = request;
     if (faults.includes("unavailable")) return refusal(503, "unavailable");
     if (faults.includes("not-found")) return refusal(404, "not found");
+    if (isEarly(request) && faults.includes("early-not-found")) return refusal(404, "not found");
     const route = routes.get(path);
     return route === undefined
       ? refusal(404, "not found")
       : route({ pki, tcbModel, getIssuerChains: chains }, request);
   };
+}
+
+/** As in Intel's reference PCCS, `tcbEvaluationDataNumber` is ignored. */
+function isEarly({ query, faults }: CollateralRequest): boolean {
+  return query.get("update")?.toLowerCase() === "early" && !faults.includes("early-ignored");
 }
 
 /** An error reply with a status and a reason. Clients check only the status. */
@@ -117,7 +123,7 @@ async function serveTcbInfo(
     return refusal(400, `invalid fmspc: expected 12 hex digits, got ${requested}`);
   }
   if (requested !== bytesToHex(fmspc)) return refusal(404, `no model ${requested}`);
-  const document = tcbInfo(validityAt(now, faults), faults, tcbModel);
+  const document = tcbInfo(validityAt(now, faults), faults, tcbModel, isEarly(request));
   return jsonReply(signedBody("tcbInfo", document, pki.authorities), {
     "TCB-Info-Issuer-Chain": encodeURIComponent((await chains()).tcbSigner),
   });

@@ -10,6 +10,7 @@ import { signP256 } from "../keys/p256.ts";
 import { fmspc, pceId, pceSvn } from "../pki/device.ts";
 import type { Authorities } from "../pki/party.ts";
 import { quotingEnclave } from "../quote/signer.ts";
+import { toEarlyLevels } from "./earlyLevels.ts";
 import {
   defaultModel,
   type IntelLevels,
@@ -44,14 +45,17 @@ export function validityAt(now: Date, faults: readonly CollateralFault[]): Valid
 
 /**
  * TCB info for the simulated processor model, with the levels that Intel published for a real model.
+ * @param isEarly whether `update=early` was requested
  * @returns JSON text
  */
 export function tcbInfo(
   validity: Validity,
   faults: readonly CollateralFault[],
   tcbModel: IntelModel = defaultModel,
+  isEarly = false,
 ): string {
-  const published: IntelLevels = intelLevels[tcbModel];
+  const standard: IntelLevels = intelLevels[tcbModel];
+  const published = isEarly ? toEarlyLevels(standard, validity.issueDate, faults) : standard;
   const platform = platformLevels(published.platform, faults);
   const model = { fmspc: upperHex(fmspc), pceId: upperHex(pceId) };
   return tcbInfoText(model, { ...published, ...formatValidity(validity), platform });

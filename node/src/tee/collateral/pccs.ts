@@ -33,7 +33,7 @@ type PccsOptions = {
   readonly timeoutMs: number;
 };
 
-const identityPath = "tdx/certification/v4/qe/identity?update=standard";
+const identityPath = "tdx/certification/v4/qe/identity";
 const responseBytesMax = 1_048_576;
 const tcbInfoResponse = z.object({ tcbInfo: z.looseObject({}), signature: z.string() });
 const qeIdentityResponse = z.object({ enclaveIdentity: z.looseObject({}), signature: z.string() });
@@ -49,17 +49,20 @@ const qeIdentityResponse = z.object({ enclaveIdentity: z.looseObject({}), signat
  * @param options.timeoutMs for all requests together
  * @param options.root the root certificate, which has the URL of its revocation list in case the service does not serve
  * that list
+ * @param options.update `early` has the levels that Intel will require later, and must not decide who is accepted
  * @throws Error with a message of one line; nothing in the responses is verified
  */
 export async function fetchCollateral(
   { fmspc, authority }: Model,
-  options: PccsOptions & { readonly root?: Certificate },
+  options: PccsOptions & { readonly root?: Certificate; readonly update?: "standard" | "early" },
 ): Promise<Collateral> {
   const { signal, fetchPath, get } = openPccs(options);
+  const { update = "standard" } = options;
+  const tcbPath = `tdx/certification/v4/tcb?fmspc=${fmspc.toUpperCase()}`;
   const [crl, tcb, identity] = await Promise.all([
     get(toCrlPath(authority)),
-    get(`tdx/certification/v4/tcb?fmspc=${fmspc.toUpperCase()}`),
-    get(identityPath),
+    get(update === "early" ? `${tcbPath}&update=early` : tcbPath),
+    get(`${identityPath}?update=${update}`),
   ]);
   const tcbInfo = tcbInfoResponse.parse(parseJsonBody(tcb));
   const qeIdentity = qeIdentityResponse.parse(parseJsonBody(identity));
@@ -84,7 +87,7 @@ export async function fetchCollateral(
  */
 export async function probePccs(options: PccsOptions): Promise<void> {
   const { get } = openPccs(options);
-  const identity = await get(identityPath);
+  const identity = await get(`${identityPath}?update=standard`);
   if (!qeIdentityResponse.safeParse(parseJsonBody(identity)).success)
     throw new Error("a response has no signed identity: expected PCCS_URL to point to a PCCS");
   requireHeader(identity, "sgx-enclave-identity-issuer-chain");

@@ -15,6 +15,8 @@ export type TcbLevel = Omit<VersionLevel, "tcb">;
 export type MissedUpdate = {
   /** The start of the grace period, in milliseconds since the Unix epoch. */
   readonly requiredFromMs: number;
+  /** The date of the platform's own level. */
+  readonly levelDateMs: number;
   /** The status that the platform would have with all updates. The policy must accept it. */
   readonly statusIfUpdated: string;
 };
@@ -37,7 +39,8 @@ export function findMissedUpdate(
   // Intel advances a level's date for as long as the level needs no update, and does so more than once a year. After a
   // longer gap, the next level has been required since an earlier date, which the collateral no longer shows.
   if (publishedMs > addYear(dateMs(level))) return null;
-  return { requiredFromMs: addYear(publishedMs), statusIfUpdated: updated.tcbStatus };
+  const requiredFromMs = addYear(publishedMs);
+  return { requiredFromMs, levelDateMs: dateMs(level), statusIfUpdated: updated.tcbStatus };
 }
 
 const dateMs = ({ tcbDate }: TcbLevel): number => Date.parse(tcbDate);
@@ -45,7 +48,7 @@ const isOutOfDate = ({ tcbStatus }: TcbLevel): boolean => tcbStatus.startsWith("
 const needsConfiguration = ({ tcbStatus }: TcbLevel): boolean =>
   tcbStatus.includes("Configuration");
 
-function addYear(ms: number): number {
+export function addYear(ms: number): number {
   const date = new Date(ms);
   return date.setUTCFullYear(date.getUTCFullYear() + 1);
 }

@@ -95,6 +95,7 @@ export function combineTcbStates(platform: TcbState, part: TcbState): TcbState {
   if (missedUpdates.length === 0) return state;
   const missedUpdate = {
     requiredFromMs: Math.min(...missedUpdates.map(({ requiredFromMs }) => requiredFromMs)),
+    levelDateMs: Math.min(...missedUpdates.map(({ levelDateMs }) => levelDateMs)),
     // A part without a grace period keeps its status, so the other part's grace period does not cover it.
     statusIfUpdated: combineStatuses(
       platform.missedUpdate?.statusIfUpdated ?? platform.tcbStatus,
