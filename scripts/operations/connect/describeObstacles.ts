@@ -50,7 +50,7 @@ function describeObstacle(
       return {
         lines: [
           `KMS: its keys come from the root ${kmsRoot}, which is not the cluster's. Never allow another KMS's root.`,
-          "  Deploy the app again with the cluster's on-chain KMS, such as by `phala deploy --kms base`.",
+          "  Deploy the app again with the cluster's on-chain KMS, such as by `phala deploy --compose FILE --kms base`.",
           "  It gets a new id and new keys, so grant nothing yet. The new sidecar prints the command.",
           "  If the app does use that KMS, keys were rotated: see docs/reference/access.md#obstacles.",
         ],
@@ -83,7 +83,8 @@ function describeObstacle(
 }
 
 function describeImage(hash: string | null): Description {
-  const remedy = "  Deploy the app on the members' image, with `phala deploy --image NAME`.";
+  const remedy =
+    "  Move the app to the members' image, with `phala deploy --cvm-id NAME --compose FILE --image IMAGE --wait`.";
   if (hash === null)
     return { lines: ["OS image: this machine has not measured its image.", remedy] };
   const weak = findWeakImage(`0x${hash}`);

@@ -18,7 +18,7 @@ const skippedBlocks = {
   timelock: { "MULTISIG=": "These are placeholders, which the rehearsal fills in." },
   sidecar: {
     "--kms base": "It needs Phala Cloud, for which `app --compose` stands in.",
-    "--cvm-id shop --compose": "It needs Phala Cloud, for which `app --compose` stands in.",
+    "--cvm-id my-shop --compose": "It needs Phala Cloud, for which `app --compose` stands in.",
   },
   sqlite: {},
   recover: {},
