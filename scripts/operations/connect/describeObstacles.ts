@@ -49,10 +49,11 @@ function describeObstacle(
     case "kms":
       return {
         lines: [
-          `KMS: its keys come from the root ${kmsRoot}, which is not the cluster's. Never allow another KMS's root.`,
-          "  Deploy the app again with the cluster's on-chain KMS, such as by `phala deploy --compose FILE --kms base`.",
+          `KMS: its keys come from a root that is not the cluster's (${kmsRoot}), or from an app epoch above 0. Never allow another KMS's root.`,
+          "  If the app has private state, keep its id, and restart no CVM that still has access: no other id can read that state.",
+          "  Its keys were rotated: see docs/reference/access.md#obstacles.",
+          "  Otherwise deploy it again with the cluster's on-chain KMS, such as by `phala deploy --compose FILE --kms base`.",
           "  It gets a new id and new keys, so grant nothing yet. The new sidecar prints the command.",
-          "  If the app does use that KMS, keys were rotated: see docs/reference/access.md#obstacles.",
         ],
       };
     case "grant":

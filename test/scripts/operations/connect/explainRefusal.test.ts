@@ -108,3 +108,8 @@ test("a member that is down costs no read, and repeated refusals share one", asy
   expect(await explain(unknownUser)).toBe(await explain(unknownUser));
   expect(readStanding).toHaveBeenCalledOnce();
 });
+
+test("an app whose keys were rotated is told to keep its id before it is told of a new one", async () => {
+  const text = await create({ workload: { ...workload, kmsRoot: "0x22" } }).explain(unknownUser);
+  expect(text).toMatch(/app epoch above 0.*keep its id.*Otherwise deploy it again/s);
+});
