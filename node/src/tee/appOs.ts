@@ -6,7 +6,7 @@
  * compared with those of verified members on the same image:
  *
  * - MRTD measures the firmware. It also depends on the order in which QEMU adds its pages, which changed in version 9.
- * - RTMR1 measures the kernel, into which QEMU writes an address that depends on the memory size.
+ * - RTMR1 measures the kernel. Before dstack 0.6.4, that includes an address that depends on the memory size.
  * - RTMR2 measures the initrd, and the command line with the hash of the root file system.
  * - RTMR0 describes the virtual hardware. It differs with processors, memory and GPUs, and is not compared.
  *

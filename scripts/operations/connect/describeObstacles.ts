@@ -1,5 +1,5 @@
 /** Puts a workload's obstacles into words, each with its remedy. */
-import { findWeakImage } from "../release/osImages.ts";
+import { findProductionImageName, findWeakImage } from "../release/osImages.ts";
 import type { Obstacles, OwnWorkload } from "./obstacles.ts";
 
 type Context = {
@@ -91,8 +91,9 @@ function describeImage(hash: string | null): Description {
   const weak = findWeakImage(`0x${hash}`);
   if (weak !== null)
     return { lines: [`OS image: ${weak.name} is ${weak.kind}, and must not be allowed.`, remedy] };
-  return {
-    lines: [`OS image: the cluster's contract does not allow 0x${hash}.`],
-    option: `--os-image 0x${hash}`,
-  };
+  const problem = `OS image: the cluster's contract does not allow 0x${hash}.`;
+  // A hash does not show whether its image has a root shell, and no list of those that do stays complete.
+  if (findProductionImageName(`0x${hash}`) === null)
+    return { lines: [`${problem} It is unknown, and may be for development.`, remedy] };
+  return { lines: [problem], option: `--os-image 0x${hash}` };
 }

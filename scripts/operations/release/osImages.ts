@@ -33,6 +33,14 @@ const weakImages = new Map<string, WeakImage>([
     { name: "dstack-dev-0.5.9", kind: "for development" },
   ],
   [
+    "0xe866e987221db357129ebc3f066b6706ef955889ea95e5510acbdf3d3055186b",
+    { name: "dstack-dev-0.5.12", kind: "for development" },
+  ],
+  [
+    "0x432b8a1e82ec8a90b3d30bb201e5d20a8bc5c05b69f1d8ba13687232dda5aebd",
+    { name: "dstack-dev-0.5.15", kind: "for development" },
+  ],
+  [
     "0x8409e2a24ea8325f3ea45d7c50622c952a8a4a961ffc139f5d9a81c4e47bd744",
     { name: "dstack-0.6.0", kind: "outdated" },
   ],

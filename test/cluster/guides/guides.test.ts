@@ -349,12 +349,16 @@ step("operations.md moves the members to a new OS image, and later the app", asy
 
 step("one operation clears all obstacles that another app's sidecar names", async () => {
   await handOver();
-  const image = variables.get("OLD_IMAGE") ?? "$NEW_HASH";
+  // The sidecar offers to allow only the known production image, which the members have left if the step above has run.
+  const image = variables.get("OLD_IMAGE");
+  const imageOption = image === undefined ? "" : `--os-image ${image}`;
   const other = reader.open(
-    `npx dstack-cluster app other --namespace --machine prod3 --os-image ${image} -- etcdctl put a b`,
+    `npx dstack-cluster app other --namespace --machine prod3 ${imageOption} -- etcdctl put a b`,
   );
   const [command] = await other.waitFor(/dstack-cluster workload .*(?=\n)/);
-  expect(command).toMatch(/--role private --device \w+ --os-image \w+/);
+  expect(command).toMatch(
+    new RegExp(`--role private --device \\w+ ${imageOption && "--os-image "}`),
+  );
   await expectCalls(1, () => run(`npx ${command}`));
   expect(await other.ended).toBe("OK\n");
 });

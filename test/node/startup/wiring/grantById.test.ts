@@ -17,6 +17,7 @@ import { main as workloadCommand } from "../../../../scripts/commands/workload.t
 import { stuckAtHead } from "../../../../scripts/local/network/stuckProvider.ts";
 import { createStandingReader } from "../../../../scripts/operations/connect/obstacles.ts";
 import { openSidecar } from "../../../../scripts/operations/connect/sidecar.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { deployAppContract } from "../../../support/appContract.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
@@ -33,7 +34,7 @@ import {
 
 const members = await useSimulator();
 const rootPassword = await hashPassword("secret");
-const otherMachine = ["--device", "other", "--os-image", "other"];
+const otherMachine = ["--device", "other", "--os-image-hash", productionImages[0].hash.slice(2)];
 
 async function startChain() {
   const anvil = await startAnvil();

@@ -5,10 +5,12 @@ import { RefusedError, UnavailableError } from "../../../../scripts/clusterAcces
 import { createExplainer } from "../../../../scripts/operations/connect/explainRefusal.ts";
 import type { Standing } from "../../../../scripts/operations/connect/obstacles.ts";
 import { NotAllowedError } from "../../../../scripts/operations/connect/workloadLogin.ts";
+import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 
 const appId = "a1".repeat(20);
 const kmsRoot = memberId(`0x${"11".repeat(20)}`);
-const workload = { appId, composeHash: "c0", deviceId: "d0", osImageHash: "e0", kmsRoot };
+const osImageHash = productionImages[0].hash.slice(2);
+const workload = { appId, composeHash: "c0", deviceId: "d0", osImageHash, kmsRoot };
 const admission = { deviceAllowed: true, osImageAllowed: true, kmsRoot, laterKmsRoots: [] };
 const elsewhere = { ...admission, deviceAllowed: false, osImageAllowed: false };
 const byId = [{ user: toAnyVersionUser(appId), role: "private" }];
@@ -52,7 +54,7 @@ test.each<[string, Partial<Standing>, string, string | null]>([
     "lacks everything",
     { versionStatus: "notAllowed", admission: elsewhere },
     "grant,version,machine,OS image",
-    `${appId} --role private --device 0xd0 --os-image 0xe0`,
+    `${appId} --role private --device 0xd0 --os-image 0x${osImageHash}`,
   ],
   [
     "runs on a development image",
@@ -61,6 +63,12 @@ test.each<[string, Partial<Standing>, string, string | null]>([
       admission: elsewhere,
       workload: { ...workload, osImageHash: developmentImage },
     },
+    "machine,OS image",
+    `${appId} --device 0xd0`,
+  ],
+  [
+    "runs on an unknown image",
+    { grants: byId, admission: elsewhere, workload: { ...workload, osImageHash: "e0" } },
     "machine,OS image",
     `${appId} --device 0xd0`,
   ],
@@ -89,7 +97,7 @@ test("a user that root has created is not told to get a grant", async () => {
   const text = await create({ admission: elsewhere }, false).explain(
     new RefusedError("device", 403),
   );
-  expect(findCommand(text)).toBe(`${exact} --device 0xd0 --os-image 0xe0`);
+  expect(findCommand(text)).toBe(`${exact} --device 0xd0 --os-image 0x${osImageHash}`);
 });
 
 test("the member's reason is shown if the contracts lack nothing, or cannot be read", async () => {
