@@ -36,7 +36,7 @@ export async function checkIntelUpdates(
   try {
     const standard = await judge(quote, "standard", settings, timeoutMs);
     // The members report a machine that is below the level already.
-    if (/^(OutOfDate|Revoked)/.test(standard.tcbStatus)) return [];
+    if (standard.tcbStatus.startsWith("OutOfDate")) return [];
     const early = await judge(quote, "early", settings, timeoutMs);
     // Intel publishes more than one set a year, so one is always pending.
     if (early.set <= standard.set) throw new Error("the PCCS ignores update=early");
