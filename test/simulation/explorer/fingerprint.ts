@@ -13,6 +13,7 @@ const ignoredFields: readonly (keyof Replica)[] = [
   "setup",
   "peers",
   "suspicion",
+  "backoff",
   "following",
   "silentSince",
   "isolatedAwakeMs",

@@ -53,6 +53,24 @@ export type Suspicion = {
   readonly quorumMs: number | null;
   readonly submittedMs: number;
   readonly chainVote: ChainVote;
+  /** How often it has withdrawn a vote on the chain in this mandate. Each time doubles the wait for the next (8.8). */
+  readonly withdrawals: number;
+};
+
+/** See leadership/backoff.ts. */
+export type Backoff = {
+  readonly situation: string;
+  /** The keys of the boots that respond. */
+  readonly boots: string;
+  /** When either of these, or the mandate, last changed. */
+  readonly sinceAwakeMs: number;
+  /** When this member last neither reached a quorum, nor a member that hears one. */
+  readonly cutOffAwakeMs: number;
+  /** Since when it has been in one mandate, neither cut off nor suspecting the leader. */
+  readonly calmAwakeMs: number;
+  /** The situation in which this member has tried to end the mandate, and the counts of the earlier attempts. */
+  readonly attempt: string | null;
+  readonly counts: ReadonlyMap<string, number>;
 };
 
 export type IdleHistory = Pick<Suspicion, "idleMandates" | "idleLeaders">;
@@ -88,5 +106,6 @@ export function noSuspicion(
     quorumMs: null,
     submittedMs: Number.NEGATIVE_INFINITY,
     chainVote: { kind: "none" },
+    withdrawals: 0,
   };
 }

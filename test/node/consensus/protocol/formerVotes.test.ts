@@ -8,6 +8,7 @@ import {
   connect,
   findEffects,
   findMessages,
+  makeReport,
   makeSetup,
   observeView,
   propose,
@@ -25,9 +26,17 @@ function countVotes(voters: Set<MemberId>, by: Boot, effects: readonly Effect[])
 }
 
 /** Lets time pass for the `live` boots, signs their votes and submits them to the chain. */
-function pass(cluster: Cluster, voters: Set<MemberId>, ms: number, live: readonly Boot[]): void {
+function pass(
+  cluster: Cluster,
+  voters: Set<MemberId>,
+  ms: number,
+  live: readonly Boot[],
+  ...[cutOff, heard]: readonly Boot[]
+): void {
   for (let passedMs = 0; passedMs < ms; passedMs += 100) {
     cluster.forget();
+    // A member votes on the chain only while it hears another.
+    if (cutOff && heard) cluster.take(cutOff, receive(heard, makeReport(1)));
     cluster.pass(100);
     for (const one of live) {
       for (const { kind: _, ...signed } of findEffects(cluster.effects(one), "sign-vote")) {
@@ -44,14 +53,14 @@ test("8.9 members that are partitioned one after the other do not depose a leade
   const voters = new Set<MemberId>();
   pass(cluster, voters, 1_000, [a, b, c]);
   cluster.cut(b);
-  pass(cluster, voters, 6_000, [a, b, c]);
+  pass(cluster, voters, 6_000, [a, b, c], b, c);
   expect([...voters]).toEqual([b.member]);
   cluster.start(b2, cluster.crash(b));
   pass(cluster, voters, 10_000, [a, b2, c]);
   expect(cluster.replica(b2).status).toBe("normal");
 
   cluster.cut(c);
-  pass(cluster, voters, 6_000, [a, b2, c]);
+  pass(cluster, voters, 6_000, [a, b2, c], c, b2);
   expect([...voters]).toEqual([c.member]);
 });
 

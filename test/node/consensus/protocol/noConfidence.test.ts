@@ -277,7 +277,9 @@ test.each([
 
 test("8.8 a member votes on the chain if no quorum of signed votes has formed within VOTE_FALLBACK_MS", () => {
   const voted = step(createSuspectingMember(b), signed(makeVote(1, c, deadline))).replica;
-  const castAt = (ms: number) => findEffects(stepAll(voted, [tick(ms)]).effects, "cast-vote");
+  const heard = receive(c, makeReport(1));
+  const castAt = (ms: number) =>
+    findEffects(stepAll(voted, [heard, tick(ms)]).effects, "cast-vote");
   expect(castAt(4_000)).toEqual([]);
   expect(castAt(4_001)).toEqual([
     { kind: "cast-vote", mandate: 1, successor: c.member, noConfidence: true },

@@ -185,7 +185,7 @@ test("8.3 an unresponsive leader is suspected even while too few members have fi
 
 /** B has voted for C: first to its peers and, after a while, on the chain. */
 function voted(): Replica {
-  const suspecting = stepAll(following, [tick(1_001)]).replica;
+  const suspecting = stepAll(following, [receive(c, makeReport(1)), tick(1_001)]).replica;
   const vote = makeVote(1, c, 1_700_000_120);
   return step(suspecting, { kind: "vote-signed", vote }).replica;
 }
@@ -200,7 +200,7 @@ test("8.9 a member that hears from the leader again tells its peers that it with
 });
 
 test("8.9 a member also withdraws a vote that it cast on the chain", () => {
-  const cast = stepAll(voted(), [tick(3_100)]);
+  const cast = stepAll(voted(), [tick(1_100), receive(c, makeReport(1)), tick(3_100)]);
   expect(findEffects(cast.effects, "cast-vote")).toHaveLength(1);
   const { effects } = stepAll(cast.replica, [receive(a, makeAppend(view)), tick(3_200)]);
   expect(findEffects(effects, "cast-vote")).toEqual([
