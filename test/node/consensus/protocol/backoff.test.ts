@@ -39,8 +39,7 @@ function createMember() {
   }
   take(receive(a, makeAppend(view)));
   return {
-    take,
-    append: () => receive(a, makeAppend(view)),
+    append: () => receive(view.leader === a.member ? a : e, makeAppend(view)),
     reports: (from: readonly (typeof a)[], silent: readonly (typeof a)[] = []) =>
       from.map((one) =>
         receive(one, makeReport(view.mandate, { silent: silent.map(({ member }) => member) })),
@@ -113,8 +112,8 @@ test("8.20 a member that keeps being cut off votes only once it is back, until t
   expect(member.waitFor("sign-vote", member.reports([c, d]))).toBe(8);
 
   member.nextMandate();
-  member.waitFor("sign-vote", [member.append(), ...member.reports([c, d])], 610);
-  member.take(member.append());
+  const served = [member.append(), ...member.reports([c, d])];
+  expect(member.waitFor("sign-vote", served, 610)).toBeNull();
   expect(member.waitFor("cast-vote", [], 10)).toBeNull();
   expect(member.waitFor("cast-vote", member.reports([c, d]))).toBe(2);
 });
