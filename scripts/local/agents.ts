@@ -14,7 +14,11 @@ type Agents = {
   /** The port of the PCCS that serves the collateral for these agents' quotes, or null if another process serves it. */
   readonly pccsPort: number | null;
   readonly generation?: number | undefined;
+  readonly production?: boolean | undefined;
 };
+
+/** The simulator's options for the agent that `deploy` pins, with quotes as slow as those of real hardware. */
+export const productionAgentArgs = ["--agent-version", "0.6.5", "--quote-ms", "300"];
 
 /** An instance's identity is derived from its node's name and the generation, so it stays the same whichever process serves it. */
 export function agentsService(programs: Programs, layout: Layout, agents: Agents): Service {
@@ -23,6 +27,7 @@ export function agentsService(programs: Programs, layout: Layout, agents: Agents
   args.push(...nodes.flatMap((name) => ["--instance", name]));
   if (pccsPort !== null) args.push("--pccs-port", String(pccsPort), "--pccs-host", host);
   if (agents.generation) args.push("--generation", String(agents.generation));
+  if (agents.production) args.push(...productionAgentArgs);
   const logFile = layout.log(service);
   return {
     name: service,

@@ -53,11 +53,11 @@ export async function startAgents(
   numbers: readonly number[],
 ): Promise<void> {
   const { programs, layout, supervisor } = context;
-  const { socketDir, basePort, generation } = context.record();
+  const { socketDir, basePort, generation, production } = context.record();
   const nodes = numbers.map(nodeName);
   // All simulated devices are the same model, so the first process also serves the collateral for later agents.
   const pccsPort = service === agentsName ? getPccsPort(basePort) : null;
-  const agents = { service, socketDir, nodes, pccsPort, generation };
+  const agents = { service, socketDir, nodes, pccsPort, generation, production };
   await supervisor.start(agentsService(programs, layout, agents));
   await waitUntilReachable(context, service, () => areAgentsListening(agents));
 }

@@ -1,4 +1,4 @@
-/** The differences between guest agents of the 0.5 series. The simulator can emulate each of these versions. */
+/** The differences between guest agents of the 0.5 and 0.6 series. The simulator can emulate each of these versions. */
 
 export type AgentVersion = {
   readonly text: string;
@@ -11,10 +11,24 @@ export type AgentVersion = {
   readonly reportsVersion: boolean;
   /** Whether the agent measures the `storage-fs` event. */
   readonly measuresStorage: boolean;
+  /**
+   * The 0.6 series has GpuInfo in place of EmitEvent, and names its platform. It measures other events, and writes
+   * version 2 of the event log on request.
+   */
+  readonly series: "0.5" | "0.6";
 };
 
-/** @returns `null` unless `text` is one of 0.5.4 to 0.5.11 */
+/** @returns `null` unless `text` is one of 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5 */
 export function parseAgentVersion(text: string): AgentVersion | null {
+  if (/^0\.6\.[0-5]$/.test(text)) {
+    return {
+      text,
+      supportsSigning: true,
+      reportsVersion: true,
+      measuresStorage: true,
+      series: "0.6",
+    };
+  }
   const match = /^0\.5\.([4-9]|1[01])$/.exec(text);
   if (match === null) return null;
   const patch = Number(match[1]);
@@ -23,5 +37,6 @@ export function parseAgentVersion(text: string): AgentVersion | null {
     supportsSigning: patch >= 6,
     reportsVersion: patch >= 7,
     measuresStorage: patch >= 5,
+    series: "0.5",
   };
 }

@@ -2,6 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2";
 import { utf8ToBytes } from "@noble/hashes/utils";
 import type { AgentVersion } from "./agentVersion.ts";
+import { type Compose, parseCompose } from "./appCompose.ts";
 import { type AppAuthority, createAppAuthority } from "./certificate/authority.ts";
 import type { QuoteFault } from "./faults.ts";
 import {
@@ -41,16 +42,15 @@ export type AppSettings = {
   readonly faults: readonly QuoteFault[];
   /** `full` keeps the digests that real agents leave out of a quote's event log. */
   readonly eventLog: "real" | "full";
+  /** How long each quote takes. */
+  readonly quoteMs: number;
 };
 
 export type App = {
   readonly settings: AppSettings;
   readonly appId: Uint8Array;
-  readonly appName: string;
-  /** Whether the compose file asks for instances without an id. */
-  readonly isAnonymous: boolean;
+  readonly compose: Compose;
   readonly composeHash: Uint8Array;
-  readonly composeText: string;
   readonly kms: Kms;
   readonly keys: AppKeys;
   readonly keyProviderInfo: string;
@@ -76,10 +76,8 @@ export async function createApp(settings: AppSettings): Promise<App> {
   return {
     settings,
     appId,
-    appName: compose.appName,
-    isAnonymous: compose.isAnonymous,
+    compose,
     composeHash,
-    composeText: compose.text,
     kms,
     keys,
     keyProviderInfo: keyProviderInfo(kms),
@@ -110,20 +108,3 @@ export const defaultAppCompose = utf8ToBytes(
     public_tcbinfo: true,
   }),
 );
-
-export type Compose = {
-  readonly text: string;
-  readonly appName: string;
-  readonly isAnonymous: boolean;
-};
-
-export function parseCompose(raw: Uint8Array): Compose {
-  const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(raw);
-  const value: unknown = JSON.parse(text);
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw new Error("expected a JSON object");
-  }
-  const name = "name" in value && typeof value.name === "string" ? value.name : "";
-  const isAnonymous = "no_instance_id" in value && value.no_instance_id === true;
-  return { text, appName: name, isAnonymous };
-}

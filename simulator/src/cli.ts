@@ -26,6 +26,7 @@ import {
   parseMrtd,
   parseName,
   parseOsImageHash,
+  parseQuoteMs,
   parseTdxSvn,
   port,
   portMax,
@@ -58,6 +59,7 @@ type Options = {
   readonly appCompose: Uint8Array;
   readonly agentVersion: AgentVersion;
   readonly eventLog: "real" | "full";
+  readonly quoteMs: number;
   readonly device: string;
   readonly tdxSvn: Uint8Array;
   readonly quoteBody?: BodyType;
@@ -140,7 +142,7 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
 }
 
 function buildImage(options: Options): OsImage {
-  const image = createFakeImage(options.osImage);
+  const image = createFakeImage(options.osImage, options.agentVersion.series);
   return {
     ...image,
     mrtd: options.mrtd ?? image.mrtd,
@@ -215,7 +217,10 @@ function appOptions(): readonly Option[] {
     new Option("--app-compose <file>", "the app's compose file, hashed byte for byte")
       .argParser(readCompose)
       .default(defaultAppCompose, "a minimal file"),
-    new Option("--agent-version <version>", "the guest agent version to emulate, 0.5.4 to 0.5.11")
+    new Option(
+      "--agent-version <version>",
+      "the agent to emulate: 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5",
+    )
       .argParser(agentVersion)
       .default(parseAgentVersion("0.5.8"), "0.5.8"),
     new Option("--event-log <form>", "whether a quote's log has the digests that real agents omit")
@@ -242,6 +247,9 @@ function machineOptions(): readonly Option[] {
       "--quote-body <type>",
       "make quotes of version 5, with body type 2, 3 or 4 (default: version 4)",
     ).argParser(parseBodyType),
+    new Option("--quote-ms <ms>", "how long a quote takes; an instance makes one at a time")
+      .argParser(parseQuoteMs)
+      .default(0),
     new Option(
       "--os-image <text>",
       "the OS image's name, which determines MRTD, registers 0 to 2 and its hash",

@@ -68,7 +68,8 @@ function selectVersion5Body({ app, tdxModuleUpdates }: Instance): Version5Body |
 
 /** Changes an event that no other check reads, so that only a replay of the log detects the change. */
 function falsifyEvent(event: MeasuredEvent): MeasuredEvent {
-  return event.name === "mr-kms" ? { ...event, payload: complement(event.payload) } : event;
+  const isUnread = event.name === "mr-kms" || event.name === "gpu-policy-hash";
+  return isUnread ? { ...event, payload: complement(event.payload) } : event;
 }
 
 function complement(bytes: Uint8Array): Uint8Array {

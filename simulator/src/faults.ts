@@ -12,7 +12,7 @@ const quoteFaults = {
   debug: "quotes come from a trust domain that its host may debug",
   "service-td": "quotes come from a trust domain that is bound to a service TD",
   "replayed-quote": "each instance returns its first quote for every request",
-  "wrong-event-log": "a quote's log reports a false mr-kms, so its replay fails",
+  "wrong-event-log": "a quote's log has one false event, so its replay fails",
   "foreign-root": "quotes are signed under the root of another seed",
   "bad-signature": "one bit of a quote's signature is wrong",
 } as const;

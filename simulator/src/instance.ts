@@ -2,13 +2,17 @@
 import { sha256 } from "@noble/hashes/sha2";
 import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import type { App } from "./app.ts";
+import type { KeyProvider } from "./appCompose.ts";
 import { type Certificate, issueLeaf } from "./certificate/leaf.ts";
 import { deriveSecret } from "./keys/kdf.ts";
+import { createKeysWithoutKms } from "./keys/withoutKms.ts";
 import { bootLog } from "./measurement/bootLog.ts";
 import { type MeasuredEvent, registerBytes, replayRegister } from "./measurement/register.ts";
 import type { TdReport } from "./quote/layout.ts";
+import { createQuoteQueue, type QuoteQueue, spendQuoteTime } from "./quoteQueue.ts";
 
 export type Instance = {
+  /** Without the KMS, its keys are this instance's own. */
   readonly app: App;
   readonly name: string;
   /** 20 bytes, or empty if the compose file disables instance ids. */
@@ -26,6 +30,7 @@ export type Instance = {
    * respond.
    */
   readonly demoCertificate: Certificate;
+  readonly quoteQueue: QuoteQueue;
 };
 
 export type Evidence = {
@@ -39,20 +44,31 @@ const instanceSeedBytes = 20;
 const seamFiller = 0x5e;
 
 /** @param name the instance's seed and id are derived from this name and the app's seed */
-export async function createInstance(app: App, name: string): Promise<Instance> {
-  const instanceId = app.isAnonymous ? new Uint8Array() : deriveInstanceId(app, name);
-  const { appId, composeHash, keyProviderInfo, settings } = app;
+export async function createInstance(shared: App, name: string): Promise<Instance> {
+  const provider = selectKeyProvider(shared);
+  const app =
+    provider === "kms"
+      ? shared
+      : { ...shared, ...(await createKeysWithoutKms(shared, provider, name)) };
+  const instanceId = app.compose.isAnonymous ? new Uint8Array() : deriveInstanceId(app, name);
+  const { appId, compose, composeHash, keyProviderInfo, settings } = app;
   const { agentVersion, image } = settings;
   const facts = { agentVersion, image, appId, composeHash, instanceId, keyProviderInfo };
   return {
     app,
     name,
     instanceId,
-    events: [...bootLog(facts)],
+    events: [...bootLog({ ...facts, ...compose, hasKms: provider === "kms" })],
     firstEvidence: [],
     tdxModuleUpdates: [],
     demoCertificate: await issueLeaf(app.authority, { subject: "demo", clientAuth: true }),
+    quoteQueue: createQuoteQueue(() => spendQuoteTime(settings.quoteMs)),
   };
+}
+
+/** A real guest has no provider unless its file names one. Short files for the 0.5 series rely on the KMS as a default. */
+function selectKeyProvider({ compose, settings }: App): KeyProvider {
+  return compose.keyProvider ?? (settings.agentVersion.series === "0.5" ? "kms" : "none");
 }
 
 /** A report with the current values of the registers, and the caller's 64 bytes of report data. */

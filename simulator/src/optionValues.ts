@@ -5,7 +5,7 @@ import { hexToBytes } from "@noble/hashes/utils";
 import { InvalidArgumentError } from "commander";
 import { decodeText } from "../../node/src/lib/textFile.ts";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
-import { parseCompose } from "./app.ts";
+import { parseCompose } from "./appCompose.ts";
 import {
   type CollateralFault,
   collateralFaultNames,
@@ -33,6 +33,10 @@ export function parseInstanceCount(text: string): number {
 
 export function parseEpoch(text: string): number {
   return wholeNumber(text, 0, 1_000);
+}
+
+export function parseQuoteMs(text: string): number {
+  return wholeNumber(text, 0, 60_000);
 }
 
 export function port(text: string): number {
@@ -96,7 +100,8 @@ function parseHex(text: string, byteCount: number): Uint8Array {
 
 export function agentVersion(text: string): AgentVersion {
   const version = parseAgentVersion(text);
-  if (version === null) throw new InvalidArgumentError("Expected 0.5.4 to 0.5.11.");
+  if (version === null)
+    throw new InvalidArgumentError("Expected 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5.");
   return version;
 }
 

@@ -44,6 +44,7 @@ export function settings(overrides: Partial<SimulatorSettings> = {}): SimulatorS
     tdxSvn: teeTcbSvn,
     faults: [],
     eventLog: "real",
+    quoteMs: 0,
     instanceNames: ["node1"],
     socketDir: join(tmpdir(), "unused"),
     socketMode: null,
@@ -68,6 +69,19 @@ export async function startTestSimulator(
   const [first] = simulator.identity.instances;
   if (first === undefined) throw new Error("expected an instance");
   return { ...simulator, socket: first.socket, tappdSocket: first.tappdSocket };
+}
+
+/** Like `startTestSimulator`, with the agent of 0.6 and these fields in app-compose.json. */
+export function startSeries06(
+  compose: object,
+  overrides: Partial<SimulatorSettings> = {},
+): Promise<RunningSimulator> {
+  return startTestSimulator({
+    agentVersion: agentVersion("0.6.5"),
+    image: createFakeImage("simulator", "0.6"),
+    appCompose: Buffer.from(JSON.stringify(compose)),
+    ...overrides,
+  });
 }
 
 /** Makes one JSON call. `text` is the unparsed body of the response. */

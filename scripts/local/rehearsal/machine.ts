@@ -11,7 +11,7 @@ import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { attestationRoot, guestSocket } from "../../clusterAccess/layout.ts";
 import { getNodePorts, host } from "../../clusterAccess/ports.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
-import { areAgentsListening } from "../agents.ts";
+import { areAgentsListening, productionAgentArgs } from "../agents.ts";
 import { checkHealth } from "../node.ts";
 import type { Container } from "./container.ts";
 import { type Boot, findKmsRefusal, readRootEpoch, requireKeyProvider } from "./kms.ts";
@@ -79,7 +79,7 @@ export async function createMachine(
       ...[processes.programs.simulatorMain, "--socket-dir", scratch],
       ...["--instance", name, "--device", device],
       ...["--app-id", contract, "--app-compose", file, "--os-image-hash", osImageHash.slice(2)],
-      ...["--root-epoch", `${rootEpoch}`],
+      ...["--root-epoch", `${rootEpoch}`, ...productionAgentArgs],
     ]);
     const agents = { socketDir: scratch, nodes: [name], pccsPort: null };
     await processes.waitFor(agent, async () =>

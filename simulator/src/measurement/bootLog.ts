@@ -5,10 +5,11 @@
 import { sha256 } from "@noble/hashes/sha2";
 import { utf8ToBytes } from "@noble/hashes/utils";
 import type { AgentVersion } from "../agentVersion.ts";
+import type { Compose } from "../appCompose.ts";
 import type { OsImage } from "./osImage.ts";
 import { type MeasuredEvent, runtimeEvent } from "./register.ts";
 
-export type BootFacts = {
+export type BootFacts = Pick<Compose, "eventLogVersion" | "initScripts"> & {
   readonly agentVersion: AgentVersion;
   readonly image: OsImage;
   readonly appId: Uint8Array;
@@ -16,24 +17,38 @@ export type BootFacts = {
   /** 20 bytes, or empty if the compose file disables instance ids. */
   readonly instanceId: Uint8Array;
   readonly keyProviderInfo: string;
+  readonly hasKms: boolean;
 };
 
 const empty = new Uint8Array();
 
 /** The complete log at the moment the app starts. */
 export function bootLog(facts: BootFacts): readonly MeasuredEvent[] {
-  const { measuresStorage } = facts.agentVersion;
+  const { measuresStorage, series } = facts.agentVersion;
+  const version = series === "0.6" ? facts.eventLogVersion : 1;
+  const measure = (name: string, payload: Uint8Array = empty) =>
+    runtimeEvent(name, payload, version);
+  const hashText = (text: string) => sha256(utf8ToBytes(text));
+  const configuration = [
+    ...facts.initScripts.map((script) => measure("init-script-hash", hashText(script))),
+    // An app without GPUs has the empty policy.
+    measure("gpu-policy-hash", hashText("{}")),
+  ];
+  const fromKms = [
+    ...(series === "0.5" ? [measure("mr-kms", hashText("dstack-cluster simulator: kms"))] : []),
+    measure("os-image-hash", facts.image.osImageHash),
+  ];
   return [
     ...facts.image.bootEvents,
-    runtimeEvent("system-preparing", empty),
-    runtimeEvent("app-id", facts.appId),
-    runtimeEvent("compose-hash", facts.composeHash),
-    runtimeEvent("instance-id", facts.instanceId),
-    runtimeEvent("boot-mr-done", empty),
-    runtimeEvent("mr-kms", sha256(utf8ToBytes("dstack-cluster simulator: kms"))),
-    runtimeEvent("os-image-hash", facts.image.osImageHash),
-    runtimeEvent("key-provider", utf8ToBytes(facts.keyProviderInfo)),
-    ...(measuresStorage ? [runtimeEvent("storage-fs", utf8ToBytes("zfs"))] : []),
-    runtimeEvent("system-ready", empty),
+    measure("system-preparing"),
+    measure("app-id", facts.appId),
+    measure("compose-hash", facts.composeHash),
+    ...(series === "0.6" ? configuration : []),
+    measure("instance-id", facts.instanceId),
+    measure("boot-mr-done"),
+    ...(facts.hasKms ? fromKms : []),
+    measure("key-provider", utf8ToBytes(facts.keyProviderInfo)),
+    ...(measuresStorage ? [measure("storage-fs", utf8ToBytes("zfs"))] : []),
+    measure("system-ready"),
   ];
 }

@@ -6,6 +6,8 @@
 import { sha256, sha384 } from "@noble/hashes/sha2";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { parseJsonText } from "../../../node/src/lib/textFile.ts";
+import type { AgentVersion } from "../agentVersion.ts";
+import { cpuCount } from "../quoteQueue.ts";
 import type { MeasuredEvent, RegisterIndex } from "./register.ts";
 
 export type OsImage = {
@@ -18,6 +20,7 @@ export type OsImage = {
   readonly bootEvents: readonly MeasuredEvent[];
 };
 
+export const acpiEventType = 10;
 const separatorEventType = 4;
 const actionEventType = 0x80000007;
 const tagEventType = 6;
@@ -25,9 +28,14 @@ const bootApplicationEventType = 0x80000003;
 const handoffTablesEventType = 0x8000000b;
 
 /** Creates a fake image. Images with different names differ in every measurement. */
-export function createFakeImage(name: string): OsImage {
+export function createFakeImage(name: string, series: AgentVersion["series"] = "0.5"): OsImage {
   const fakeContent = (part: string): Uint8Array => utf8ToBytes(`dstack-cluster ${name}: ${part}`);
   const loadedImage = concatBytes(hexToBytes("ed223b8f1a000000"), utf8ToBytes("LOADED_IMAGE\0"));
+  const acpiEvents = ["acpi-loader", "acpi-rsdp", "acpi-tables"].map((part) => ({
+    ...firmwareEvent(0, acpiEventType, fakeContent(part)),
+    name: part,
+    payload: utf8ToBytes("ACPI DATA"),
+  }));
   return {
     name,
     mrtd: sha384(fakeContent("mrtd")),
@@ -35,6 +43,7 @@ export function createFakeImage(name: string): OsImage {
     bootEvents: [
       firmwareEvent(0, handoffTablesEventType, fakeContent("td hob")),
       firmwareEvent(0, separatorEventType, new Uint8Array(4)),
+      ...(series === "0.6" ? acpiEvents : []),
       firmwareEvent(1, bootApplicationEventType, fakeContent("kernel")),
       firmwareEvent(1, actionEventType, utf8ToBytes("Calling EFI Application from Boot Option")),
       firmwareEvent(1, separatorEventType, new Uint8Array(4)),
@@ -47,11 +56,22 @@ export function createFakeImage(name: string): OsImage {
 }
 
 /** JSON text: the machine as its host describes it. */
-export function vmConfig(image: OsImage): string {
+export function vmConfig(machine: {
+  readonly image: OsImage;
+  readonly agentVersion: AgentVersion;
+}): string {
+  const { image, agentVersion } = machine;
+  const fakeFile = (part: string) => Buffer.from(`${image.name}: ${part}`).toString("base64");
+  const addedFields = {
+    host_share_mode: "9p",
+    ovmf_variant: "pre202505",
+    tdx_attestation_variant: "lite",
+    tdx_measurement: { measurement: fakeFile("measurement"), checksum_file: fakeFile("checksums") },
+  };
   return JSON.stringify({
     spec_version: 1,
     os_image_hash: bytesToHex(image.osImageHash),
-    cpu_count: 2,
+    cpu_count: cpuCount,
     memory_size: 2 * 1024 ** 3,
     qemu_version: "8.2.2",
     pci_hole64_size: 0,
@@ -60,6 +80,7 @@ export function vmConfig(image: OsImage): string {
     num_nvswitches: 0,
     hotplug_off: false,
     image: `dstack-cluster-${image.name}`,
+    ...(agentVersion.series === "0.6" ? addedFields : {}),
   });
 }
 

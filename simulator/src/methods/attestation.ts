@@ -24,7 +24,7 @@ export function getQuote(instance: Instance, fields: Fields): QuoteResponse {
   return {
     ...quoteWithLog(instance, reportData),
     report_data: bytesToHex(reportData),
-    vm_config: vmConfig(instance.app.settings.image),
+    vm_config: vmConfig(instance.app.settings),
   };
 }
 
@@ -34,7 +34,7 @@ export function attest(instance: Instance, fields: Fields): { readonly attestati
   const attestation = encodeAttestation({
     ...createEvidence(instance, reportData),
     reportData,
-    config: vmConfig(instance.app.settings.image),
+    config: vmConfig(instance.app.settings),
   });
   return { attestation: bytesToHex(attestation) };
 }

@@ -9,6 +9,8 @@ export type Method = (instance: Instance, fields: Fields) => unknown;
 /** A method, and the versions of the guest agent that have it. */
 export type MethodRow = {
   readonly call: Method;
+  /** Whether a real agent makes a quote for this method. Info does, because it reads the registers from one. */
+  readonly makesQuote?: true;
   readonly isSupportedBy?: (version: AgentVersion) => boolean;
 };
 
@@ -22,5 +24,9 @@ export function findMethod(
   if (entry === undefined || entry.isSupportedBy?.(version) === false) {
     throw new RefusedRequest(`Service not found: ${name}`);
   }
-  return entry.call;
+  return async (instance, fields) => {
+    const { quoteQueue } = instance;
+    await (entry.makesQuote ? quoteQueue.waitForQuote() : quoteQueue.waitForThread());
+    return entry.call(instance, fields);
+  };
 }

@@ -27,11 +27,11 @@ type Hash = (data: Uint8Array) => Uint8Array;
 type TappdResponse = Readonly<Record<string, unknown>>;
 
 const methods: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
-  ["DeriveKey", { call: deriveKey }],
+  ["DeriveKey", { call: deriveKey, makesQuote: true }],
   ["DeriveK256Key", { call: deriveK256Key }],
-  ["TdxQuote", { call: tdxQuote }],
-  ["RawQuote", { call: rawQuote }],
-  ["Info", { call: info }],
+  ["TdxQuote", { call: tdxQuote, makesQuote: true }],
+  ["RawQuote", { call: rawQuote, makesQuote: true }],
+  ["Info", { call: info, makesQuote: true }],
   ["Version", { call: version, isSupportedBy: (agent: AgentVersion) => agent.reportsVersion }],
 ]);
 
@@ -84,7 +84,7 @@ function tdxQuote(instance: Instance, fields: Fields): TappdResponse {
     ...quoteWithLog(instance, paddedReportData(digest)),
     hash_algorithm: algorithm,
     // Agents of the 0.5 series return the default prefix even if they hashed another prefix.
-    prefix: defaultPrefix,
+    prefix: instance.app.settings.agentVersion.series === "0.5" ? defaultPrefix : prefix,
   };
 }
 

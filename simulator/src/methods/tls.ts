@@ -77,7 +77,7 @@ function attestKey(instance: Instance, secret: Uint8Array): Extension {
     quote,
     events: embeddedEvents(events),
     reportData,
-    config: vmConfig(instance.app.settings.image),
+    config: vmConfig(instance.app.settings),
   });
   return attestationExtension(attestation);
 }

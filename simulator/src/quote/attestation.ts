@@ -6,6 +6,7 @@
  */
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { type MeasuredEvent, runtimeEventType } from "../measurement/register.ts";
+import { RefusedRequest } from "../refusal.ts";
 
 export type Attestation = {
   readonly quote: Uint8Array;
@@ -19,7 +20,12 @@ export type Attestation = {
 const version = 0;
 const tdxVariant = 0;
 
+/** @throws RefusedRequest for events of version 2, which need another version of the document */
 export function encodeAttestation(attestation: Attestation): Uint8Array {
+  if (attestation.events.some(({ preimage }) => preimage !== undefined))
+    throw new RefusedRequest(
+      "the simulator has this document only for event_log_version 1: use GetQuote",
+    );
   const runtimeEvents = attestation.events.filter((event) => event.eventType === runtimeEventType);
   return concatBytes(
     Uint8Array.of(version, tdxVariant),

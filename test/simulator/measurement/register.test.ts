@@ -13,7 +13,10 @@ const facts = {
   composeHash: new Uint8Array(32).fill(1),
   instanceId: new Uint8Array(20).fill(2),
   keyProviderInfo: "{}",
-};
+  hasKms: true,
+  eventLogVersion: 1,
+  initScripts: [],
+} as const;
 
 test("the digest of an event covers its type, name and payload", () => {
   expect(bytesToHex(greeting.digest)).toBe(
