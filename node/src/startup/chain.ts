@@ -149,6 +149,7 @@ export function watchContract(
     verdicts,
     everyMs: config.reattestEveryMs,
     inUse: member.bootsInUse,
+    listChannels: () => [...member.runner.replica().peers.values()],
     policyVersion: () => chain.policyVersion() + admissions.version(),
     onRefused: member.onRefused,
     log: log.child({ part: "attestation" }),

@@ -46,6 +46,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
     },
     everyMs: never,
     inUse: () => new Set([first, second]),
+    listChannels: () => [],
     policyVersion: () => state.policyVersion,
     onRefused: (refused) => told.push(refused),
     log,
@@ -122,4 +123,20 @@ test("re-attestation stops when its signal aborts", async () => {
   const { reattest, controller } = start();
   controller.abort();
   await expect(reattest.ended).resolves.toBeUndefined();
+});
+
+test.each([
+  ["the ended boot of a connected member", 0, [first, second], second, true],
+  ["the running boot of a member", 1, [first, second], first, true],
+  ["the boot of a member that is not connected", 1, [first, second], second, false],
+  ["a clone of a connected member", 1, [second], second, true],
+])("the refusal of %s causes %i warnings", async (_, count, inUse, bootKey, connected) => {
+  const boot = { member: refusal(first).proof.wallet, bootKey };
+  const { state, told, lines } = start({
+    inUse: () => new Set(inUse),
+    listChannels: () => [{ boot, connected }],
+  });
+  state.refused = [first];
+  await expect.poll(() => told).toEqual([[first]]);
+  expect(lines.filter(({ level }) => level === "warn")).toHaveLength(count);
 });
