@@ -16,9 +16,12 @@ export function unreachable(reason: string, options?: ErrorOptions): ChainError 
 }
 
 export function reverted(call: string, error: string): ChainError {
+  const advice = error.startsWith("InstanceInUse(")
+    ? ", because another wallet is registered for this instance: each member needs its own guest agent, and one that has lost its WALLET_SECRET must be replaced"
+    : "";
   return new ChainError(
     { code: "chain.reverted", call, error },
-    `the contract refused ${call}: ${error}`,
+    `the contract refused ${call}: ${error}${advice}`,
   );
 }
 

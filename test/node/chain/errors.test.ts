@@ -1,7 +1,7 @@
 import * as AbiError from "ox/AbiError";
 import { expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { revertText } from "../../../node/src/chain/errors.ts";
+import { reverted, revertText } from "../../../node/src/chain/errors.ts";
 
 test("the contract's errors are formatted with their names and values", () => {
   const stale = AbiError.fromAbi(membershipAbi, "StaleMandate");
@@ -48,4 +48,11 @@ test("another contract's error is shown by name if its ABI is given", () => {
 test("a revert's reason stays on one line", () => {
   const data = `0x08c379a0${"20".padStart(64, "0")}${"3".padStart(64, "0")}${"610a62".padEnd(64, "0")}`;
   expect(revertText(data)).toBe("Error(a\\u000ab)");
+});
+
+test("a second wallet for one instance is told that it needs its own guest agent", () => {
+  const inUse = AbiError.fromAbi(membershipAbi, "InstanceInUse");
+  const error = revertText(AbiError.encode(inUse, [`0x${"16".repeat(20)}`]));
+  expect(reverted("register", error).message).toContain("each member needs its own guest agent");
+  expect(reverted("register", "Paused()").message).toBe("the contract refused register: Paused()");
 });

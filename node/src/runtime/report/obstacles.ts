@@ -21,7 +21,7 @@ const patienceMs = 60_000;
 
 const checkChain = "`dstack-cluster doctor` checks the RPC endpoints and wallets of all members";
 
-type Situation = Pick<NodeState, "names" | "chain"> & {
+type Situation = Pick<NodeState, "names" | "chain" | "identity"> & {
   readonly chainProblem: string | null;
   readonly replica: Replica;
   readonly read: ChainView;
@@ -32,8 +32,11 @@ export function describeObstacles(situation: Situation): readonly string[] {
   const { replica, read } = situation;
   const { view, members } = read;
   if (view.mandate === 0) {
+    const hint = mayShareAgent(situation)
+      ? "; nodes on one guest agent count as one, so each member needs its own guest agent"
+      : "";
     return [
-      `others to register: the cluster begins with ${view.genesisSize} members, and has ${members.length}`,
+      `others to register: the cluster begins with ${view.genesisSize} members, and has ${members.length}${hint}`,
     ];
   }
   const obstacles = listObstacles(replica, replica.view ?? view);
@@ -43,6 +46,12 @@ export function describeObstacles(situation: Situation): readonly string[] {
     ...obstacles.map((obstacle) => describeObstacle(situation, obstacle, lacksMembers)),
   ];
   return reasons.filter((reason) => reason !== null);
+}
+
+/** Such nodes have one wallet, and overwrite each other's endpoints. The last one to do so sees only that nobody comes. */
+function mayShareAgent({ identity, read, replica }: Situation): boolean {
+  const own = read.members.find(({ id }) => id === identity?.wallet);
+  return (own !== undefined && own.endpoint !== identity?.endpoint) || hasWaitedLong(replica);
 }
 
 function describeObstacle(

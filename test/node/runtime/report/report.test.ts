@@ -121,6 +121,7 @@ function withChainProblem(nodeState: NodeState, problem: string): NodeState {
     watch: { findProblem: () => problem },
     attestation: {
       findOwnProblem: () => null,
+      isOwnProofRefused: () => false,
       listDeadlines: () => [],
       listOsMismatches: () => [],
     },
@@ -466,11 +467,27 @@ test("a node reports the members that it waits for after an outage, and the reme
   expect(waitingFor(inTouch, { ...unconfirmed, view: cold })).toBe(
     "the chain to confirm the cold start (CONFIRMATIONS)",
   );
-  const first = viewWith(all.slice(0, 1), { number: 0 });
-  expect(waitingFor(alone, { ...first, view: { ...first.view, genesisSize: 3 } })).toBe(
-    "others to register: the cluster begins with 3 members, and has 1",
-  );
 });
+
+test.each([
+  ["http://127.0.0.1:8081", 59_999, false],
+  ["http://127.0.0.1:8081", 60_000, true],
+  ["http://127.0.0.1:8082", 0, true],
+])(
+  "a first member listed as %s that has waited %i ms suspects a shared agent: %s",
+  (endpoint, waitedMs, hasHint) => {
+    const first = viewWith([{ ...makeRecord(selfMember), endpoint }], { number: 0 });
+    const replica = { ...alone, nowMs: alone.suspicion.mandateSeenMs + waitedMs };
+    const nodeState = createNodeState(replica, [
+      { ...first, view: { ...first.view, genesisSize: 3 } },
+    ]);
+    const hint =
+      "; nodes on one guest agent count as one, so each member needs its own guest agent";
+    expect(getNodeStatus(nodeState, nowMs).waitingFor).toBe(
+      `others to register: the cluster begins with 3 members, and has 1${hasHint ? hint : ""}`,
+    );
+  },
+);
 
 test("a node without a leader reports a member that uses another protocol version", () => {
   const said = "version 5, expected 6";
