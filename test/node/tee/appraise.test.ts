@@ -54,12 +54,12 @@ const platformCases: readonly [string, Evidence, Partial<Check>][] = [
   [
     "TD attributes",
     withQuote({ tdAttributes: "0000003000000000" }),
-    { actual: "0000003000000000: MIGRATABLE set" },
+    { actual: "0000003000000000 (MIGRATABLE set)" },
   ],
   [
     "TD attributes",
     withQuote({ tdAttributes: "0000000000000000" }),
-    { actual: "0000000000000000: SEPT_VE_DISABLE clear" },
+    { actual: "0000000000000000 (SEPT_VE_DISABLE clear)" },
   ],
   [
     "MR config id",

@@ -9,7 +9,7 @@ import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { createWallet } from "../../../node/src/tee/own/wallet.ts";
-import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
+import { parseQuote, rejected } from "../../../node/src/tee/quote/quote.ts";
 import { call } from "../../simulator/support.ts";
 import { catchFault } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
@@ -267,8 +267,15 @@ test("a boot with an unreadable event log is rejected", async () => {
   const { proof, verify } = await proofAndVerifier();
   expect(await catchFault(verify({ ...proof, eventLog: "{}" }))).toMatchObject({
     ...rejectedFor("evidence"),
-    actual: expect.stringContaining("its event log"),
+    actual: expect.stringMatching(/^unreadable \(its event log.*\)$/),
   });
+});
+
+test.each([
+  ["TCB status", "the quote's TCB status is a, expected b"],
+  ["TD attributes", "the quote's TD attributes are a, expected b"],
+])("a refusal for the %s reads as a sentence", (check, message) => {
+  expect(rejected(check, { actual: "a", expected: "b" }).message).toBe(message);
 });
 
 test("a member whose contract record has another instance id is refused", async () => {

@@ -143,11 +143,15 @@ export function unverifiable(reason: string): QuoteError {
   );
 }
 
-/** @param check for example "compose hash" */
+/**
+ * @param check for example "compose hash", or "TD attributes"
+ * @param values.actual completes "the quote's compose hash is …", so a clause belongs in brackets
+ */
 export function rejected(check: string, values: { expected: string; actual: string }): QuoteError {
   const { expected, actual } = values;
+  const verb = /[^u]s$/.test(check) ? "are" : "is";
   return new QuoteError(
     { code: "quote.rejected", check, expected, actual },
-    `the quote's ${check} is ${actual}, expected ${expected}`,
+    `the quote's ${check} ${verb} ${actual}, expected ${expected}`,
   );
 }

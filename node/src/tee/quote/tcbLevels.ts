@@ -44,7 +44,7 @@ export function platformState(
   if (level !== undefined) return toTcbState(level, tcbLevels);
   throw rejected("TCB level", {
     expected: "one that Intel lists for this model",
-    actual: `below all of them: processor ${tcb.components}, PCE ${tcb.pceSvn}, TDX ${tdx}`,
+    actual: `too low (processor ${tcb.components}, PCE ${tcb.pceSvn}, TDX ${tdx})`,
   });
 }
 

@@ -38,13 +38,13 @@ export function tdAttributeChecks(attributes: string): readonly Check[] {
       name: "debug attribute",
       ok: !isSet(debugBit),
       expected: "clear",
-      actual: isSet(debugBit) ? "set: the host can read this machine's memory" : "clear",
+      actual: isSet(debugBit) ? "set (the host can read this machine's memory)" : "clear",
     },
     {
       name: "TD attributes",
       ok: wrongBits.length === 0,
       expected: "SEPT_VE_DISABLE set, no others but PKS, KL, PERFMON",
-      actual: wrongBits.length === 0 ? attributes : `${attributes}: ${wrongBits.join(", ")}`,
+      actual: wrongBits.length === 0 ? attributes : `${attributes} (${wrongBits.join(", ")})`,
     },
   ];
 }

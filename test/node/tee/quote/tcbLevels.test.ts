@@ -35,8 +35,12 @@ test.each([
 
 test("a TDX module from before modules were numbered is compared with the platform's TCB levels", () => {
   expect(tcbState("00806F050000", { tdx: [3, 0, 5] })).toMatchObject({ tcbStatus: "UpToDate" });
-  expect(() => tcbState("00806F050000", { tdx: [2, 0, 5] })).toThrow("below all of them");
-  expect(() => tcbState("B0C06F000000", { tdx: [4, 0, 2] })).toThrow("below all of them");
+  expect(() => tcbState("00806F050000", { tdx: [2, 0, 5] })).toThrow(
+    "TCB level is too low (processor",
+  );
+  expect(() => tcbState("B0C06F000000", { tdx: [4, 0, 2] })).toThrow(
+    "TCB level is too low (processor",
+  );
 });
 
 test("old microcode or an old PCE lowers the platform's TCB level, whatever TDX module runs on it", () => {
@@ -44,8 +48,12 @@ test("old microcode or an old PCE lowers the platform's TCB level, whatever TDX 
   const lowered = { tcbStatus: "OutOfDate", advisoryIds };
   expect(tcbState("90C06F000000", { tdx: [3, 3, 2] })).toMatchObject(lowered);
   expect(tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 12 })).toMatchObject(lowered);
-  expect(() => tcbState("90C06F000000", { tdx: [3, 3, 1] })).toThrow("below all of them");
-  expect(() => tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 4 })).toThrow("below all of them");
+  expect(() => tcbState("90C06F000000", { tdx: [3, 3, 1] })).toThrow(
+    "TCB level is too low (processor",
+  );
+  expect(() => tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 4 })).toThrow(
+    "TCB level is too low (processor",
+  );
 });
 
 test.each([
