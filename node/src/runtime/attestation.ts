@@ -24,6 +24,8 @@ export type KeyProof = {
 
 export type EnclaveFault =
   | { readonly code: "enclave.unreachable"; readonly reason: string }
+  /** The agent works, but the app-compose.json turns off something that is needed. */
+  | { readonly code: "enclave.misconfigured"; readonly reason: string }
   /** The guest agent's response is not valid. */
   | { readonly code: "enclave.malformed"; readonly reason: string };
 

@@ -248,6 +248,8 @@ export type HealthCondition =
 
 /** Everything needed to verify this boot as the members do. Apart from the chain, this works offline. */
 export type Attestation = BootProof & {
+  /** The guest agent's `vm_config`, for dstack's own verifier. The quote does not cover it. */
+  readonly vmConfig?: string;
   /** 64 bytes, hex: the keccak256 hash of the preimage, then the caller's nonce, padded with zeros. */
   readonly reportData: string;
   /** Encoded by `abi.encode` in this order. */

@@ -106,6 +106,8 @@ export type MemberParts = {
     readonly verifyWorkload: NodeApi["admit"];
     /** Why the other members would not accept this boot; null if they would, as far as this node knows. */
     readonly findOwnProblem: () => string | null;
+    /** False if the problem is only that the proof could not be judged. */
+    readonly isOwnProofRefused: () => boolean;
     readonly chainGraceMs: number;
     readonly listDeadlines: () => readonly Deadline[];
     readonly listOsMismatches: () => readonly OsMismatch[];

@@ -16,9 +16,9 @@ import { listChainDeadlines } from "../runtime/report/deadlines.ts";
 import { readOsRegisters, recordOsRegistersService } from "../stateMachine/osRegisters.ts";
 import type { OsRecord } from "../tee/appOs.ts";
 import { type AttestationServices, openAttestation } from "../tee/attestation.ts";
-import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
+import type { NodeEnclave } from "./enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import type { Knowledge } from "./storedView.ts";
 
@@ -30,7 +30,7 @@ const pccsOutageImpact =
 /** Proves this boot to members and clients, and verifies the proofs that they present. */
 export function startAttestation(
   { config, files, identity, tlsKey, nodeState, signatures, log, metrics, signal }: NodeContext,
-  enclave: Enclave,
+  enclave: NodeEnclave,
   chain: ClusterChain,
   member: Member,
   { timeMsMin, viewLagMs, admissions, fetchStatements }: Knowledge,
@@ -39,6 +39,7 @@ export function startAttestation(
 ): NodeAttestation {
   const { tcbStatusesAllowed, tcbGraceMs } = config;
   let ownProblem: string | null = null;
+  let isOwnProofRefused = false;
   const endOwnAttestation = member.peerEvents.attesting(enclave.wallet.address);
   const attestation = openAttestation({
     ...config,
@@ -61,8 +62,9 @@ export function startAttestation(
     viewLagMs,
     admissions,
     fetchStatements,
-    onOwnProof: (problem) => {
+    onOwnProof: (problem, isRefused) => {
       ownProblem = problem;
+      isOwnProofRefused = isRefused;
       if (problem === null) endOwnAttestation();
     },
     onCollateral: nodeState.dependencies.add("PCCS", pccsOutageImpact),
@@ -72,7 +74,7 @@ export function startAttestation(
   });
   const present = createPresenter({
     cluster: { chainId: chain.chainId, contract: chain.contract },
-    enclave,
+    enclave: { ...enclave, quote: (reportData) => enclave.quoteInTurn("/attestation", reportData) },
     grace: { chainMs: config.chainGraceMs, collateralMs: config.collateralGraceMs },
     prove: attestation.prove,
     collateralFor: attestation.collateralFor,
@@ -82,6 +84,7 @@ export function startAttestation(
     ...attestation,
     present,
     findOwnProblem: () => ownProblem,
+    isOwnProofRefused: () => isOwnProofRefused,
     chainGraceMs: config.chainGraceMs,
     listDeadlines() {
       const hasReadFailed = findChainProblem(nodeState) !== null;

@@ -1,9 +1,23 @@
 import { findForbiddenHostVariables } from "../config/hostVariables.ts";
 import { findUnmeasuredVariables } from "../config/measuredVariables.ts";
 import { getErrorMessage } from "../errors.ts";
+import { createFairQueue } from "../http/load/fairQueue.ts";
 import { type Enclave, openEnclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
+export type NodeEnclave = Enclave & {
+  /**
+   * Like `quote`, for clients and services, which take turns. The agent makes one quote at a time, and each waiting call
+   * blocks one of its threads. So it gets only one of these at a time, and the node's own proof and keys need not queue.
+   *
+   * Rejects with CallError overloaded, too.
+   */
+  quoteInTurn(requester: string, reportData: Uint8Array): ReturnType<Enclave["quote"]>;
+};
+
+const queuedQuotesMax = 256;
+/** The caller has probably given up by then. */
+const queuedMsMax = 10_000;
 const agentOutageImpact =
   "no new quotes or secrets: this node cannot start, and members refuse its new channels once its last quote is old";
 
@@ -15,7 +29,7 @@ export async function connectToGuestAgent({
   nodeState: { dependencies },
   onWaiting,
   signal,
-}: NodeContext): Promise<Enclave> {
+}: NodeContext): Promise<NodeEnclave> {
   const reportProblem = dependencies.add("guest agent", agentOutageImpact);
   const enclave = await openEnclave({
     endpoint: config.dstackEndpoint,
@@ -44,9 +58,17 @@ export async function connectToGuestAgent({
   // Quotes are requested only every few minutes, so the guest agent needs a probe. Deriving an unused key is the
   // cheapest request.
   dependencies.addProbe(() => trackOutcome(enclave.secret("health")));
+  const quote: Enclave["quote"] = (reportData) => trackOutcome(enclave.quote(reportData));
+  const queue = createFairQueue(queuedQuotesMax);
   return {
     ...enclave,
-    quote: (reportData) => trackOutcome(enclave.quote(reportData)),
+    quote,
+    quoteInTurn(address, reportData) {
+      const name = Buffer.from(reportData).toString("hex");
+      return queue({ address, name, signal: AbortSignal.timeout(queuedMsMax) }, () =>
+        quote(reportData),
+      );
+    },
     secret: (path) => trackOutcome(enclave.secret(path)),
   };
 }

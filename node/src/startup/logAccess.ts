@@ -76,7 +76,7 @@ export function createLogProver(options: LogProverOptions): MemberLog["prove"] {
   };
 }
 
-async function proveTlsKey(options: LogProverOptions): Promise<BootProof> {
+async function proveTlsKey(options: LogProverOptions): Promise<BootProof & { vmConfig: string }> {
   const { environment, dstackEndpoint, files, tlsKey } = options;
   if (files === null) throw new Error("its keys or certificates cannot be read");
   const agent = createGuestAgent(dstackEndpoint);
@@ -89,8 +89,9 @@ async function proveTlsKey(options: LogProverOptions): Promise<BootProof> {
   if (unmeasured.length > 0)
     throw new Error(`the measured app-compose.json does not fix its ${unmeasured.join(", ")}`);
   const zeros = "00".repeat(32);
-  return await proveStatement(
+  const proof = await proveStatement(
     { enclave, tlsKey, bootKey: bootKey(zeros), cluster: noCluster },
     { number: 0n, hash: `0x${zeros}` },
   );
+  return { ...proof, vmConfig: enclave.vmConfig };
 }

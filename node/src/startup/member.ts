@@ -24,6 +24,7 @@ import { openLastSignedFile } from "../storage/lastSignedFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createWallet } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
+import type { NodeEnclave } from "./enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import type { NodeSecrets } from "./secrets.ts";
 
@@ -94,7 +95,7 @@ export async function createMember(
 /** The interface for services that run on this member. */
 export function connectServices(
   { config, services, log, nodeState, signal }: NodeContext,
-  enclave: Enclave,
+  enclave: NodeEnclave,
   { call, chainId, contract }: ClusterChain,
   member: Member,
   secrets: NodeSecrets,
@@ -110,7 +111,10 @@ export function connectServices(
     endpoint: fillPlaceholders(config.endpoint, enclave),
     prove: async (key) => toProofJson(await service.proof(key)),
     signText: (text) => signText(enclave.wallet, text),
-    quoteText: (text) => enclave.quote(sha256(Buffer.from(text))),
+    quoteText: async (text, serviceName) => ({
+      ...(await enclave.quoteInTurn(serviceName, sha256(Buffer.from(text)))),
+      vmConfig: enclave.vmConfig,
+    }),
     chain: { chainId, contract, confirmations: config.confirmations },
     dependsOn: nodeState.dependencies.add,
     serve: http.fetch,

@@ -13,6 +13,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
+import { EnclaveError } from "../../../node/src/tee/keyProof.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createLayout } from "../../clusterAccess/layout.ts";
 import { UnavailableError } from "../../clusterAccess/request.ts";
@@ -125,10 +126,10 @@ export async function openSidecar(
     (error) => `Waiting for a cluster that passes verification: ${describeError(error)}`,
     chooseBackOffMs,
   );
-  const { appId, composeHash } = await retry(
-    createGuestAgent(agent).info,
-    (error) =>
-      `Waiting for dstack's socket, or the one that --agent names: ${describeError(error)}`,
+  const { appId, composeHash } = await retry(createGuestAgent(agent).info, (error) =>
+    error instanceof EnclaveError && error.fault.code === "enclave.misconfigured"
+      ? `Waiting to sign in: ${error.message}`
+      : `Waiting for dstack's socket, or the one that --agent names: ${describeError(error)}`,
   );
   const user = `${appId}/${composeHash}`;
   const roles = hasNamespace ? [privateRole] : [];

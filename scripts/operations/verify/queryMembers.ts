@@ -51,7 +51,7 @@ type QueryOptions = {
   readonly timeoutMs: number;
   /** Once a quorum has sent its quotes, a member that has sent no response at all gets only this much longer. */
   readonly silenceMsMax?: number | undefined;
-  /** Uses one connection to each member, and accepts a quote that is shared with other verifiers. */
+  /** Uses one connection to each member. */
   readonly isLean?: boolean | undefined;
 };
 
@@ -79,7 +79,7 @@ function queryListedMembers(
     const { endpoint } = member;
     const connection = isLean ? createSingleConnection() : undefined;
     const client = createNodeClient(endpoint, timeoutMs, connection?.get);
-    const querying = queryNode(client, isLean).finally(connection?.close);
+    const querying = queryNode(client).finally(connection?.close);
     const responses = await Promise.race([
       querying,
       overdue.promise.then(() => (client.peers().length > 0 ? querying : describeSilence(client))),
@@ -119,17 +119,17 @@ async function queryUnlistedNode(
 
 async function queryNode(
   client: NodeClient,
-  mayShareQuote = false,
 ): Promise<Omit<MemberResponses, "member" | "endpoint">> {
   // On a single connection, a slow quote must not hold up the other responses.
   const [status, members, quote] = await Promise.all([
     client.fetchJson(statusSchema, "/status"),
     client.fetchJson(membersSchema, "/members"),
-    fetchQuote(client, mayShareQuote),
+    fetchQuote(client, true),
   ]);
   return { ...quote, client, status, members };
 }
 
+/** A host makes only a few quotes a second, so all verifiers that wait at the same time share one. */
 async function fetchQuote(
   client: NodeClient,
   mayShare: boolean,

@@ -5,7 +5,6 @@ import { service } from "../../../node/src/framework/service.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { proof } from "./fixture.ts";
 import {
   createBlockingService,
   host,
@@ -262,27 +261,6 @@ test("an unknown Expect header is ignored", async () => {
   const socket = await open();
   socket.write("GET /status HTTP/1.1\r\nhost: node\r\nexpect: a miracle\r\n\r\n");
   expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200 .*"role":"leader"/s);
-});
-
-test("a shared quote is served while other requests fill the limit on quotes", async () => {
-  const released = Promise.withResolvers<void>();
-  const { open } = await start({
-    async attestation(nonce) {
-      if (nonce === null) await released.promise;
-      return proof;
-    },
-  });
-  async function get(target: string): Promise<string> {
-    const socket = await open();
-    socket.write(`GET ${target} HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n`);
-    return await readUntilClosed(socket);
-  }
-  const others = Array.from({ length: 10 }, () => get("/attestation"));
-  expect(await Promise.race(others)).toMatch(/^HTTP\/1.1 503 .*"code":"overloaded"/s);
-  const shared = await get("/attestation?sharedNonce=01");
-  released.resolve();
-  await Promise.all(others);
-  expect(shared).toMatch(/^HTTP\/1.1 200 .*"nonces":\["01"\]/s);
 });
 
 test("connections over the limit are dropped and counted", async () => {

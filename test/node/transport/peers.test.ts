@@ -312,7 +312,10 @@ test("the reason for a missing channel does not quote the prover's error", async
   a.peers.setRoster([unreachableAddress(bob)]);
   await expect
     .poll(() => a.peers.findChannelProblem(bob))
-    .toEqual({ cause: "noProof", reason: "this node cannot make its proof: its log says why" });
+    .toEqual({
+      cause: "noProof",
+      reason: "this node cannot make its proof: see `parts` in its /health?verbose",
+    });
 });
 
 test("close ends all channels without waiting for a peer that does not read", async () => {

@@ -19,11 +19,6 @@ export const callLimits: ConcurrencyBounds = {
   intervalMs: 100,
 };
 
-/**
- * Maximum number of concurrent quote requests. The host generates quotes one at a time, at a few hundred milliseconds
- * each. This node's own proof queues behind the quotes that anyone may request, so the limit must be low.
- */
-const quotesMax = 4;
 const fixedLimit = (calls: number): ConcurrencyBounds => ({
   ...callLimits,
   callsMin: calls,
@@ -37,7 +32,7 @@ const fixedLimit = (calls: number): ConcurrencyBounds => ({
  */
 const proofsMax = 32;
 
-/** Each kind of call has its own limit: writes wait for disks, reads for peers, and quotes for the host. */
+/** Each kind of call has its own limit: writes wait for disks, and reads for peers. */
 export type Guard = {
   readonly service: NodeApi;
   readonly writes: ConcurrencyLimit;
@@ -49,10 +44,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
   const nowMs = () => performance.now();
   const writes = createConcurrencyLimit(limits, nowMs);
   const reads = createConcurrencyLimit(limits, nowMs);
-  const quotes = createConcurrencyLimit(fixedLimit(quotesMax), nowMs);
   const proofs = createConcurrencyLimit(fixedLimit(proofsMax), nowMs);
-  // The same process also verifies members' quotes, one after another, at tens of milliseconds each.
-  const admissions = createConcurrencyLimit(fixedLimit(quotesMax), nowMs);
   const budget = createCommandBudget();
 
   /** @param bytes the size of a command; 0 for other calls */
@@ -97,8 +89,6 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
           : service.query(consistency, query),
       receipt: (index, mayRead) => runLimited(reads, () => service.receipt(index, mayRead)),
       proof: (key) => runLimited(proofs, () => service.proof(key)),
-      attestation: (nonce) => runLimited(quotes, () => service.attestation(nonce)),
-      admit: (proof, isUser) => runLimited(admissions, () => service.admit(proof, isUser)),
     },
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Answers all requests that wait for a quote with the same one. A host makes only a few quotes a second, one at a time,
- * and each sidecar needs one from each member.
+ * and each verifier needs one from each member.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createFairLimiter } from "../../framework/fairLimiter.ts";

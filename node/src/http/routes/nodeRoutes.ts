@@ -131,7 +131,7 @@ export const nodeRoutes: readonly Endpoint[] = [
       "A node is healthy if it has recently confirmed that it has a leader, and no daemon keeps failing. Otherwise it returns 503 with the reason, and with `ready: true` if it serves requests all the same.",
     query: {
       verbose:
-        "adds the services, their failing effects, their other failures, the clock, missing channels to other members, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
+        "adds what is wrong with this node's own proof, the services, their failing effects, their other failures, the clock, missing channels to other members, damaged and unchecked values, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
     },
     handle: health,
   },
@@ -139,6 +139,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/attestation",
     about: "this node's quote, and all that is needed to verify it; ?nonce=hex",
+    details: "`vmConfig` is the guest agent's `vm_config`, which dstack's own verifier needs.",
     query: {
       nonce: "up to 32 bytes of hex, to be included in the quote",
       sharedNonce:
@@ -382,7 +383,9 @@ async function health(
   // Other parameters are ignored: monitors add parameters to bypass caches, and etcd monitors send etcd's parameters.
   const verbose = new URLSearchParams(getQueryString(context)).get("verbose");
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
+  const { away: outages, chain, attestation = null } = service.status();
   const verboseFields = isVerbose && {
+    attestation,
     parts: await service.dependencyStatuses(),
     clock: service.clock(),
     channels: service.channelsHealth(),
@@ -393,7 +396,6 @@ async function health(
     certificates: listCertificates?.(),
     services: services.filter(isActive).map(({ name }) => name),
   };
-  const { away: outages, chain } = service.status();
   const away = outages?.map(({ part }) => part);
   const storedView = chain.stored && { storedView: { ageMs: chain.ageMs } };
   const details = { ...(away && { away }), ...storedView, ...verboseFields };
@@ -418,15 +420,23 @@ const isActive = ({ calls, daemons, timers, effects }: AnyService): boolean =>
 const nonceBytesMax = 32;
 
 async function attestation(
-  { service, shareQuote }: RouteDependencies,
+  { service, shareQuote, unsharedQuotes }: RouteDependencies,
   context: Context,
 ): Promise<HttpResponse> {
   const query = readQuery(getQueryString(context), ["nonce", "sharedNonce"]);
   const nonce = readHex(query, "nonce", nonceBytesMax);
   const sharedNonce = readHex(query, "sharedNonce", nonceBytesMax);
-  if (sharedNonce === null) return jsonResponse(await service.attestation(nonce));
-  if (nonce !== null) throw invalid("sharedNonce", "expected nonce or sharedNonce, but not both");
-  return jsonResponse(await shareQuote(sharedNonce, getClientNetwork(context.env?.incoming)));
+  const address = getClientNetwork(context.env?.incoming);
+  if (nonce === null) {
+    const presented =
+      sharedNonce === null ? service.attestation(null) : shareQuote(sharedNonce, address);
+    return jsonResponse(await presented);
+  }
+  if (sharedNonce !== null)
+    throw invalid("sharedNonce", "expected nonce or sharedNonce, but not both");
+  // With a name for each nonce, the requests of one address are served in the order of their arrival.
+  const requester = { address, name: nonce, signal: context.req.raw.signal };
+  return jsonResponse(await unsharedQuotes(requester, () => service.attestation(nonce)));
 }
 
 async function login(
@@ -452,16 +462,18 @@ async function login(
 }
 
 async function admission(
-  { admission, jobs }: RouteDependencies,
+  { admission, admissionShares, jobs }: RouteDependencies,
   context: Context,
 ): Promise<HttpResponse> {
   const body = await readBody(context.req.raw, proofBytesMax);
   const proof = await readFields(body, proofFields, "{}");
   if (Object.keys(proof).length === 0)
     return jsonResponse(await admission.createChallenge(getCredentials(context).socket));
+  const release = admissionShares.tryAcquire(getClientNetwork(context.env?.incoming));
+  if (release === null) throw overloaded("too many sign-ins are already in progress");
   // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
   // queue.
-  return jsonResponse(await jobs(() => admission.verifyProof(proof)));
+  return jsonResponse(await jobs(() => admission.verifyProof(proof)).finally(release));
 }
 
 async function moveConnections(

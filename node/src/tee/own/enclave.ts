@@ -12,23 +12,11 @@ import type { KeyProof, Wallet } from "../../runtime/attestation.ts";
 import { retry } from "../../runtime/lib/retry.ts";
 import type { Log } from "../../runtime/ports.ts";
 import { EnclaveError, getWalletDerivation, proveKey } from "../keyProof.ts";
-import { type Agent, createGuestAgent, type Quoted } from "./agent.ts";
+import { type Agent, type AgentInfo, createGuestAgent, type Quoted } from "./agent.ts";
 import type { SavedWallet } from "./savedKeys.ts";
 import { createWallet } from "./wallet.ts";
 
-export type Enclave = {
-  /** 20 bytes, lower-case hex. */
-  readonly instanceId: string;
-  /** 20 bytes, lower-case hex. */
-  readonly appId: string;
-  /** 32 bytes, lower-case hex. */
-  readonly composeHash: string;
-  /** The variables that the host may set, according to the compose file that was hashed. */
-  readonly allowedEnvs: readonly string[];
-  /** The `docker_compose_file` that was hashed; empty if there is none. */
-  readonly composeFile: string;
-  /** The whole app-compose.json that was hashed; null if its `public_tcbinfo` keeps it private. */
-  readonly publicAppCompose: string | null;
+export type Enclave = AgentInfo & {
   readonly wallet: Wallet;
   readonly keyProof: KeyProof;
   /** Address of the KMS root behind `keyProof`; see `ProvenKey` for app epochs after 0. */

@@ -7,8 +7,8 @@ import { QuoteError } from "../quote/quote.ts";
 export type OwnProofOptions = {
   readonly prove: ProveBoot;
   readonly verify: VerifyBoot;
-  /** Called after each verification with the problem, or null if there is none. */
-  readonly onResult: (problem: string | null) => void;
+  /** Called after each verification with the problem, or null if there is none, and whether the boot itself is at fault. */
+  readonly onResult: (problem: string | null, isRefused: boolean) => void;
   /** Called after each verification that has passed. */
   readonly onAppraisal?: (appraisal: Appraisal) => void;
   readonly log: Log;
@@ -25,10 +25,10 @@ export async function watchOwnProof(options: OwnProofOptions): Promise<void> {
   let lastReason: string | null = "";
   let lastGraceEndsMs: number | undefined;
   while (!signal.aborted) {
-    const { problem, fault, appraisal } = await verifyOwnProof(options);
+    const { problem, fault, appraisal, isRefused = false } = await verifyOwnProof(options);
     // A shutdown interrupts the verification, so its result says nothing about the proof.
     if (signal.aborted) return;
-    options.onResult(problem);
+    options.onResult(problem, isRefused);
     if (appraisal !== undefined) options.onAppraisal?.(appraisal);
     if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");
     if (problem !== null && problem !== lastReason) log.error({ fault }, `own proof ${problem}`);
@@ -53,6 +53,7 @@ async function verifyOwnProof({ prove, verify }: OwnProofOptions): Promise<{
   readonly problem: string | null;
   readonly fault: unknown;
   readonly appraisal?: Appraisal;
+  readonly isRefused?: true;
 }> {
   try {
     return { problem: null, fault: null, appraisal: await verify(await prove()) };
@@ -61,7 +62,7 @@ async function verifyOwnProof({ prove, verify }: OwnProofOptions): Promise<{
     if (!(error instanceof QuoteError))
       return { problem: `not verified: ${message}`, fault: message };
     const { fault } = error;
-    if (isPermanent(fault)) return { problem: `refused: ${message}`, fault };
+    if (isPermanent(fault)) return { problem: `refused: ${message}`, fault, isRefused: true };
     const reason = fault.code === "quote.unverifiable" ? fault.reason : message;
     return { problem: `not verified: ${reason}`, fault };
   }

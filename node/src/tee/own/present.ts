@@ -14,7 +14,7 @@ import type { Enclave } from "./enclave.ts";
 
 export type PresenterOptions = {
   readonly cluster: { readonly chainId: number; readonly contract: string };
-  readonly enclave: Pick<Enclave, "quote">;
+  readonly enclave: Pick<Enclave, "quote" | "vmConfig">;
   readonly prove: ProveBoot;
   /** @throws QuoteError */
   readonly collateralFor: (model: Model) => Promise<Collateral>;
@@ -48,6 +48,7 @@ export function createPresenter(
     const presented: BootProof = { ...proof, ...freshQuote };
     return {
       ...presented,
+      vmConfig: enclave.vmConfig,
       reportData: bytesToHex(reportData),
       preimage,
       collateral: await orLastCollateral(findCollateral(presented, options)),

@@ -15,6 +15,7 @@ import {
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import type { Identity } from "../../../support/authority.ts";
 import { loneStore } from "../../../support/loneStore.ts";
+import { createRequester } from "../../startup/wiring/request.ts";
 import { client } from "../etcd/client.ts";
 import { host, setServerTls, start } from "../wire.ts";
 
@@ -69,7 +70,7 @@ async function startStore(
     return { call, closed };
   }
   const revoke = () => ask("etcdserverpb.Auth/UserChangePassword", { name: "root", password: "b" });
-  return { ask, post, prove, clock, connect, revoke };
+  return { ask, post, prove, clock, connect, revoke, port: server.port };
 }
 type ResponseBody = {
   readonly nonce?: string;
@@ -198,3 +199,29 @@ test("after a grant by app id, no token of the app counts, nor the certificate o
     await expect(identify(service, { token, socket: null })).rejects.toThrow("invalid auth token");
   }
 });
+
+test.runIf(process.platform === "linux")(
+  "sign-ins from one address leave room for another",
+  async () => {
+    const verified = Promise.withResolvers<void>();
+    let started = 0;
+    const { port } = await startStore(async () => {
+      started += 1;
+      await verified.promise;
+      return { user, publicKey };
+    });
+    const send = createRequester(`https://${host}:${port}`);
+    async function signIn(localAddress: string): Promise<number> {
+      const { nonce } = (await send("POST /admission", {})).body as ResponseBody;
+      return (await send("POST /admission", { nonce }, { localAddress })).status;
+    }
+    const strangers = Array.from({ length: 5 }, () => signIn("127.0.0.2"));
+    expect(await Promise.race(strangers)).toBe(503);
+    const other = signIn(host);
+    await expect.poll(() => started).toBe(5);
+    verified.resolve();
+    expect(await other).toBe(200);
+    await Promise.all(strangers);
+    expect(await signIn("127.0.0.2")).toBe(200);
+  },
+);

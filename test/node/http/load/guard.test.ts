@@ -53,17 +53,13 @@ test.each([
   },
 );
 
-test("quote requests have their own concurrency limit, separate from reads", async () => {
-  expect(await countAdmitted("attestation", (service) => service.attestation("00"))).toBe(4);
-});
-
 test("proof requests have their own concurrency limit, separate from reads", async () => {
   expect(await countAdmitted("proof", (service) => service.proof(toBytes("a")))).toBe(32);
 });
 
 /** How many of 2,000 calls that never end were admitted, while reads go on. */
 async function countAdmitted(
-  name: "attestation" | "proof",
+  name: "proof",
   call: (service: NodeApi) => Promise<unknown>,
 ): Promise<number> {
   const { promise: never } = Promise.withResolvers<never>();

@@ -149,10 +149,6 @@ test("a malformed response from the guest agent is refused", async () => {
   const waited = await readWaitReason(200, odd);
   expect(waited).toContain("instance_id: expected 20 bytes of lower-case hex");
   expect(waited).toContain("app_id: Invalid input: expected string, received number");
-  const anonymous = JSON.stringify({ tcb_info: "{}", instance_id: "" });
-  expect(await readWaitReason(200, anonymous)).toContain(
-    "instance_id: empty; expected an app-compose.json with no_instance_id false;",
-  );
 });
 
 test.each([

@@ -1,6 +1,8 @@
 /** `connect --attest` signs in at verified members only, and stays signed in. */
 
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -20,6 +22,7 @@ import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { client, patience } from "../../../node/http/etcd/client.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { permissiveAdmission } from "../../../node/tee/support.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { loneCluster, loneStore } from "../../../support/loneStore.ts";
 import { portOf } from "../../../support/servers.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
@@ -67,7 +70,7 @@ async function startBoot(store: ReturnType<typeof loneStore>) {
 function startSidecar(
   members: readonly Member[],
   times: SidecarOptions["times"] = {},
-  { namespace = false } = {},
+  { namespace = false, agent = simulator.sockets[0] } = {},
 ) {
   const reports: string[] = [];
   const trust = () => ({ members: [...members], reverifyAfterMs: never });
@@ -75,7 +78,7 @@ function startSidecar(
   const opened = openSidecar({
     port: 0,
     namespace,
-    agent: simulator.sockets[0],
+    agent,
     verify: async () => {
       if (members.length === 0) throw new Error("no quorum");
       const { contract } = loneCluster;
@@ -279,4 +282,22 @@ test("a member reports its health to a client that offers that protocol, until i
   await once(socket, "readable");
   await server.close();
   expect(await text(socket)).toMatch(/^(1\nnull\n)+$/);
+});
+
+test.each([
+  [{ key_provider: "none" }, "keys do not come from dstack's KMS"],
+  [{ key_provider: "local" }, "keys do not come from dstack's KMS"],
+  [{ no_instance_id: true }, "has no instance id"],
+])("a sidecar whose app-compose.json has %j names that mistake", async (compose, reason) => {
+  const socketDir = temporaryFolder();
+  const file = join(socketDir, "app-compose.json");
+  writeFileSync(file, JSON.stringify(compose));
+  const wrong = await startSimulator({ instances: 1, socketDir, args: ["--app-compose", file] });
+  const { member } = await startMember();
+  const { opened, log } = startSidecar([member], {}, { agent: wrong.sockets[0] });
+  await expect.poll(log, patience).toMatch(new RegExp(`^Waiting to sign in: this app.* ${reason}`));
+
+  await wrong.stop();
+  onTestFinished((await startSimulator({ instances: 1, socketDir })).stop);
+  await opened;
 });

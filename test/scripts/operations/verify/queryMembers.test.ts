@@ -25,7 +25,7 @@ test("a member cannot make the verifier request other paths or hosts", async () 
     { nodeUrl: null, timeoutMs: patienceMs },
   );
   expect(subjects.map(({ attestation }) => attestation.kind)).toEqual(["none"]);
-  expect(requests.sort()).toEqual(["GET /attestation?nonce=", "GET /members", "GET /status"]);
+  expect(requests.sort()).toEqual(["GET /attestation?sharedNonce=", "GET /members", "GET /status"]);
   expect(redirectedRequests).toEqual([]);
 });
 
@@ -70,7 +70,7 @@ test("a shared quote counts only if it lists the verifier's nonce, and an old me
     await serve("old", null),
   ];
   const members = records.map((one, at) => ({ ...one, endpoint: urls[at] ?? "" }));
-  const options = { nodeUrl: null, timeoutMs: patienceMs, isLean: true };
+  const options = { nodeUrl: null, timeoutMs: patienceMs };
   const { listedMembers } = await queryMembers({ ...onChain, members }, options);
   const { sharing, replaying, old } = sent;
   const combined = hash("sha256", `dstack-cluster/nonces/v1,01,${sharing}`);
