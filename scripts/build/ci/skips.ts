@@ -19,15 +19,17 @@ export type SkipReport = {
 export type Surroundings = {
   readonly hasVectors: boolean;
   readonly hasQuotes: boolean;
+  readonly hasRecordings: boolean;
   /** False in a shallow clone, unless the run has `--all`: a release must be tested against the earlier ones. */
   readonly needsHistory: boolean;
 };
 
 export function listAllowedSkips(surroundings: Surroundings): readonly AllowedSkip[] {
-  const { hasVectors, hasQuotes, needsHistory } = surroundings;
+  const { hasVectors, hasQuotes, hasRecordings, needsHistory } = surroundings;
   return [
     ...(hasVectors ? [] : withoutVectors),
     ...(hasQuotes ? [] : withoutQuotes),
+    ...(hasRecordings ? [] : withoutRecordings),
     ...(needsHistory ? [] : withoutHistory),
   ];
 }
@@ -44,6 +46,14 @@ const withoutQuotes: readonly AllowedSkip[] = [
     reason: "DSTACK_QUOTES is not set, and those quotes are not part of this project",
   },
 ];
+
+const withoutRecordings: readonly AllowedSkip[] = [
+  "test/scripts/local/rehearsal/recorded.test.ts",
+  "test/simulator/recorded.test.ts",
+].map((path) => ({
+  path,
+  reason: "DSTACK_RECORDED is not set, and those responses are not part of this project",
+}));
 
 const withoutHistory: readonly AllowedSkip[] = [
   "test/cluster/rollingUpdate.test.ts",

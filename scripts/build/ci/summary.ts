@@ -22,12 +22,13 @@ const results = parseReports(readReports(join(folder, "tests")));
 const slowest = slowestTests(results, 20);
 if (slowest.length > 0) console.log(["", "The slowest tests:", ...slowest].join("\n"));
 
-const { DSTACK_VECTORS, DSTACK_QUOTES, ALLOW_SHALLOW_CLONE } = process.env;
+const { DSTACK_VECTORS, DSTACK_QUOTES, DSTACK_RECORDED, ALLOW_SHALLOW_CLONE } = process.env;
 const skips = checkSkips(
   results,
   listAllowedSkips({
     hasVectors: Boolean(DSTACK_VECTORS),
     hasQuotes: Boolean(DSTACK_QUOTES),
+    hasRecordings: Boolean(DSTACK_RECORDED),
     needsHistory: !ALLOW_SHALLOW_CLONE,
   }),
 );
