@@ -113,6 +113,8 @@ services:
       TLS: "attested"
       # The authority for client certificates, which name users of the store. Give only its certificate's base64.
       CLIENT_CA: ""
+      # "GET /status,POST /increment": routes that anyone may call, also on port 80 behind the gateway's TLS.
+      PUBLIC_ROUTES: ""
       # The origins of web pages that may write, and the most requests a second for one caller.
       CORS_ORIGINS: ""
       RATE_LIMIT: ""
@@ -126,6 +128,7 @@ services:
       # This container's: the rest of the file goes with them.
       HTTP_HOST: "0.0.0.0"
       HTTP_PORT: "8080"
+      PUBLIC_PORT: "8079"
       PEER_HOST: "0.0.0.0"
       PEER_PORT: "8181"
       DATA_DIR: "/data"
@@ -147,7 +150,7 @@ services:
       - keys:/keys
     # A process that runs out of memory would leave its keys on the disk.
     ulimits: { core: 0 }
-    # The gateway publishes both.
+    # The gateway publishes both. With PUBLIC_ROUTES, `app-compose` adds port 80.
     ports: ["8080:8080", "8181:8181"]
     # 75: only this boot is at its end, as when a newer one replaced it; a new process may take part.
     restart: on-failure

@@ -12,12 +12,14 @@ import { join } from "node:path";
 import { text as readBody } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { shellWord } from "../../scripts/lib/shellWord.ts";
 import { isCoreRun } from "../levels/levels.ts";
+import { launchBrowser, noBrowser } from "../support/browser.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
+import { listenLocally } from "../support/servers.ts";
 import { gitIdentity } from "../support/serviceProject.ts";
 import { openTerminal, type Terminal } from "./guides/terminals.ts";
 
@@ -189,6 +191,29 @@ test("version 0.1.0 is shipped, and serves without the optional services", async
   load = keepReserving();
 });
 
+test.skipIf(noBrowser)("a web page of another origin shows the seats", async () => {
+  const url = (await openInRehearsal('echo "$PUBLIC_URL"').ended).trim();
+  const html = take("html", "fetch").replace("PUBLIC_URL", url);
+  const site = createServer((_, response) =>
+    response.setHeader("content-type", "text/html").end(html),
+  );
+  const browser = await launchBrowser();
+  onTestFinished(() => browser.close());
+  // The rehearsal's gateway has its own certificate authority.
+  const page = await browser.newPage({ ignoreHTTPSErrors: true });
+  await page.goto(`http://127.0.0.1:${await listenLocally(site)}`);
+  await expect.poll(() => page.textContent("#seats"), { timeout: patienceMs }).toContain("Bob");
+  const write = `fetch("${url}/seats/c3", { method: "PUT", body: "{}" }).then(({ status }) => status)`;
+  expect(await page.evaluate(write)).toBe(404);
+});
+
+test("a route that the service lacks is refused before anything is paid", async () => {
+  const command = "npx dstack-cluster deploy --phala --account operator 'PUBLIC_ROUTES=GET /seat'";
+  await expect(openInRehearsal(command).ended).rejects.toThrow(
+    /GET \/seat cannot be public.*GET \/seats/,
+  );
+});
+
 test("version 0.2.0 gets an API key, which no file has and no stranger sees", async () => {
   [secondVersion, commit, ship] = [
     take("ts", "apiKey"),
@@ -253,6 +278,6 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
 });
 
 test("every block of the guide was used, and the rehearsal recorded no release in the project", async () => {
-  expect([...unused]).toEqual([]);
+  expect([...unused].filter(({ language }) => !noBrowser || language !== "html")).toEqual([]);
   expect(await open("git status --porcelain").ended).toBe("");
 });

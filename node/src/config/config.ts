@@ -52,6 +52,9 @@ export type Config = {
   readonly hasSnakeCase: boolean;
   readonly httpHost: string;
   readonly httpPort: number;
+  /** Routes such as "GET /status", which need no permission, and are served on `publicPort` too. */
+  readonly publicRoutes: readonly string[];
+  readonly publicPort: number;
   readonly peerHost: string;
   readonly peerPort: number;
   /** Ports of programs that run next to this node, and that programs next to the other members may connect to. */
@@ -251,6 +254,8 @@ function toConfig(variables: Variables): Config {
     peerEndpoint: variables.PEER_ENDPOINT,
     httpHost: variables.HTTP_HOST,
     httpPort: variables.HTTP_PORT,
+    publicRoutes: variables.PUBLIC_ROUTES,
+    publicPort: variables.PUBLIC_PORT,
     peerHost: variables.PEER_HOST,
     peerPort: variables.PEER_PORT,
     sharedPorts: variables.SHARED_PORTS,

@@ -34,17 +34,20 @@ function findPortConflicts(schema: Schema, environment: Environment): string[] {
     SHARED_PORTS: true,
     HTTP_PORT: true,
     PEER_PORT: true,
+    PUBLIC_ROUTES: true,
+    PUBLIC_PORT: true,
   } as const;
   const ports = schema.pick(names).safeParse(environment).data;
   if (ports?.FRONT_PORTS === undefined) return [];
   const { first, last } = ports.FRONT_PORTS;
   const shared = ports.SHARED_PORTS.flatMap(({ port, targetPort }) => [port, targetPort]);
-  const conflictingPort = [ports.HTTP_PORT, ports.PEER_PORT, ...shared].find(
+  const publicPorts = ports.PUBLIC_ROUTES.length === 0 ? [] : [ports.PUBLIC_PORT];
+  const conflictingPort = [ports.HTTP_PORT, ports.PEER_PORT, ...publicPorts, ...shared].find(
     (port) => port >= first && port <= last,
   );
   if (conflictingPort === undefined) return [];
   return [
-    `FRONT_PORTS: expected a range that excludes HTTP_PORT, PEER_PORT and SHARED_PORTS, but it includes ${conflictingPort}`,
+    `FRONT_PORTS: expected a range that excludes HTTP_PORT, PEER_PORT, PUBLIC_PORT and SHARED_PORTS, but it includes ${conflictingPort}`,
   ];
 }
 

@@ -18,6 +18,8 @@ const splitters: Readonly<Record<string, (value: string) => readonly string[]>> 
   BACKUP_RECIPIENTS: splitList,
   PRIVATE_BACKUP_RECIPIENTS: splitList,
   PRIVATE_BACKUP_SIGNERS: splitList,
+  // The blank between a method and its path separates no entries.
+  PUBLIC_ROUTES: (value) => splitList(value).join().replaceAll(",/", " /").split(","),
   // Nodes read a JSON array here.
   CORS_ORIGINS: (value) => (value.startsWith("[") ? [value] : splitList(value)),
 };

@@ -141,6 +141,13 @@ export function readOrigins(value: string): readonly string[] | undefined {
     : undefined;
 }
 
+/** Reads routes as services declare them. Whether a service has such a route is known only once it is loaded. */
+export function readRoutes(value: string): readonly string[] | undefined {
+  const routes = value.split(",").map((route) => route.trim());
+  const pattern = /^(GET|POST|PUT|PATCH|DELETE) \/[^\s;?*]*$/;
+  return routes.every((route) => pattern.test(route)) ? routes : undefined;
+}
+
 /** Reads IP addresses, each with an optional CIDR prefix length. */
 export function readNetworks(value: string): readonly string[] | undefined {
   const networks = value.split(",").map((network) => network.trim());

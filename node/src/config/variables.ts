@@ -43,6 +43,7 @@ import {
   readOrigins,
   readOriginWithLogin,
   readRootPassword,
+  readRoutes,
   readServicesOn,
   readTcbPolicy,
   readTokenId,
@@ -195,6 +196,14 @@ export const variables = {
     schema: wholeNumber(1, 65_535).default(8_080),
     group: "addresses",
     description: "The port on which the node listens for clients.",
+    setBy: "container",
+    threat: threats.isolatedNode,
+  },
+  PUBLIC_PORT: {
+    schema: wholeNumber(1, 65_535).default(8_079),
+    group: "addresses",
+    description:
+      "The port on which the node serves `PUBLIC_ROUTES`. A CVM publishes it as port 80.",
     setBy: "container",
     threat: threats.isolatedNode,
   },
@@ -442,6 +451,15 @@ export const variables = {
     setBy: "operator",
     threat: "Make the node remove other members early.",
   },
+  PUBLIC_ROUTES: {
+    schema: text("routes such as PUT /seats/:seat, separated by commas", readRoutes).default([]),
+    group: "clients",
+    description:
+      "The routes that anyone may call without a login, on the client port and under [the public URL](docs/reference/public-url.md).",
+    whenUnset: "none, and `PUBLIC_PORT` is closed",
+    setBy: "operator",
+    threat: "Let anyone make calls that need a permission.",
+  },
   CORS_ORIGINS: {
     schema: text("origins such as https://app.example, separated by commas", readOrigins).default(
       [],
@@ -486,7 +504,7 @@ export const variables = {
     ).default([]),
     group: "clients",
     description:
-      "The TCP proxies that [name their clients](docs/proxies.md#client-addresses) with the PROXY protocol, version 1 or 2. Their connections to `HTTP_PORT` and `PEER_PORT` are closed unless a header of at most 2 KiB arrives within three seconds. No header is accepted from other addresses.",
+      "The TCP proxies that [name their clients](docs/proxies.md#client-addresses) with the PROXY protocol, version 1 or 2. Their connections to `HTTP_PORT`, `PUBLIC_PORT` and `PEER_PORT` are closed unless a header of at most 2 KiB arrives within three seconds. No header is accepted from other addresses.",
     setBy: "operator",
     threat: "Let clients choose their own addresses.",
   },

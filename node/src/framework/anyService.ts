@@ -53,5 +53,7 @@ export type Call = {
   readonly method: string;
   readonly path: string;
   readonly options: CallOptions<z.ZodType, z.ZodType>;
+  /** Set if `PUBLIC_ROUTES` lists the call. It is then `open`, whatever its service has declared. */
+  readonly isPublic?: true;
   readonly run: (context: AnyContext, memberContext?: AnyContext) => unknown;
 };

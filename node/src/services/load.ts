@@ -26,11 +26,12 @@ const loaders = new Map<string, ServiceLoader>([
 /** The built-in services of this image. */
 export const availableNames: readonly string[] = [...loaders.keys()];
 
-const builtInServices = new WeakSet<AnyService>();
+/** A service is known by its fields, because `PUBLIC_ROUTES` replaces it by a copy. */
+const builtInFields = new WeakSet<AnyService["fields"]>();
 
 /** What members of 0.1.0 and 0.2.0 can read. That is not known for users' services, which may replace built-in ones. */
 export function createEarlierFormats(services: readonly AnyService[]) {
-  const names = services.filter((each) => builtInServices.has(each)).map(({ name }) => name);
+  const names = services.filter(({ fields }) => builtInFields.has(fields)).map(({ name }) => name);
   const read = (release: EarlierRelease) =>
     readEarlierFormats(release).filter((format) => names.includes(format.service));
   return {
@@ -51,7 +52,7 @@ export async function loadBuiltIn(
     const loader = disabled.includes(name) ? undefined : loaders.get(name);
     if (loader !== undefined) services.push(await loader.load(external, disabled));
   }
-  for (const loaded of services) builtInServices.add(loaded);
+  for (const { fields } of services) builtInFields.add(fields);
   if (external.databaseUrl !== null && optional.loadMirror !== undefined) {
     services.push(await optional.loadMirror(external.databaseUrl));
   }

@@ -34,6 +34,7 @@ export async function serveClients(
 ): Promise<Clients> {
   const { config, services, log, metrics, nodeState } = context;
   const { count, observe } = metrics;
+  const { publicRoutes: routes } = config;
   const isDebug = config.logLevel === "debug";
   const nodeApi = createNodeApi({
     nodeState,
@@ -67,6 +68,7 @@ export async function serveClients(
     listCertificates: listStatuses,
     host: config.httpHost,
     port: config.httpPort,
+    publicPort: routes.length === 0 ? undefined : { port: config.publicPort, routes },
     origins: config.corsOrigins,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,

@@ -8,6 +8,7 @@ import type { Config } from "../config/config.ts";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import { findDisagreements } from "../framework/disagreements.ts";
+import { findPublicRoutesProblem, openPublicRoutes } from "../http/routes/publicRoutes.ts";
 import {
   availableNames,
   type ExternalSystems,
@@ -22,12 +23,21 @@ import { compareWithSecondLoad } from "./secondLoad.ts";
 export type ServicesFault = { readonly code: "services.unusable" };
 export class ServicesError extends ClusterError<ServicesFault> {}
 
-/** Reports a declaration that lets members disagree. If it is null, the service is refused. */
+/** Reports a mistake with which a member can still run. If it is null, the mistake is refused. */
 type Warn = ((problem: string) => void) | null;
 
 /** @throws ServicesError */
-export function loadConfiguredServices(config: Config, warn: Warn): Promise<readonly AnyService[]> {
-  return loadServices(config.services, config, config, warn);
+export async function loadConfiguredServices(
+  config: Config,
+  warn: Warn,
+): Promise<readonly AnyService[]> {
+  const services = await loadServices(config.services, config, config, warn);
+  const problem = findPublicRoutesProblem(services, config.publicRoutes);
+  if (problem !== null) {
+    if (warn === null) throw new ServicesError({ code: "services.unusable" }, problem);
+    warn(problem);
+  }
+  return openPublicRoutes(services, config.publicRoutes);
 }
 
 /**

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { checkPublicRoutes } from "../../operations/deploy/checkPublicRoutes.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { readEnvironment } from "../../operations/deploy/files.ts";
 import { smallestNodeBytes } from "../../operations/deploy/machineSize.ts";
@@ -14,6 +15,7 @@ import { readReleases, requireRelease } from "../../operations/release/records.t
 import {
   findHostProblems,
   findStartProblems,
+  readMeasuredConfig,
   readMeasuredNode,
 } from "../../operations/release/startProblems.ts";
 import type { ChainPhase } from "./chainPhase.ts";
@@ -38,6 +40,8 @@ export async function checkSettings(
     const { members } = await membershipReader(rpc, deployment.contract).membership();
     return members.map(({ endpoint }) => endpoint);
   });
+  const config = isNew && problems.length === 0 ? readMeasuredConfig(appCompose.text) : null;
+  const routes = config && (await checkPublicRoutes(config, release));
   // A file that is deployed already must not keep the operator from replacing a member.
   return {
     refusals: [
@@ -45,10 +49,12 @@ export async function checkSettings(
       // With a provider, the files are only one source of the members' variables, and its plan checks the result.
       ...(phase.name === "by-hand" ? await checkMemberFiles(options, resolved, isNew) : []),
       ...overridden.refusals,
+      ...(routes?.refusals ?? []),
     ],
     warnings: [
       ...(isNew ? [] : problems),
       ...overridden.warnings,
+      ...(routes?.warnings ?? []),
       ...(await findUnusedBackupKey(options.dir, after)),
     ],
   };

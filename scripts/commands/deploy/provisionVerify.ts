@@ -2,6 +2,14 @@
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
+import {
+  formatCurlCommands,
+  formatUrlTrial,
+  listPublicRoutes,
+  listPublicUrls,
+  tryPublicUrl,
+  type UrlTrial,
+} from "../../operations/deploy/publicUrls.ts";
 import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { readSecret } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
@@ -53,11 +61,40 @@ export async function verifyCluster(progress: Progress): Promise<Result> {
     rollout.members.every((name) => hosting.members[name]?.cvm !== id),
   );
   await finishRecovery(dir);
+  const publicUrls = await tryPublicUrls(progress, report);
+  const url = publicUrls.find(({ responseCount }) => responseCount > 0)?.url;
+  const curls = url === undefined ? [] : formatCurlCommands(deployment, url);
+  const closing = [
+    formatClosing(plan, unused, password !== null),
+    ...(curls.length === 0 ? [] : ["From any machine:", ...curls]),
+  ];
   return {
     exitCode: exitCodes.success,
-    document: verified,
-    text: ["", formatClosing(plan, unused, password !== null), ...progress.chain.later].join("\n"),
+    document: { ...verified, publicUrls },
+    text: ["", ...closing, ...progress.chain.later].join("\n"),
   };
+}
+
+/** A URL that fails does not fail the run: the cluster serves, and another run would change nothing. */
+async function tryPublicUrls(
+  { plan, chain }: Progress,
+  { verdict }: Report,
+): Promise<readonly UrlTrial[]> {
+  const { deployment, run } = plan;
+  const gateways = verdict.members.flatMap(
+    ({ endpoint }) => /^https:\/\/\w+-8080s\.([\w.:-]+)/.exec(endpoint)?.[1] ?? [],
+  );
+  const { CURL_CA_BUNDLE: caFile } = run.environment;
+  const trials = await Promise.all(
+    listPublicUrls(deployment, gateways).map((url) =>
+      tryPublicUrl(url, chain.deployment.members, caFile),
+    ),
+  );
+  if (trials.length === 0) return trials;
+  const where = trials.length === 1 ? "this URL" : "these URLs, one for each gateway";
+  printLine(`\nAnyone can call ${listPublicRoutes(deployment).join(", ")} under ${where}:`);
+  for (const trial of trials) printLine(formatUrlTrial(trial));
+  return trials;
 }
 
 export function chooseVerifyOptions({

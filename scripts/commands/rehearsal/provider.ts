@@ -21,16 +21,19 @@ import { openReplay, type Replay } from "../../local/rehearsal/replay.ts";
 import { checkValues, defaultMemberCount } from "../../operations/deploy/chooseDeployment.ts";
 import { readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { formatCurlCommands, type UrlTrial } from "../../operations/deploy/publicUrls.ts";
 import {
   placeholderRecord,
   placeholderValues,
   placeholderVersion,
   recordPlaceholderRelease,
 } from "../../operations/deploy/rehearse.ts";
+import { type ClusterValues, hasVariable } from "../../operations/release/appCompose.ts";
 import { findServiceProject } from "../../operations/release/project.ts";
 import {
   isServiceOnCore,
   readReleases,
+  readTemplate,
   toCoreVersion,
   toPackageVersion,
   writeReleases,
@@ -121,7 +124,7 @@ export async function rehearseProvider(
     const provider = formatProvider(providers.vmmUrls).split(" ");
     return {
       ...result,
-      text: await keepRehearsal(adapted, providers),
+      text: await keepRehearsal(adapted, providers, result),
       ...(closing && { closing: () => closing(["deploy", ...provider, "--account", "operator"]) }),
       ongoingWork: (signal.aborted ? Promise.resolve() : once(signal, "abort")).then(close),
     };
@@ -166,9 +169,10 @@ async function adaptOptions(
       "A rehearsal's members read the chain every few seconds, so they make far more RPC calls than real ones.",
     );
   const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
+  const releases = await copyReleases(options);
   return {
     ...rest,
-    ...(await copyReleases(options)),
+    ...releases,
     ...(options.vmm === undefined ? {} : { vmm: vmmUrls }),
     ...(options.phala === true && options.cloudMachines === undefined && { shareMachines: true }),
     values: {
@@ -176,6 +180,7 @@ async function adaptOptions(
       CHAIN_POLL_MS: `${1_000 * (options.members ?? defaultMemberCount)}`,
       // Gas is cheap on Base, which turns anchors on, but not on anvil.
       ANCHOR_EVERY_MS: "3600000",
+      ...(await choosePublicRoutes({ ...options, ...releases })),
       ...Object.fromEntries(Object.entries(options.values).filter(([name]) => !isUnusable(name))),
       ...values,
     },
@@ -191,6 +196,24 @@ async function adaptOptions(
     yes: true,
     wait: true,
   };
+}
+
+/** As in the guide, unless the release is older than the setting, or the counter may be missing. */
+async function choosePublicRoutes({
+  record,
+  release,
+  values,
+  replay,
+}: DeployOptions): Promise<ClusterValues> {
+  const named = (await readReleases(record)).findLast(
+    ({ version }) =>
+      release === undefined || toPackageVersion(version) === toPackageVersion(release),
+  );
+  if (named === undefined || replay !== undefined) return {};
+  if (!hasVariable(await readTemplate(record, named.version), "PUBLIC_ROUTES")) return {};
+  const hasCounter =
+    named.service === undefined && !Object.keys(values).some((name) => name.startsWith("SERVICES"));
+  return { PUBLIC_ROUTES: hasCounter ? "GET /status,POST /increment" : "GET /status" };
 }
 
 /**
@@ -222,10 +245,14 @@ async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">,
 async function keepRehearsal(
   options: DeployOptions,
   providers: SimulatedProviders,
+  { document }: Result,
 ): Promise<string> {
   const { dir } = options;
   const contract = (await readDeployment(dir))?.contract;
   assert(contract != null);
+  const publicUrl = (document as { publicUrls: readonly UrlTrial[] }).publicUrls[0]?.url;
+  const curl = `curl --cacert ${shellWord(providers.gatewayCa)}`;
+  const curls = publicUrl === undefined ? [] : formatCurlCommands(options, publicUrl, curl);
   const { release: nextRelease } = await makeUpRelease(options, "0.0.1-rehearsal");
   const bucket = await providers.startBucket().catch((error: unknown) => {
     printLine(
@@ -238,12 +265,14 @@ async function keepRehearsal(
     providers,
     contract,
     nextRelease,
+    publicUrl,
     bucket,
     sharesMachines: options.shareMachines === true,
   });
   return [
     "",
     `The cluster ${contract} serves. This is a rehearsal, and it runs until Ctrl-C.`,
+    ...(curls.length === 0 ? [] : ["Call it from any terminal:", ...curls]),
     "In each other terminal, first run:",
     `  . ${shellWord(script)}`,
     "There the commands of docs/dstack.md and the other guides work on the rehearsal, for example:",

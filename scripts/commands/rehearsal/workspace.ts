@@ -26,6 +26,7 @@ type WorkspaceOptions = {
   readonly contract: string;
   /** The made-up release to upgrade to. */
   readonly nextRelease: string;
+  readonly publicUrl: string | undefined;
   readonly bucket: Bucket | null;
 };
 
@@ -140,7 +141,7 @@ function findCast(): readonly string[] {
 }
 
 function formatScript(
-  { providers, contract, nextRelease, bucket }: WorkspaceOptions,
+  { providers, contract, nextRelease, publicUrl, bucket }: WorkspaceOptions,
   workspace: string,
   marker: Variables,
 ): string {
@@ -153,6 +154,7 @@ function formatScript(
     RPC_URLS: providers.values.RPC_URLS,
     CONTRACT: contract,
     RELEASE: nextRelease,
+    PUBLIC_URL: publicUrl ?? "",
     NEW_HASH: newerImage.hash,
     DELAY: "10s",
     ...providers.accounts,

@@ -139,7 +139,11 @@ export async function startSimulatedProviders(
     const vmms = Array.from({ length: vmmCount }, (_, at) =>
       createSimulatedVmm(cvms, `host${at + 1}`, gateway.port, vmmConditions),
     );
-    const environment = { ETH_RPC_URL: rpc, NODE_OPTIONS: `--import=${localhostNamesModule}` };
+    const environment = {
+      ETH_RPC_URL: rpc,
+      CURL_CA_BUNDLE: gatewayCa,
+      NODE_OPTIONS: `--import=${localhostNamesModule}`,
+    };
     if (vmmCount === 0) {
       const { createSimulatedPhala } = await import("./simulatedPhala.ts");
       const url = await listen(

@@ -1,10 +1,12 @@
 /** Formats transactions and amounts for `deploy`. */
+
 import * as Value from "ox/Value";
 import { formatCallArguments } from "../../contracts/proposal.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
 import type { FutureStep, Step } from "./planTypes.ts";
+import { listPublicUrls } from "./publicUrls.ts";
 import { formatGovernanceHint, type Voter } from "./votes.ts";
 
 /** @param price wei per gas @param heading describes the steps, before their cost */
@@ -109,7 +111,12 @@ export function formatClusterAddress({
   const url = `https://${contract.slice(2).toLowerCase()}-8080s.${gateway}`;
   const caveat =
     healthFile === "" ? " (without HEALTH_FILE, it also leads to unhealthy members)" : "";
-  return [`Clients can use one address for the cluster: ${url}${caveat}`];
+  return [
+    `Clients can use one address for the cluster: ${url}${caveat}`,
+    ...listPublicUrls({ contract, values }, [gateway]).map(
+      (publicUrl) => `Anyone can call PUBLIC_ROUTES under ${publicUrl}`,
+    ),
+  ];
 }
 
 const standingLabels = {

@@ -8,7 +8,11 @@
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
 import { isDeepStrictEqual } from "node:util";
-import { type ReadConfigResult, readConfig } from "../../../node/src/config/config.ts";
+import {
+  type ReadConfigResult,
+  readConfig,
+  variableNames,
+} from "../../../node/src/config/config.ts";
 import {
   containerVariables,
   hostSettableVariables,
@@ -17,7 +21,12 @@ import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { coreNames, findSelectionProblem } from "../../../node/src/services/catalog.ts";
 import { UsageError } from "../../lib/command.ts";
 import { parseAppCompose } from "./composeHash.ts";
-import { buildGatewaySettings, findGatewayProblems, withHealthMount } from "./gatewaySettings.ts";
+import {
+  buildGatewaySettings,
+  findGatewayProblems,
+  publicPort,
+  withHealthMount,
+} from "./gatewaySettings.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
 import { imageFolder, serviceFile } from "./project.ts";
 
@@ -193,8 +202,8 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const { NODE_MEMORY_LIMIT: limit = "" } = values;
   const variables = Object.entries(toNodeVariables(values));
   const text = variables.reduce(withValue, withMemoryLimit(String(before), limit));
-  const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
-  const textWithPorts = fronts === "" ? text : withPorts(text, fronts);
+  const { DOCKER_SOCKET: socket = "" } = values;
+  const textWithPorts = listOptionalPorts(values).reduce(withPort, text);
   const textWithEngine = socket === "" ? textWithPorts : withEngine(textWithPorts);
   const docker_compose_file = withHealthMount(textWithEngine, values);
   return serializeAppCompose({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
@@ -232,15 +241,27 @@ function withEngine(composeFile: string): string {
   return composeFile.replace(/^( +)# (- \/var\/run\/docker\.sock:)/m, "$1$2");
 }
 
-function withPorts(composeFile: string, range: string): string {
-  return composeFile.replace(/^( +ports: \[.*)\]$/m, `$1, "${range}:${range}"]`);
+/** The entries of the node's `ports` that follow the template's two. */
+export function listOptionalPorts(values: ClusterValues): readonly string[] {
+  const { FRONT_PORTS: fronts = "", PUBLIC_ROUTES: routes = "" } = values;
+  return [
+    ...(fronts === "" ? [] : [`${fronts}:${fronts}`]),
+    ...(routes === "" ? [] : [`${publicPort.published}:${publicPort.target}`]),
+  ];
+}
+
+function withPort(composeFile: string, entry: string): string {
+  return composeFile.replace(/^( +ports: \[.*)\]$/m, `$1, "${entry}"]`);
 }
 
 function withValue(composeFile: string, [name, value]: readonly [string, string]): string {
   const line = matchLine(name);
   if (!line.test(composeFile)) {
-    const remedy =
-      "your own service keeps its settings and keys in its state, as in docs/services.md";
+    // So an operator can go back to a release that is older than a setting.
+    if (value === "" && variableNames.includes(name)) return composeFile;
+    const remedy = variableNames.includes(name)
+      ? `use a newer release, or pass ${name}= without a value`
+      : "your own service keeps its settings and keys in its state, as in docs/services.md";
     throw new Error(`the release's compose file has no ${name}; ${remedy}`);
   }
   // Quote the value as the template does, so that giving a default value changes nothing. In a compose file, `$$` is a

@@ -26,6 +26,8 @@ export type PortPolicy = z.infer<typeof portPolicySchema>;
 const healthFile = "/run/health/status";
 /** The client port and the member port, as the compose file publishes them. */
 export const proxiedPorts = [8080, 8181];
+/** The gateway ends TLS for a name without a port, and forwards it to port 80. The other number is `PUBLIC_PORT`. */
+export const publicPort = { published: 80, target: 8079 } as const;
 /** Programs inside a CVM connect from the loopback, or from one of Docker's default networks. */
 const localAddresses = [
   "127.0.0.1",
@@ -33,10 +35,15 @@ const localAddresses = [
   ...Array.from({ length: 16 }, (_, nth) => `192.168.${16 * nth}.1`),
 ];
 
+/** The node's published ports, without `FRONT_PORTS`. */
+export function listNodePorts({ PUBLIC_ROUTES: routes = "" }: Values): readonly number[] {
+  return routes === "" ? proxiedPorts : [publicPort.published, ...proxiedPorts];
+}
+
 /** The fields to add to app-compose.json; none unless the values ask for them. */
 export function buildGatewaySettings(values: Values): Readonly<Record<string, unknown>> {
   const { PROXY_PROTOCOL_FROM: proxies = "", HEALTH_FILE: file = "" } = values;
-  const ports = proxiedPorts.map((port) => ({ port, pp: true }));
+  const ports = listNodePorts(values).map((port) => ({ port, pp: true }));
   const requirements = { health_check: true, health_status_file: file };
   return {
     ...(proxies === "" ? {} : { port_policy: { ports, restrict_mode: false } }),

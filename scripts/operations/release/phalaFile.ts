@@ -8,7 +8,7 @@
 
 import { z } from "zod";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
-import { type PortPolicy, portPolicySchema, proxiedPorts } from "./gatewaySettings.ts";
+import { listNodePorts, type PortPolicy, portPolicySchema } from "./gatewaySettings.ts";
 import { parseMeasuredCompose } from "./measuredCompose.ts";
 import { toProviderFile } from "./providerFile.ts";
 
@@ -64,8 +64,9 @@ function choosePortPolicy(fields: Readonly<Record<string, unknown>>): PortPolicy
   const [node, ...others] = Object.values(
     composeSchema.parse(parseMeasuredCompose(String(composeFile))).services,
   );
-  const { DOCKER_SOCKET = "", FRONT_PORTS = "" } = Object(node?.environment);
-  const ports = [...proxiedPorts, guestAgentPort].toSorted((a, b) => a - b);
+  const variables = Object(node?.environment);
+  const { DOCKER_SOCKET = "", FRONT_PORTS = "" } = variables;
+  const ports = [...listNodePorts(variables), guestAgentPort].toSorted((a, b) => a - b);
   return {
     ports: ports.map((port) => ({ port, pp: false })),
     restrict_mode: others.length === 0 && DOCKER_SOCKET === "" && FRONT_PORTS === "",

@@ -16,6 +16,7 @@ import {
 } from "../../../node/src/services/catalog.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { guestAgentPort, hasPort } from "./furtherServices.ts";
+import { publicPort } from "./gatewaySettings.ts";
 import { parseMeasuredCompose } from "./measuredCompose.ts";
 import { imageFolder, serviceFile } from "./project.ts";
 import { isCoreVersion, type Release } from "./records.ts";
@@ -55,6 +56,12 @@ export function findStartProblems(
       ? null
       : "TCB_POLICY: lists every accepted status, so members would refuse updated machines; expected UpToDate among them",
   ].filter((problem) => problem !== null);
+}
+
+/** @returns null if a node would refuse the file's variables */
+export function readMeasuredConfig(appCompose: string): Config | null {
+  const parsed = readAsNode(readMeasuredNode(appCompose).variables, {});
+  return parsed.ok ? parsed.config : null;
 }
 
 /** Checks the variables that one member's file sets. Those that it leaves empty may be filled in later. */
@@ -147,7 +154,7 @@ function findQuotaProblem({ storeMemoryQuotaBytes }: Config, memoryBytes: number
 
 /** Compose starts no container whose published port is taken. */
 function findPortProblems(
-  { frontPorts, sharedPorts, httpPort, peerPort }: Config,
+  { frontPorts, sharedPorts, httpPort, peerPort, publicRoutes }: Config,
   published: readonly unknown[],
 ): readonly string[] {
   const { first = 1, last = 0 } = frontPorts ?? {};
@@ -155,13 +162,21 @@ function findPortProblems(
     (port) =>
       port === guestAgentPort || published.filter((entry) => hasPort(entry, port)).length > 1,
   );
+  const isPublic = publicRoutes.length > 0;
+  const ownPorts = [httpPort, peerPort, ...(isPublic ? [publicPort.target] : [])];
   return [
+    ...Object.values(publicPort)
+      .filter((port) => isPublic && published.filter((entry) => hasPort(entry, port)).length > 1)
+      .map(
+        (port) =>
+          `PUBLIC_ROUTES: needs port ${port}; expected no other service or front port on it`,
+      ),
     ...taken.map(
       (port) =>
         `FRONT_PORTS: ${port} belongs to ${port === guestAgentPort ? "dstack's guest agent" : "another service"}; expected a range without it`,
     ),
     ...sharedPorts
-      .filter(({ port }) => port === httpPort || port === peerPort)
+      .filter(({ port }) => ownPorts.includes(port))
       .map(({ port }) => `SHARED_PORTS: ${port} is the node's own; expected another port`),
   ];
 }

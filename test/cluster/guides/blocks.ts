@@ -10,6 +10,7 @@ const skippedBlocks = {
     "wallet import": "It asks for the key of a real wallet.",
     "export PHALA_CLOUD_API_KEY=": "These are placeholders, which the rehearsal fills in.",
     "--dir trial": "Its funds suit the gas price of Base, and not that of the rehearsal.",
+    "PUBLIC_URL=": "This is a placeholder, which the rehearsal fills in.",
     "--vmm": "It needs other hosts. ../providers/vmm.test.ts deploys to simulated ones.",
   },
   monitoring: {},

@@ -183,7 +183,11 @@ afterAll(async () => {
 });
 
 const deploy = coreStep("dstack.md deploys three members on two machines", async () => {
-  expect(await follow("dstack")).toContain("2 for 3 members");
+  const output = await follow("dstack");
+  expect(output).toContain("2 for 3 members");
+  expect(output).toMatch(/\{"value":1,.*"role":"(leader|follower)"/s);
+  const [printedCurl] = await rehearsal.waitFor(/curl .*increment/);
+  expect(await reader.openOutside(`${printedCurl}`).ended).toContain('{"value":2,');
   expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3"]);
   expect(await readColor()).toBe("blue");
 });

@@ -18,6 +18,8 @@ test("only the required variables are needed, and the others have defaults", () 
     peerEndpoint: "127.0.0.1:8181",
     httpHost: "0.0.0.0",
     httpPort: 8_080,
+    publicRoutes: [],
+    publicPort: 8_079,
     peerHost: "0.0.0.0",
     peerPort: 9_090,
     dataDir: "data",

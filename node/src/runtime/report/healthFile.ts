@@ -18,7 +18,7 @@ export type HealthFile = {
   close(): Promise<void>;
 };
 
-export const healthFileEveryMs = 1_000;
+export const healthCheckEveryMs = 1_000;
 /**
  * Failed checks in a row that a healthy node does not report. When a leader dies, its file still says healthy. If the
  * others reported their short election, the gateway would send all clients to the dead member.
@@ -32,7 +32,7 @@ export async function openHealthFile(
   log: Log,
 ): Promise<HealthFile> {
   const failures = trackRepeatedFailures();
-  let failedChecks = toleratedFailuresMax;
+  const check = tolerateFailures(isHealthy);
   let writing = Promise.resolve();
 
   async function write(status: "healthy" | "unhealthy"): Promise<void> {
@@ -52,15 +52,23 @@ export async function openHealthFile(
 
   await write("unhealthy");
   const timer = setInterval(() => {
-    failedChecks = isHealthy() ? 0 : failedChecks + 1;
-    const status = failedChecks <= toleratedFailuresMax ? "healthy" : "unhealthy";
+    const status = check() ? "healthy" : "unhealthy";
     writing = writing.then(() => write(status));
-  }, healthFileEveryMs).unref();
+  }, healthCheckEveryMs).unref();
   return {
     async close() {
       clearInterval(timer);
       await writing;
       await write("unhealthy");
     },
+  };
+}
+
+/** @returns a check for every `healthCheckEveryMs`. It fails until the node has been healthy once */
+export function tolerateFailures(isHealthy: () => boolean): () => boolean {
+  let failedChecks = toleratedFailuresMax;
+  return () => {
+    failedChecks = isHealthy() ? 0 : failedChecks + 1;
+    return failedChecks <= toleratedFailuresMax;
   };
 }

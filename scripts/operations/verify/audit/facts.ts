@@ -27,6 +27,7 @@ export type Topic =
   | "rollback"
   | "guardian"
   | "RPC"
+  | "public routes"
   | "chain grace"
   | "apps' OS"
   | "permissions"
@@ -96,6 +97,8 @@ export type Settings = {
   /** If true, permissions are on, and cannot be turned off. */
   readonly hasRootPassword: boolean;
   readonly hasClientAuthority: boolean;
+  /** The routes that anyone may call, also through the gateway's TLS. */
+  readonly publicRoutes: readonly string[];
   readonly hasPublicLogs: boolean;
   readonly backupRecipients: readonly string[];
   readonly hasAnchors: boolean;

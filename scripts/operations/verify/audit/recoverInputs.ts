@@ -6,7 +6,7 @@
  */
 import { z } from "zod";
 import { readJson } from "../../../lib/readJson.ts";
-import type { ClusterValues } from "../../release/appCompose.ts";
+import { type ClusterValues, listOptionalPorts } from "../../release/appCompose.ts";
 import {
   type FurtherServices,
   furtherServicesSchema,
@@ -63,7 +63,7 @@ export function recoverInputs({ docker_compose_file }: AppComposeFields): Recove
   const values = { ...Object.fromEntries(variables), NODE_MEMORY_LIMIT: `${node.mem_limit ?? ""}` };
   // The node's own ports come first. It makes no difference which service has published the others.
   const ports = z.array(z.unknown()).safeParse(Object(machine).ports).data ?? [];
-  const furtherPorts = ports.slice(values.FRONT_PORTS ? 3 : 2);
+  const furtherPorts = ports.slice(2 + listOptionalPorts(values).length);
   const services = Object.fromEntries(
     Object.entries(others).map(([name, service], index) => [
       rename(name),

@@ -27,6 +27,7 @@ export function summarizeFacts(facts: Facts): Rows {
     ["chain grace", describeEach(describeChainGrace)],
     ["apps' OS", describeEach(describeAppOs)],
     ["permissions", describePermissions(facts, settings)],
+    ["public routes", describeEach(describePublicRoutes)],
     ["backups", describeEach(describeBackups)],
     ["anchor", describeAnchor(facts.anchor)],
     ...summarizeAnchorGap(contract),
@@ -162,6 +163,11 @@ function describeAppOs({ refusesAppOsMismatch }: Settings): string {
   return refusesAppOsMismatch
     ? "must be measured like a member's (APP_OS_MISMATCH=refuse)"
     : "not enforced, so an app can sign in from an OS that no member has run";
+}
+
+function describePublicRoutes({ publicRoutes }: Settings): string {
+  if (publicRoutes.length === 0) return "none";
+  return `${publicRoutes.join(", ")}; anyone may call them, and callers of the public URL trust the gateway`;
 }
 
 function describeBackups({ backupRecipients }: Settings): string {

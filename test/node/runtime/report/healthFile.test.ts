@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { beforeEach, expect, test, vi } from "vitest";
 import {
-  healthFileEveryMs,
+  healthCheckEveryMs,
   openHealthFile,
 } from "../../../../node/src/runtime/report/healthFile.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -18,7 +18,7 @@ beforeEach(() => {
 /** Lets time pass until the file has this status. @returns its timestamp */
 function waitForStatus(path: string, status: string): Promise<number> {
   return vi.waitFor(() => {
-    vi.advanceTimersByTime(healthFileEveryMs);
+    vi.advanceTimersByTime(healthCheckEveryMs);
     const [actual, seconds] = readFileSync(path, "utf8").split("\n");
     expect(actual).toBe(status);
     return Number(seconds);
@@ -49,7 +49,7 @@ test.each([
   const remaining = [...checks];
   await openHealthFile(path, () => remaining.shift(), recordingLog().log);
   for (const nth of checks.keys()) {
-    vi.advanceTimersByTime(healthFileEveryMs);
+    vi.advanceTimersByTime(healthCheckEveryMs);
     // `vi.waitFor` would advance the clock, and cause further checks.
     while (!readFileSync(path, "utf8").endsWith(`\n${1_800_000_001 + nth}\n`)) await pause(1);
   }
@@ -61,7 +61,7 @@ test("a health file that cannot be written causes one warning, and is tried agai
   const { log, lines } = recordingLog();
   const file = await openHealthFile(path, () => true, log);
   await vi.waitFor(() => {
-    vi.advanceTimersByTime(healthFileEveryMs);
+    vi.advanceTimersByTime(healthCheckEveryMs);
     expect(lines.length).toBeGreaterThan(1);
   }, patienceMs);
   mkdirSync(dirname(path));

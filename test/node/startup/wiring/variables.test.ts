@@ -10,6 +10,7 @@ const guardingNothing: Readonly<Record<string, readonly VariableName[]>> = {
     "DSTACK_SIMULATOR_ENDPOINT",
     "ENDPOINT",
     "PEER_ENDPOINT",
+    "GATEWAY_DOMAIN",
     "HTTP_PORT",
     "PEER_PORT",
   ],

@@ -131,7 +131,8 @@ describe("the billed CVMs", () => {
     const guide = readFileSync("docs/dstack.md", "utf8");
     // The guide's funds suit Base, and not anvil.
     for (const [, line = ""] of guide.matchAll(/--dir trial --fund \S+ (.*)/g)) {
-      const args = line.replace('"$RPC_URLS"', bed.chain.url).split(" ");
+      const args =
+        line.replace('"$RPC_URLS"', bed.chain.url).match(/(?<=')[A-Z][^']*|[^\s']+/g) ?? [];
       const { code, text } = await bed.deploy([...args, "--kms", bed.kms]);
       expect(code, text).toBe(0);
       expect(readBilledIds(text)).toEqual(listIds());

@@ -18,7 +18,7 @@ function render(values: Readonly<Record<string, string>>) {
 }
 
 test("app-compose.json asks for nothing that an older dstack lacks unless a value says so", () => {
-  const values = { PROXY_PROTOCOL_FROM: "", HEALTH_FILE: "" };
+  const values = { PROXY_PROTOCOL_FROM: "", HEALTH_FILE: "", PUBLIC_ROUTES: "" };
   expect(renderAppCompose(Buffer.from(template), values)).toBe(template);
 });
 
@@ -30,6 +30,39 @@ test("PROXY_PROTOCOL_FROM makes the gateway send headers to both ports of the no
     restrict_mode: false,
   });
   expect(file.manifest_version).toBe(2);
+});
+
+test("only PUBLIC_ROUTES publishes port 80, which then gets PROXY headers like the others", () => {
+  expect(render({}).node.ports).toEqual(["8080:8080", "8181:8181"]);
+  const { file, node } = render({
+    PUBLIC_ROUTES: "GET /status",
+    PROXY_PROTOCOL_FROM: "10.0.0.0/8",
+  });
+  expect(node.ports.at(-1)).toBe(`80:${node.environment.PUBLIC_PORT}`);
+  expect(file.port_policy.ports).toContainEqual({ port: 80, pp: true });
+});
+
+test("a release without PUBLIC_ROUTES refuses a list, and gives its former file for an empty one", async () => {
+  const old = await readFile(
+    "test/scripts/commands/release/released/9a5cc60b/releases/0.6.0+core/template.json",
+  );
+  expect(() => renderAppCompose(old, { PUBLIC_ROUTES: "GET /status" })).toThrow(
+    "use a newer release",
+  );
+  expect(renderAppCompose(old, { PUBLIC_ROUTES: "" })).toBe(String(old));
+});
+
+test.each([
+  "/increment",
+  "post /increment",
+  "POST",
+  "GET /status GET /health",
+  "GET /*",
+  "GET /status,",
+])("PUBLIC_ROUTES=%s is not a list of routes", (PUBLIC_ROUTES) => {
+  expect(findValueProblems({ ...cluster, PUBLIC_ROUTES }).join()).toContain(
+    "such as PUT /seats/:seat",
+  );
 });
 
 test("HEALTH_FILE turns on dstack's health checks, and mounts the file's directory", () => {

@@ -36,6 +36,10 @@ beforeAll(async () => {
 
 test.each([
   ["TLS=attested", { port_policy: { ports: listPorts(8080, 8090, 8181), restrict_mode: true } }],
+  [
+    "PUBLIC_ROUTES=GET /status",
+    { port_policy: { ports: listPorts(80, 8080, 8090, 8181), restrict_mode: true } },
+  ],
   ["HEALTH_FILE=/run/health/status", { requirements: { health_check: true } }],
   ["DOCKER_SOCKET=/var/run/docker.sock", { port_policy: { restrict_mode: false } }],
   ["PROXY_PROTOCOL_FROM=10.0.0.0/8", { port_policy: { ports: [{ pp: true }, { pp: true }] } }],

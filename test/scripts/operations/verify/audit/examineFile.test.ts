@@ -48,6 +48,7 @@ const commonValues = {
   COLD_START: fc.constantFrom("all", "majority"),
   HEALTH_FILE: fc.constant("/run/health/status"),
   PROXY_PROTOCOL_FROM: fc.constant("10.0.0.0/8"),
+  PUBLIC_ROUTES: fc.constant("GET /status,POST /increment"),
   SHARED_PORTS: fc.constant("cache:6379"),
 };
 const fullValues = {

@@ -44,6 +44,7 @@ export function createFacts({ contract, file, settings, lastMember, ...rest }: C
       hasRootPassword: true,
       hasClientAuthority: false,
       hasPublicLogs: false,
+      publicRoutes: [],
       backupRecipients: ["age1a", "age1b"],
       hasAnchors: true,
       chainGraceMs: 259_200_000,

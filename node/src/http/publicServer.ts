@@ -1,0 +1,163 @@
+/**
+ * The plain HTTP/1.1 port for `PUBLIC_ROUTES`, behind a gateway that ends TLS.
+ *
+ * The gateway gives a caller to the first member that accepts the connection. So the port is open only while this member
+ * serves, and its connections end with it.
+ *
+ * Safety assumes: anyone can connect, including the host. So every caller is anonymous, and the router has no handler
+ * that the client port would deny to a stranger.
+ */
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
+import { healthCheckEveryMs, tolerateFailures } from "../runtime/report/healthFile.ts";
+import { createApp } from "./app.ts";
+import { refuseAnchored } from "./etcd/anchored/header.ts";
+import {
+  acceptRequests,
+  close,
+  createListener,
+  createRouteListener,
+  type ListenerOptions,
+  limitBody,
+  listen,
+  readProxyHeaders,
+} from "./listener.ts";
+import { createConnectionLimit } from "./load/connectionLimit.ts";
+import type { Guard } from "./load/guard.ts";
+import type { RateLimit } from "./load/rateLimit.ts";
+import { createShed } from "./load/shed.ts";
+import { RequestError } from "./message/problem.ts";
+import { assignRequestId } from "./message/requestId.ts";
+import { sendRefusal } from "./requestChecks.ts";
+import { logRequests } from "./requestLog.ts";
+import type { AppOptions } from "./routes/endpoint.ts";
+
+export type PublicPort = {
+  readonly port: number;
+  readonly routes: readonly string[];
+  readonly connectionsMax: number;
+};
+
+type PublicOptions = AppOptions &
+  ListenerOptions & {
+    readonly host: string;
+    readonly drainMs: number;
+    readonly rateLimit: RateLimit | null;
+    readonly logsRequests?: boolean;
+  };
+
+/** The wildcard does not cover `authorization`, so a browser never sends a token through the gateway. */
+const preflight = {
+  "access-control-allow-methods": "GET, HEAD, POST, PUT, PATCH, DELETE",
+  "access-control-allow-headers": "*",
+  "access-control-max-age": "600",
+} as const;
+
+/**
+ * @param guard the client port's, so that both ports share one limit on calls
+ * @returns a function that closes the port for good, and resolves once its connections are closed
+ */
+export function servePublicRoutes(
+  options: PublicOptions,
+  guard: Guard,
+  { port, routes, connectionsMax }: PublicPort,
+): () => Promise<void> {
+  const { limits, log, service } = options;
+  const server = createListener(limits, () => false);
+  server.maxConnections = connectionsMax;
+  serveRequests(server, options, guard, routes);
+  const closeWaiting = readProxyHeaders(server, options);
+  const failures = trackRepeatedFailures();
+  const shouldListen = tolerateFailures(() => {
+    const health = service.health();
+    // These two hit all members at once, and anonymous calls succeed all the same.
+    return health.ok || health.condition === "daemon" || health.condition === "chain";
+  });
+
+  async function setListening(isWanted: boolean): Promise<void> {
+    if (isWanted === server.listening) return;
+    if (isWanted) await listen(server, options.host, port);
+    else {
+      closeWaiting();
+      await close(server, options.drainMs, () => server.closeAllConnections());
+    }
+    failures.reset();
+    log.info({ port }, `the public port is ${isWanted ? "open" : "closed"}`);
+  }
+
+  server.on("error", ({ message: reason }) =>
+    log[failures.chooseLevel("port")](
+      { reason },
+      "the public port failed; expected a free PUBLIC_PORT",
+    ),
+  );
+  let changing = Promise.resolve();
+  /** A failure is logged above, and the next check tries again. */
+  function change(isWanted: boolean): Promise<void> {
+    changing = changing.then(() => setListening(isWanted)).catch(() => undefined);
+    return changing;
+  }
+  const timer = setInterval(() => change(shouldListen()), healthCheckEveryMs).unref();
+  return () => {
+    clearInterval(timer);
+    return change(false);
+  };
+}
+
+function serveRequests(
+  server: Server,
+  options: PublicOptions,
+  guard: Guard,
+  routes: readonly string[],
+): void {
+  const { limits, count, rateLimit } = options;
+  const app = createApp(options, routes);
+  const routeRequest = createRouteListener(app);
+  const shed = createShed(guard, options);
+  const connections = acceptRequests(server, options, async (request, response) => {
+    assignRequestId(request, response);
+    if (allowAnyOrigin(request, response)) return;
+    const refusal =
+      refuseToken(request) ?? refuseAnchored(request) ?? (await rateLimit?.check(request));
+    if (refusal) return sendRefusal(response, refusal, count);
+    if (shed(request, response)) return;
+    limitBody(response, connections, options);
+    await routeRequest(request, response);
+    connections.recordResponse(response.writableLength);
+  });
+  if (options.logsRequests === true) logRequests(server, app, options.log);
+  const connectionLimit = createConnectionLimit(
+    server.maxConnections,
+    limits.firstRequestMs,
+    count,
+  );
+  server.on("connection", (socket) => {
+    connectionLimit.add(socket);
+    connectionLimit.setBusyCheck(socket, () => connections.currentResponse(socket) !== null);
+  });
+  server.on("drop", () => {
+    count("http_connections_dropped_total", { reason: "too-many" });
+    connectionLimit.closeIdleConnections();
+  });
+}
+
+/**
+ * No caller has credentials here, so a page gains nothing from its user's browser.
+ *
+ * @returns whether this was a preflight request, which is now answered
+ */
+function allowAnyOrigin({ method, headers }: IncomingMessage, response: ServerResponse): boolean {
+  response.setHeader("access-control-allow-origin", "*");
+  response.setHeader("access-control-expose-headers", "*");
+  if (method !== "OPTIONS" || headers["access-control-request-method"] === undefined) return false;
+  response.writeHead(204, preflight).end();
+  return true;
+}
+
+/** A token is valid at every member, and the gateway can read it. */
+function refuseToken({ headers }: IncomingMessage): RequestError | null {
+  if (headers.authorization === undefined) return null;
+  const message =
+    "Authorization: expected none under the public URL, because the gateway can read it; sign in through `dstack-cluster connect`";
+  return new RequestError({ code: "request.invalid", name: "Authorization" }, message);
+}

@@ -1,0 +1,83 @@
+/** Applies `PUBLIC_ROUTES`: its calls need no permission, and the public port's router has only them. */
+import { quoted } from "../../errors.ts";
+import type { AnyService, Call } from "../../framework/anyService.ts";
+import { RequestError } from "../message/problem.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { toRouteKey } from "./precedence.ts";
+
+/** The node's own routes that may be listed. The others take a login, or cost too much. */
+const ownRoutes = ["GET /status", "GET /health"];
+
+/** The leader checks a command's permission, whichever port the call came from. So the routes are open on both. */
+export function openPublicRoutes(
+  services: readonly AnyService[],
+  routes: readonly string[],
+): readonly AnyService[] {
+  const listed = routes.map((route) => findCall(services, route));
+  const open = (call: Call): Call =>
+    listed.includes(call)
+      ? { ...call, isPublic: true, options: { ...call.options, open: true } }
+      : call;
+  return services.map((service) =>
+    service.calls.some((call) => listed.includes(call))
+      ? { ...service, calls: service.calls.map(open) }
+      : service,
+  );
+}
+
+/** @returns null if every route can be served */
+export function findPublicRoutesProblem(
+  services: readonly AnyService[],
+  routes: readonly string[],
+): string | null {
+  const unknown = routes.filter(
+    (route) => !ownRoutes.includes(route) && !findCall(services, route),
+  );
+  if (unknown.length === 0) return null;
+  const declared = services.flatMap(({ calls }) => calls.map(({ route }) => route));
+  const examples = [...ownRoutes, ...declared.slice(-8)].join(", ");
+  return `PUBLIC_ROUTES: ${unknown.join(", ")} cannot be public; expected routes that a service declares, or the node's status or health, such as ${examples}`;
+}
+
+/**
+ * Keeps the listed routes. A route that competes with one of them for some paths stays too, and responds with 404.
+ * Otherwise `GET /items/:id` would get the requests for an unlisted `GET /items/all`.
+ */
+export function selectPublicRoutes(
+  endpoints: readonly Endpoint[],
+  routes: readonly string[],
+): readonly Endpoint[] {
+  const listed = endpoints.filter((endpoint) => {
+    const key = toRouteKey(endpoint);
+    return endpoint.declared?.call.isPublic ?? (ownRoutes.includes(key) && routes.includes(key));
+  });
+  return endpoints.flatMap((endpoint): readonly Endpoint[] => {
+    if (listed.includes(endpoint)) return [endpoint];
+    if (!listed.some((other) => overlaps(endpoint, other))) return [];
+    const { method, path, about } = endpoint;
+    return [
+      { method, path, about, handle: (_, { req }) => Promise.reject(notPublic(req.path, routes)) },
+    ];
+  });
+}
+
+export function notPublic(path: string, routes: readonly string[]): RequestError {
+  const message = `no such public path: ${quoted(path)}; expected one of PUBLIC_ROUTES: ${routes.join(", ")}`;
+  return new RequestError({ code: "request.unknownPath" }, message);
+}
+
+/** If a user's service has replaced a built-in route, the later declaration counts. */
+function findCall(services: readonly AnyService[], route: string): Call | undefined {
+  const [method = "", path = ""] = route.split(" ");
+  const key = toRouteKey({ method, path });
+  return services.flatMap(({ calls }) => calls).findLast((call) => toRouteKey(call) === key);
+}
+
+function overlaps(one: Endpoint, other: Endpoint): boolean {
+  const [a, b] = [one.path.split("/"), other.path.split("/")];
+  return (
+    one.method === other.method &&
+    a.length === b.length &&
+    a.every((segment, index) => segment === b[index] || `${segment}${b[index]}`.includes("{"))
+  );
+}

@@ -1,0 +1,57 @@
+/** Compares `PUBLIC_ROUTES` with the routes of a release. A member only warns of a wrong one, and responds with 404. */
+import { execFile } from "node:child_process";
+import { mkdtemp, rm, symlink } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import type { Config } from "../../../node/src/config/config.ts";
+import type { ServiceSelection } from "../../../node/src/services/catalog.ts";
+import { exportCommit } from "../release/commit.ts";
+import { findServiceProject, serviceFile } from "../release/project.ts";
+import { noCommit, type Release } from "../release/records.ts";
+import type { Findings } from "./overriddenValues.ts";
+
+export type RoutesQuestion = {
+  readonly files: readonly string[];
+  readonly selection: ServiceSelection;
+  readonly routes: readonly string[];
+};
+
+const program = fileURLToPath(new URL("./checkRoutesProgram.ts", import.meta.url));
+const loadMsMax = 60_000;
+
+export async function checkPublicRoutes(config: Config, release: Release): Promise<Findings> {
+  const { publicRoutes: routes, servicesOn, servicesOff } = config;
+  if (routes.length === 0) return { refusals: [], warnings: [] };
+  const scratch = await mkdtemp(join(tmpdir(), "routes-"));
+  try {
+    const files = config.services.length === 0 ? [] : [await exportService(release, scratch)];
+    const question: RoutesQuestion = { files, selection: { servicesOn, servicesOff }, routes };
+    // The service gets none of this process's secrets.
+    const options = { env: {}, timeout: loadMsMax, killSignal: "SIGKILL" } as const;
+    const { stdout } = await promisify(execFile)(
+      process.execPath,
+      [program, JSON.stringify(question)],
+      options,
+    );
+    const problem: string | null = JSON.parse(stdout.slice(stdout.lastIndexOf("\n")));
+    return { refusals: problem === null ? [] : [problem], warnings: [] };
+  } catch {
+    const warning = `PUBLIC_ROUTES is not checked, because the services of release ${release.version} cannot be loaded here: run this in the service's repository, after \`npm ci\``;
+    return { refusals: [], warnings: [warning] };
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** @returns the service's file as of the release's commit, with the packages that are installed now */
+async function exportService({ service, gitCommit }: Release, scratch: string): Promise<string> {
+  const project = findServiceProject();
+  if (project === null || service === undefined) throw new Error("the service is not here");
+  if (gitCommit === noCommit) return join(project.folder, serviceFile);
+  const folder = join(scratch, "service");
+  await exportCommit(project.folder, { id: gitCommit }, folder);
+  await symlink(join(project.folder, "node_modules"), join(folder, "node_modules"));
+  return join(folder, serviceFile);
+}

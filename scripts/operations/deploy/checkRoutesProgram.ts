@@ -1,0 +1,10 @@
+/** A process of `checkPublicRoutes`, because it runs the user's service. It loads the services as a member does. */
+import { findPublicRoutesProblem } from "../../../node/src/http/routes/publicRoutes.ts";
+import { loadServices } from "../../../node/src/startup/services.ts";
+import type { RoutesQuestion } from "./checkPublicRoutes.ts";
+
+const { files, selection, routes }: RoutesQuestion = JSON.parse(process.argv[2] ?? "");
+const services = await loadServices(files, undefined, selection, () => undefined);
+const problem = findPublicRoutesProblem(services, routes);
+// The service may have printed something, and may keep the process alive.
+process.stdout.write(`\n${JSON.stringify(problem)}`, () => process.exit());
