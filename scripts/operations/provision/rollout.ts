@@ -244,8 +244,10 @@ export async function updateMembers(
       );
       if (obstacle === null) return null;
       for (const other of observed) requireStart(rollout, other);
+      // This run has started these, so their errors are new.
       const failed = observed.find(
-        ({ member }) => member.cvm.state !== "changing" && member.cvm.bootError !== null,
+        ({ member }) =>
+          member.cvm.state === "stopped" && member.cvm.bootError !== null && !mustRestart(member),
       );
       if (failed !== undefined && performance.now() - startedMs >= startMsMax)
         throw createBootError(failed.member);
@@ -468,16 +470,18 @@ async function awaitMember(
     const { cvm } = member;
     const cvmProblem = findCvmProblem(rollout, member, sinceMs);
     if (cvmProblem !== null) return cvmProblem;
-    if (cvm.state === "running" && cvm.bootError === null) {
+    if (cvm.state === "running") {
       last = { member, state: await fetchMemberState(member.url) };
       const problem = await findProblem(member, last.state);
-      if (problem !== null) requireStart(rollout, last);
-      return problem;
+      if (problem === null) return null;
+      requireStart(rollout, last);
+      const mayExplain = cvm.bootError !== null && last.state.bootKey === null;
+      return mayExplain ? `${problem}; its boot has reported: ${cvm.bootError}` : problem;
     }
-    if (cvm.state === "stopped" && startedMs === null) {
+    if (startedMs === null) {
       await rollout.provider.start(cvm);
       startedMs = performance.now();
-    } else if (cvm.bootError !== null || performance.now() - (startedMs ?? 0) >= startMsMax) {
+    } else if (performance.now() - startedMs >= startMsMax) {
       await requireReleaseFile(rollout, name, cvm);
       throw createBootError(member);
     }

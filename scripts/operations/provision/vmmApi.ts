@@ -43,7 +43,10 @@ export function openVmmApi(
     });
     const text = await response.text();
     if (response.ok) return text;
-    const reason = remedies[response.status] ?? text.trim().slice(0, reasonCharactersMax);
+    // The log of an unknown VM has status 404 too.
+    const isExplained = response.status !== 404 || path.startsWith("/prpc/");
+    const reason =
+      (isExplained && remedies[response.status]) || text.trim().slice(0, reasonCharactersMax);
     throw new Error(`${url}${path} responds with status ${response.status}: ${reason}`);
   }
   return {

@@ -148,3 +148,13 @@ test("without a quorum, a replacement pays for nothing, and advises a recovery",
   expect(run).toMatchObject({ code: 1, changeCount: 0 });
   expect(run.stderr).toContain("recover the cluster with --recover");
 });
+
+test("the old boot errors of stopped members do not keep an upgrade from restarting them", async () => {
+  await bed.reset();
+  for (const cvm of bed.world.cvms) {
+    cvm.stop();
+    cvm.bootError = "it could not register with the gateway at first";
+  }
+  await bed.deployFully(["--release", "1.1.0"]);
+  expect(bed.listServing()).toEqual(["node1", "node2", "node3"]);
+});

@@ -1,13 +1,14 @@
 /** The order of restarts, and requests to a provider whose outcome the command did not learn. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   readBootRecord,
   recordBoot,
 } from "../../../../scripts/operations/provision/bootRecords.ts";
 import type { Cvm, Provider } from "../../../../scripts/operations/provision/provider.ts";
 import {
+  awaitHealth,
   createCvm,
   listMembers,
   type Rollout,
@@ -166,4 +167,38 @@ test("members that have lost the chain all restart, but only once the new endpoi
   newEndpoints.areWorking = true;
   await updating;
   expect(restarted).toEqual(members);
+});
+
+/** A minute passes before the fourth poll. @param getCvm the member's CVM at that poll */
+async function awaitOneMember(getCvm: (poll: number) => Partial<Cvm>, respondsFrom: number) {
+  let poll = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => (poll < 4 ? 0 : 60_000));
+  onTestFinished(() => clock.mockRestore());
+  const bootError = "it could not register";
+  const rollout = makeRollout({
+    listCvms: async () => [{ ...cvm, instanceId: "ab".repeat(20), bootError, ...getCvm(++poll) }],
+    start: async () => undefined,
+    fetchFile: async () => ({}),
+  });
+  const ENDPOINT = await serveHttp((_request, response) => {
+    response.statusCode = poll < respondsFrom ? 502 : 200;
+    response.end(JSON.stringify({ node: { wallet: address, bootKey: "a" }, role: "leader" }));
+  });
+  writeFileSync(join(rollout.dir, "node1.env"), `ENDPOINT=${ENDPOINT}\n`);
+  await awaitHealth(rollout, created, "node1");
+  return poll;
+}
+
+test("a running CVM with a boot error is waited for, because its guest may boot on", async () => {
+  expect(await awaitOneMember(() => ({}), 2)).toBe(2);
+});
+
+test("the old boot error of a CVM that was just started does not end the run", async () => {
+  expect(await awaitOneMember((poll) => (poll < 3 ? { state: "stopped" } : {}), 0)).toBe(3);
+});
+
+test("a CVM that stays stopped ends the run with its boot error", async () => {
+  await expect(awaitOneMember(() => ({ state: "stopped" }), 0)).rejects.toThrow(
+    "does not boot: it could not register",
+  );
 });

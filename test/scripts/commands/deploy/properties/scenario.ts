@@ -13,6 +13,7 @@ export type Mishap = {
   | { readonly kind: "dead host"; readonly machine: MachineChoice; readonly how: DeadHost }
   | { readonly kind: "full machine"; readonly machine: MachineChoice }
   | { readonly kind: "delisted image" }
+  | { readonly kind: "old boot error" }
   | { readonly kind: "limit"; readonly freeCount: number; readonly mayReadUsage: boolean }
 );
 
@@ -83,6 +84,11 @@ export function drawScenario(seed: number): Scenario {
   const moments: Mishap["moment"][] = ["start"];
   if (kills[0] !== null) moments.push("kill");
   if (owner === "timelock") moments.push("delay");
+  // From its own stream, so that the kept seeds keep their meaning.
+  const extra = createRandom(seed).fork(2);
+  const oldErrors: readonly Mishap[] = extra.chance(0.5)
+    ? [{ moment: extra.pick(moments), kind: "old boot error" }]
+    : [];
   return {
     wish,
     owner,
@@ -90,8 +96,10 @@ export function drawScenario(seed: number): Scenario {
     loss: random.chance(0.35) ? "deleted" : drawDeadHost(random),
     losesAll: random.chance(0.6),
     victim: random.integer(0, 59),
-    mishaps: Array.from({ length: random.pick([0, 1, 1, 1, 2, 2, 3]) }, () =>
-      drawMishap(random, random.pick(moments)),
+    mishaps: oldErrors.concat(
+      Array.from({ length: random.pick([0, 1, 1, 1, 2, 2, 3]) }, () =>
+        drawMishap(random, random.pick(moments)),
+      ),
     ),
     kills,
     isImpatient: random.chance(0.3),

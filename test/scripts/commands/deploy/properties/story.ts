@@ -107,6 +107,8 @@ export async function strike(story: Story, moment: Mishap["moment"]): Promise<vo
     if (mishap.kind === "full machine") conditions.fullMachines.add(machine);
     if (mishap.kind === "delisted image" && conditions.listedImages.delete(firstImage.name))
       story.isDelistedLate = story.operations.length > 0;
+    if (mishap.kind === "old boot error")
+      for (const cvm of cvms) cvm.bootError ||= "it could not register with the gateway at first";
     if (mishap.kind === "limit") {
       conditions.cvmCountMax = cvms.length + mishap.freeCount;
       conditions.mayReadUsage = mishap.mayReadUsage;
