@@ -14,6 +14,7 @@ import {
   findSizeProblems,
 } from "../../operations/provision/memberProblems.ts";
 import { findHostProblems } from "../../operations/release/startProblems.ts";
+import { checkBoots } from "./checkBoots.ts";
 import type { Mismatches } from "./mismatches.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { isHandingOver } from "./provisionReadiness.ts";
@@ -56,6 +57,7 @@ export async function checkMembers(
   }
   await warnOfOwnEndpoint(deployment, options);
   add(await findPccsProblems(plan));
+  add(await checkBoots(plan, booting));
 }
 
 /** A run from an old copy of the folder would take the members back to its release and values. */

@@ -1,6 +1,7 @@
 /** The advice in a provider's plan that keeps a later repair short. */
 import { findVoteContracts } from "../../operations/deploy/votes.ts";
 import {
+  findCrowdedGateways,
   formatDeployCommand,
   judgeImage,
   offerSpareMachines,
@@ -10,7 +11,11 @@ import type { ProvisionPlan } from "./provisionPlan.ts";
 
 export function listPlanWarnings(plan: ProvisionPlan): readonly string[] {
   const image = judgeImage(toQuery(plan));
-  const { warnings } = plan.chain;
+  const gateways = findCrowdedGateways(listSites(plan)).filter(({ remedy }) => remedy !== null);
+  const warnings = [
+    ...plan.chain.warnings,
+    ...gateways.map(({ found, remedy }) => `${found}; ${remedy}`),
+  ];
   return image.result === "refused" ? [...warnings, `${image.found}; ${image.remedy}`] : warnings;
 }
 
@@ -24,6 +29,21 @@ export function formatSpareOffer(plan: ProvisionPlan): readonly string[] {
 export function isHandingOver({ run, chain: { deployment, owner } }: ProvisionPlan): boolean {
   const next = findVoteContracts(deployment)?.timelock ?? deployment.contracts.timelock;
   return next !== undefined && next !== owner && run.recovery === undefined;
+}
+
+function listSites({ existing, placements }: ProvisionPlan) {
+  return [
+    ...existing.map(({ name, cvm, variables: { GATEWAY_DOMAIN: gateway } }) => ({
+      name,
+      gateway,
+      machine: cvm.machine,
+    })),
+    ...placements.map(({ member, machine: { name, gateway, isGatewayGuessed } }) => ({
+      name: member,
+      gateway: isGatewayGuessed ? undefined : gateway.split(":")[0],
+      machine: name,
+    })),
+  ];
 }
 
 function toQuery({ run, rollout, chain: { deployment, allowed } }: ProvisionPlan): ReadinessQuery {

@@ -216,7 +216,7 @@ function describeCrowding({ rollout, choices, deadMachines }: ProvisionPlan): re
     "",
     ...crowded.map(
       ({ machine, members }) =>
-        `${members.join(", ")} share the machine ${machine}, so the cluster stops whenever that machine is down.`,
+        `${members.join(", ")} share the machine ${machine}, so the cluster stops whenever that machine or its gateway is down.`,
     ),
     "If that machine is lost, the cluster needs --recover, which waits for a timelock's delay.",
     "Backups are the protection: see docs/backup.md.",

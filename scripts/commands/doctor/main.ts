@@ -26,6 +26,7 @@ import {
 } from "../../operations/doctor/diagnosis.ts";
 import { checkFinality } from "../../operations/doctor/finality.ts";
 import { checkGatewayLimits } from "../../operations/doctor/gatewayLimit.ts";
+import { checkGateways } from "../../operations/doctor/gateways.ts";
 import { checkLocalCluster } from "../../operations/doctor/local.ts";
 import { checkEngine, checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
 import { checkMembers, checkMembersWithoutChain } from "../../operations/doctor/members.ts";
@@ -156,6 +157,7 @@ async function checkDstackCluster(
     ),
     // The check of the contract reports a chain that cannot be read.
     deployment ? checkPlannedRecovery(rpc, contract, deployment, dir).catch(() => []) : [],
+    checkGateways(rpc, contract, deployment).catch(() => []),
     deployment && checkProvider
       ? checkProvider(rpc, {
           deployment: { ...deployment, contract },

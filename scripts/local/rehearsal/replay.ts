@@ -68,6 +68,10 @@ export function openReplay(path: string): Replay {
           const exchange = queues.get(identify(request))?.shift();
           if (exchange !== undefined && recorder.plan !== null)
             return respond(exchange, plan, recorder.plan, gatewayPort);
+          // Up to 0.6.0, a plan did not ask for this key.
+          const [, appId] = /\/pubkey\/(\w+)$/.exec(pathname) ?? [];
+          if (appId !== undefined && !queues.has(identify(request)))
+            return Response.json(signEnvironmentKey(appId));
           const detail = `the replay ends here: the report has no further reply to ${method} ${pathname}`;
           end(new Error(detail));
           return Response.json({ detail }, { status: 410 });

@@ -68,6 +68,8 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
     findLimitProblems: (...args) => findLimitProblems(context, ...args),
     offerCvm: (...args) => offerCvm(context, ...args),
     offerUpdate: (app, cvm) => prepareUpdate(context, app, cvm),
+    // One KMS serves all machines.
+    checkKeys: (app, boots) => (boots.length === 0 ? [] : [fetchEnvironmentKey(context, app, 1)]),
     create: (...args) => create(context, ...args),
     update: (...args) => update(context, ...args),
     async changeImage(_app, member, { id }, image, beforeRestart) {
@@ -319,20 +321,8 @@ function buildPatch(current: Fields, next: Fields): object {
   };
 }
 
-/** The environment holds API keys, so it is encrypted only to a key that the KMS's root has signed. */
 async function encryptEnvironment(context: Context, app: App, member: string): Promise<string> {
-  const { contract, kmsRoot } = app;
-  const { public_key: key, signature } = await awaitEnvironmentKey(context, app);
-  const signer = verifyEnvEncryptPublicKeyLegacy(
-    Hex.toBytes(key),
-    Hex.toBytes(signature),
-    contract,
-  );
-  if (signer === null || rootKeyToAddress(toLowerHex(signer)) !== kmsRoot) {
-    throw new Error(
-      `Phala Cloud's key for the environment of ${member} is not signed by the KMS root ${kmsRoot}, so the environment was not sent`,
-    );
-  }
+  const key = await awaitEnvironmentKey(context, app);
   const variables = Object.entries(await readEnvironment(context.dir, member));
   return await encryptEnvVars(
     variables.map(([name, value]) => ({ key: name, value })),
@@ -342,18 +332,36 @@ async function encryptEnvironment(context: Context, app: App, member: string): P
 
 const signedKeySchema = z.object({ public_key: hexSchema(32), signature: hexSchema(65) });
 
+/** The environment holds API keys, so it is encrypted only to a key that the KMS's root has signed. */
+async function fetchEnvironmentKey(
+  { api, kmsType }: Context,
+  { contract, kmsRoot }: App,
+  attempts?: number,
+) {
+  const request = {
+    action: "fetch the key for the environment",
+    path: `/kms/${kmsType}/pubkey/${contract.slice(2)}`,
+  };
+  const { public_key: key, signature } = await api.query(request, signedKeySchema, attempts);
+  const signer = verifyEnvEncryptPublicKeyLegacy(
+    Hex.toBytes(key),
+    Hex.toBytes(signature),
+    contract,
+  );
+  if (signer !== null && rootKeyToAddress(toLowerHex(signer)) === kmsRoot) return key;
+  throw new HopelessError(
+    `Phala Cloud's key for the environment is not signed by the KMS root ${kmsRoot}, so the environment was not sent`,
+  );
+}
+
 /** The KMS has its own view of the chain. Until it sees the app, the error is transient, or has no code. */
-async function awaitEnvironmentKey({ api, kmsType }: Context, { contract }: App) {
-  const path = `/kms/${kmsType}/pubkey/${contract.slice(2)}`;
-  let signedKey: z.infer<typeof signedKeySchema> | undefined;
+async function awaitEnvironmentKey(context: Context, app: App): Promise<string> {
+  let key = "";
   await waitUntilSolved(
     "Phala Cloud's KMS",
     async () => {
       try {
-        signedKey = await api.query(
-          { action: "fetch the key for the environment", path },
-          signedKeySchema,
-        );
+        key = await fetchEnvironmentKey(context, app);
         return null;
       } catch (error) {
         if (!(error instanceof PhalaError)) throw error;
@@ -365,5 +373,5 @@ async function awaitEnvironmentKey({ api, kmsType }: Context, { contract }: App)
     },
     kmsLagMsMax,
   );
-  return signedKey as NonNullable<typeof signedKey>;
+  return key;
 }

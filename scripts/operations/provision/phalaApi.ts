@@ -17,7 +17,7 @@ type PhalaRequest = {
 
 export type PhalaApi = {
   /** For a request that changes no CVM. It is repeated after a transient failure. @throws PhalaError */
-  query<Value>(request: PhalaRequest, schema: z.ZodType<Value>): Promise<Value>;
+  query<Value>(request: PhalaRequest, schema: z.ZodType<Value>, attempts?: number): Promise<Value>;
   /** For details that `deploy` can do without. @returns null if two attempts fail */
   tryQuery<Value>(request: PhalaRequest, schema: z.ZodType<Value>): Promise<Value | null>;
   /** For a request that creates or restarts a CVM. It is repeated only if it had no effect. @throws PhalaError */

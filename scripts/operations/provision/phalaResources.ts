@@ -109,12 +109,13 @@ export async function listMachines(
     );
     for (const { os_image_hash: hash, slug } of teepod.images)
       if (hash && slug) context.imageSlugs.set(hash, slug);
+    const ownGateway = gateways.find(({ teepod_id }) => teepod_id === teepod.teepod_id);
     machines.set(teepod.node, {
       name: teepod.node,
       region: teepod.region_identifier ?? null,
       device: teepod.device_id,
-      gateway: (gateways.find(({ teepod_id }) => teepod_id === teepod.teepod_id) ?? anyGateway)
-        .domain,
+      gateway: (ownGateway ?? anyGateway).domain,
+      ...(ownGateway === undefined && gateways.length > 1 && { isGatewayGuessed: true }),
       hasRoom: freePlaces > 0,
       freePlaces,
       images: listImages(

@@ -10,6 +10,8 @@ export type Machine = {
   readonly device: Bytes32 | null;
   /** The gateway's domain, with `:PORT` unless that is 443. A CVM's own report overrules it. */
   readonly gateway: string;
+  /** Present if the provider names no gateway for this machine, so that `gateway` is another machine's. */
+  readonly isGatewayGuessed?: true;
   readonly hasRoom: boolean;
   /** For how many more CVMs, if the provider reports that. */
   readonly freePlaces?: number;
@@ -40,7 +42,7 @@ export type Cvm = {
   /** null until it has booted once. */
   readonly instanceId: string | null;
   readonly gateway: string | null;
-  /** Why its last boot failed, if the provider reports that. */
+  /** The last error of its last boot. It stays until the next start, even if the guest has booted on and works. */
   readonly bootError: string | null;
   /** In GiB, if the provider reports it. */
   readonly size?: { readonly memory: number; readonly disk: number };
@@ -66,6 +68,9 @@ export type Placement = {
   readonly image: Image;
 };
 
+/** A CVM that is about to boot: with the image of that name, or with the image that the CVM has. */
+export type Boot = { readonly machine: string; readonly image: string | Cvm };
+
 /** What a CVM would measure. null stands for something that the provider cannot tell beforehand. */
 export type Offer = {
   readonly composeHash: Bytes32;
@@ -89,6 +94,11 @@ export type Provider = {
   offerCvm(app: Pick<App, "contract" | "appCompose">, placement: Placement): Promise<Offer>;
   /** The compose hash that `update` would give the CVM. Changes nothing. */
   offerUpdate(app: Pick<App, "appCompose">, cvm: Cvm): Promise<Bytes32>;
+  /**
+   * Asks once for each key to which these CVMs' environments would be encrypted. Changes nothing.
+   * @returns promises that reject if there is no such key, and with a HopelessError if waiting would not help
+   */
+  checkKeys(app: App, boots: readonly Boot[]): readonly Promise<unknown>[];
   /**
    * Creates a CVM with the placement's image, and starts it.
    * @param beforeRequest called just before the request that creates it

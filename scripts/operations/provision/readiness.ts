@@ -117,6 +117,35 @@ export function judgeReplacement(query: ReadinessQuery): Readiness {
   };
 }
 
+type Site = {
+  readonly name: string;
+  readonly gateway: string | undefined;
+  readonly machine: string | undefined;
+};
+
+/**
+ * The members reach each other only through their gateways. A domain may have replicas, which nothing here can see.
+ *
+ * @param members each with its gateway's domain, if it has one and that is known
+ * @returns no remedy for members that also share a machine, which the operator has accepted
+ */
+export function findCrowdedGateways(
+  members: readonly Site[],
+): readonly { readonly found: string; readonly remedy: string | null }[] {
+  return [...Map.groupBy(members, ({ gateway }) => gateway)].flatMap(([gateway, group]) => {
+    if (gateway === undefined || !isCrowded(group.length, members.length)) return [];
+    const isOneMachine = group.every(
+      ({ machine }) => machine !== undefined && machine === group[0]?.machine,
+    );
+    return {
+      found: `${group.map(({ name }) => name).join(", ")} share the gateway ${gateway}, so the cluster stops whenever that is down`,
+      remedy: isOneMachine
+        ? null
+        : "unless it has replicas on other machines, spread the members over more gateways, as in docs/reference/deploy.md#gateways",
+    };
+  });
+}
+
 /** @param homes the machine of each member */
 function canReplace(
   home: string,

@@ -5,7 +5,9 @@
  * dstack/vmm/rpc/proto/vmm_rpc.proto at 030fbb21.
  */
 import { z } from "zod";
+import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
 import { UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Address, Deployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
 import { chooseMachineSize } from "../deploy/machineSize.ts";
@@ -13,6 +15,7 @@ import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
 import { findProductionImageName } from "../release/osImages.ts";
 import {
   type App,
+  type Boot,
   type Cvm,
   type Machine,
   nameCvm,
@@ -21,7 +24,7 @@ import {
 } from "./provider.ts";
 import { openVmmApi, type VmmAccess, type VmmApi } from "./vmmApi.ts";
 import { encryptEnvironment, sealEnvironment } from "./vmmEnvironment.ts";
-import { waitUntilSolved } from "./wait.ts";
+import { HopelessError, waitUntilSolved } from "./wait.ts";
 
 export type VmmOptions = Pick<Deployment, "values" | "osImages"> &
   VmmAccess & {
@@ -87,12 +90,12 @@ export function openVmm(options: VmmOptions): Provider {
         `your hosts have room for ${free} more CVMs: expected ${newCvmCount}; remove unused VMs, or raise cid_pool_size in vmm.toml`,
       ];
     },
-    offerCvm: async (app) => ({
-      composeHash: hashFile(app.appCompose),
-      osImageHash: null,
-      device: null,
-    }),
-    offerUpdate: async (app) => hashFile(app.appCompose),
+    async offerCvm(app, { machine: { name: url } }) {
+      await requireOwnSettings(connect(url), url);
+      return { composeHash: await offerFile(connect(url), app), osImageHash: null, device: null };
+    },
+    offerUpdate: (app, { machine }) => offerFile(connect(machine), app),
+    checkKeys: (app, boots) => boots.map((boot) => checkKey(connect(boot.machine), app, boot)),
     async create(app, { member, machine, image }, beforeRequest) {
       const api = connect(machine.name);
       const environment = await protectEnvironment(api, app, { dir, member, image: image.name });
@@ -175,6 +178,48 @@ async function readMachine(api: VmmApi, url: string): Promise<Machine> {
   };
 }
 
+/** A setting that vmm.toml lacks has a default, which leads a CVM to itself. */
+async function requireOwnSettings(api: VmmApi, url: string): Promise<void> {
+  const { kms, gateway } = await api.query("GetMeta", settingsSchema);
+  const unset = [
+    ...(isLoopback(kms.url) ? ["kms_urls under [cvm]"] : []),
+    ...(isLoopback(gateway.url) ? ["gateway_urls under [cvm]"] : []),
+    ...(gateway.base_domain === "localhost" ? ["base_domain and port under [gateway]"] : []),
+  ];
+  if (unset.length === 0) return;
+  throw new UsageError(
+    `the VMM at ${url} names a local address, which no CVM can reach: set ${unset.join(", and ")} in its vmm.toml`,
+  );
+}
+
+/** The VMM reads the file as it does for a VM, and stores nothing. */
+async function offerFile(api: VmmApi, { appCompose }: Pick<App, "appCompose">) {
+  const schema = z.object({ hash: z.string().regex(/^[0-9a-f]{64}$/) });
+  const { hash } = await api
+    .query("GetComposeHash", schema, { compose_file: appCompose })
+    .catch((cause: unknown) => {
+      if (!("requirements" in parseAppCompose(Buffer.from(appCompose)))) throw cause;
+      throw new Error(`${describeError(cause)}; HEALTH_FILE needs a VMM that is newer than 0.6.0`, {
+        cause,
+      });
+    });
+  return toLowerHex(hash);
+}
+
+async function checkKey(api: VmmApi, app: App, { machine, image }: Boot): Promise<void> {
+  const name =
+    typeof image === "string" ? image : (await findVm(api, image.id)).configuration.image;
+  const protect = await chooseEncryption(api, `the host ${machine}`, name);
+  await protect(api, app, []).catch((cause: unknown) => {
+    // All failures have status 400, so only these words tell this one from a KMS that does not know the app yet.
+    if (!describeError(cause).includes("Failed to send request")) throw cause;
+    throw new HopelessError(
+      `the VMM does not reach its KMS: check kms_url at the top of its vmm.toml (${describeError(cause)})`,
+      { cause },
+    );
+  });
+}
+
 /** A VMM also reports limits for processors and memory, but does not enforce them. */
 async function countFreePlaces(api: VmmApi): Promise<number> {
   const { resources } = await api.query("GetMeta", settingsSchema);
@@ -231,14 +276,7 @@ async function protectEnvironment(
 ): Promise<object> {
   const variables = Object.entries(await readEnvironment(dir, member));
   const entries = variables.map(([key, value]) => ({ key, value }));
-  const { images } = await api.query("ListImages", imagesSchema);
-  const installed = images.find(({ name }) => name === image);
-  if (installed === undefined) {
-    throw new Error(
-      `the host of ${member} lacks the image ${image}, so its CVM would not start: install it, or choose another with --move-to-os-image`,
-    );
-  }
-  const protect = installed.sealed_env ? sealEnvironment : encryptEnvironment;
+  const protect = await chooseEncryption(api, `the host of ${member}`, image);
   let field = {};
   await waitUntilSolved(`the KMS's key for ${member}`, async () => {
     field = await protect(api, app, entries);
@@ -247,6 +285,18 @@ async function protectEnvironment(
   return field;
 }
 
+async function chooseEncryption(api: VmmApi, host: string, image: string) {
+  const { images } = await api.query("ListImages", imagesSchema);
+  const installed = images.find(({ name }) => name === image);
+  if (installed === undefined) {
+    throw new HopelessError(
+      `${host} lacks the image ${image}, so its CVM would not start: install it, or choose another with --move-to-os-image`,
+    );
+  }
+  return installed.sealed_env ? sealEnvironment : encryptEnvironment;
+}
+
+/** A VM has "exited" if its guest has ended by itself. The VMM may start it again a few times. */
 function toState(status: string): Cvm["state"] {
   if (status === "running") return "running";
   return status === "stopped" || status === "exited" ? "stopped" : "changing";

@@ -125,9 +125,9 @@ export async function recordProvider(
       recorder.offeredHashes.add(hash);
       return hash;
     },
-    create(app, ...rest) {
+    checkKeys(app, boots) {
       plan.kmsRoot = app.kmsRoot;
-      return provider.create(app, ...rest);
+      return provider.checkKeys(app, boots);
     },
   };
 }

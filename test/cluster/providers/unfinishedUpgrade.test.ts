@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { expectExit } from "../../support/expectExit.ts";
+import { withLateForgery } from "../../support/lateForgery.ts";
 import { createOperator } from "./operator.ts";
 
 test("a member that joins an unfinished upgrade gets the data, also in place of a lost one", async () => {
@@ -12,9 +13,8 @@ test("a member that joins an unfinished upgrade gets the data, also in place of 
 
   // This upgrade stops before any CVM has it.
   await recordRelease("1.1.0+core");
-  dishonesty.add("own-environment-key");
-  expect((await deploy("--release", "1.1.0")).stderr).toContain("is not signed");
-  dishonesty.clear();
+  const stopped = await withLateForgery(dishonesty, () => deploy("--release", "1.1.0"));
+  expect(stopped.stderr).toContain("is not signed");
   const grown = expectExit(await deploy("--members", "3", "--json"), 0);
   expect(JSON.parse(grown.stdout).release).toBe("1.1.0+core");
   expect(await Promise.all(cvms.all.map(readGreeting))).toEqual(["hello", "hello", "hello"]);

@@ -7,6 +7,7 @@ import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import { getDeviceId } from "../../../scripts/local/rehearsal/kms.ts";
 import { newerImage } from "../../../scripts/local/rehearsal/simulatedImages.ts";
+import { tryInProcess } from "../../support/inProcess.ts";
 import { createOperator } from "./operator.ts";
 import { createOwner, type Owner } from "./owner.ts";
 
@@ -50,6 +51,7 @@ test("one command deploys to three hosts, pins their devices, and later upgrades
     hosts.map(getDeviceId),
   );
 
+  for (const cvm of cvms.all) cvm.bootError = "it could not register with the gateway at first";
   await recordRelease("1.1.0+core");
   await deployUntil("is healthy again", "--release", "1.1.0");
   const upgraded = await deploy("--release", "1.1.0");
@@ -81,6 +83,30 @@ test("three members on two hosts are refused", async () => {
   });
   expect(await countTransactions()).toBe(0);
 });
+
+test("a dry run names what hosts that follow dstack's guide lack, and the plan and doctor warn of their one gateway", async () => {
+  const { deploy, vmmConditions, dir, environment } = await createOperator(3);
+  const sharedDomain = "shared.localhost";
+  Object.assign(vmmConditions, { isOld: true, unset: ["kms_url", "[gateway]"], sharedDomain });
+  const refused = await deploy("--dry-run");
+  expect(refused.code).toBe(2);
+  expect(refused.stderr).toContain("set base_domain and port under [gateway]");
+  expect(refused.stderr).toContain("check kms_url");
+
+  vmmConditions.unset = [];
+  const withHealth = await deploy("--dry-run", "HEALTH_FILE=/run/health/status");
+  expect([withHealth.code, withHealth.stderr]).toEqual([
+    1,
+    expect.stringContaining("HEALTH_FILE needs a VMM"),
+  ]);
+  const { code, stderr } = await deploy();
+  expect([code, stderr.match(/^.*gateway.*/gm)]).toEqual([
+    0,
+    [expect.stringContaining(`warning: node1, node2, node3 share the gateway ${sharedDomain}`)],
+  ]);
+  const { stdout } = await tryInProcess(["doctor", "--dir", dir], environment);
+  expect(stdout).toMatch(/^warning +gateway +node.* share the gateway shared.localhost/m);
+}, 900_000);
 
 test("hosts whose quotes show the same device are refused before a member is admitted", async () => {
   const { deploy, cvms, dir } = await createOperator(2);

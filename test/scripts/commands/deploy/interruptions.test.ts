@@ -10,6 +10,7 @@ import { listAllowedEntries } from "../../../../scripts/operations/deploy/member
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { isCoreRun } from "../../../levels/levels.ts";
 import { expectExit } from "../../../support/expectExit.ts";
+import { withLateForgery } from "../../../support/lateForgery.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 import { copyFolder, restoreFolder } from "./bed/process.ts";
 import { getMemberName } from "./bed/world.ts";
@@ -122,9 +123,7 @@ test("a lagging KMS is waited for, and a member joins an upgrade that no CVM has
   await bed.deployFully(bed.listCreationArguments({ members: 2 }));
   conditions.kmsLagMs = 0;
 
-  dishonesty.add("own-environment-key");
-  expectExit(await bed.deploy(upgrade), 1, "is not signed");
-  dishonesty.clear();
+  expectExit(await withLateForgery(dishonesty, () => bed.deploy(upgrade)), 1, "is not signed");
   const grown = expectExit(await bed.deploy(["--members", "3", "--json"]), 0);
   expect(JSON.parse(grown.stdout).release).toBe("1.1.0+core");
   expect(bed.listServing()).toEqual(["node1", "node2", "node3"]);

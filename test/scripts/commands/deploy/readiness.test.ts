@@ -13,6 +13,7 @@ import {
 import { listAllowedEntries } from "../../../../scripts/operations/deploy/membership.ts";
 import { checkPlannedRecovery } from "../../../../scripts/operations/doctor/armedRecovery.ts";
 import { checkContract } from "../../../../scripts/operations/doctor/contract.ts";
+import { checkGateways } from "../../../../scripts/operations/doctor/gateways.ts";
 import { checkProvider } from "../../../../scripts/operations/doctor/provider.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { readMultisigCall } from "./bed/advice.ts";
@@ -159,4 +160,36 @@ test("doctor names the way back from a recovery that is only planned", async () 
   expect(await check()).toEqual([]);
   await bed.deploy(["--recover", await bed.backUp()]);
   expect((await check())[0]?.remedy).toContain("before-recovery.json to deployment.json");
+});
+
+test("the plan and doctor warn of a gateway whose loss stops the cluster, unless its members share a machine anyway", async () => {
+  const check = async () =>
+    checkGateways(bed.chain.rpc, await bed.readContract(), await readSaved());
+  await bed.reset();
+  expect(await check()).toMatchObject([
+    { result: "well", found: expect.stringContaining("node1, node3 share") },
+  ]);
+  expect((await bed.deploy()).stdout).toContain("whenever that machine or its gateway is down");
+
+  // Phala Cloud names no gateway for prod3, which the plan must not take for prod1's.
+  await bed.reset({ machines: 3, members: 0 });
+  const creation = bed.listCreationArguments({ machines: 3 });
+  expect((await bed.deploy([...creation, "--dry-run"])).stderr).not.toContain("gateway");
+  const { cvms } = bed.world;
+  vi.spyOn(cvms, "push").mockImplementation((cvm) =>
+    Array.prototype.push.call(
+      cvms,
+      cvm.machine === "prod3" ? Object.assign(cvm, { domain: "prod1.localhost" }) : cvm,
+    ),
+  );
+  await bed.deployFully(creation);
+  const found = /node1, node\d share the gateway prod1.localhost, so the cluster stops/;
+  expect(await check()).toMatchObject([
+    { result: "doubtful", found: expect.stringMatching(found) },
+  ]);
+  const { code, stdout } = await bed.deploy(["--dry-run", "--json"]);
+  expect([code, JSON.parse(stdout).warnings]).toEqual([
+    0,
+    expect.arrayContaining([expect.stringMatching(found)]),
+  ]);
 });

@@ -31,9 +31,6 @@ describe("the provider", () => {
     const otherRoot = `0x${"12".repeat(10)}${"34".repeat(10)}`;
     await bed.expectRefusal([...creation, "--kms-root", otherRoot], "--kms-root");
     expect(readdirSync(bed.dir)).toEqual([".gitignore", "lock", "report.json"]);
-
-    dishonesty.add("own-environment-key");
-    expect((await bed.deploy(creation)).stderr).toContain("is not signed by the KMS root");
     expect(cvms).toEqual([]);
   });
 

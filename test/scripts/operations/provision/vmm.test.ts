@@ -115,3 +115,60 @@ test("CVM_MEMORY and CVM_DISK choose the size", async () => {
   expect((await deploy()).cvm).toMatchObject({ size: { memory: 6, disk: 512 } });
   expect(() => createHost({ environment: { CVM_DISK: "big" } })).toThrow("CVM_DISK is big");
 });
+
+test("a VMM of 0.6.0 gets the environment that it knows, and refuses the file of HEALTH_FILE beforehand", async () => {
+  const { provider, deploy } = createHost({ conditions: { isOld: true } });
+  const { vm, cvm } = await deploy();
+  expect(decryptEnvironment(appId, vm.encryptedEnv)).toEqual(variables);
+  expect(await provider.offerUpdate(app, cvm)).toBe(cvm.composeHash);
+  const file = { ...JSON.parse(app.appCompose), requirements: { health_check: true } };
+  const withHealth = { appCompose: JSON.stringify(file) };
+  await expect(provider.offerUpdate(withHealth, cvm)).rejects.toThrow(/health_check.*HEALTH_FILE/);
+  await expect(createHost().provider.offerUpdate(withHealth, cvm)).resolves.toMatch(/^0x/);
+});
+
+test.each(["kms_urls", "gateway_urls", "[gateway]"])(
+  "a host whose vmm.toml lacks %s offers no CVM",
+  async (name) => {
+    const { provider } = createHost({ conditions: { unset: [name] } });
+    const machine = (await provider.listMachines())[0] as Machine;
+    await expect(provider.offerCvm(app, { member: "node1", machine, image })).rejects.toThrow(name);
+  },
+);
+
+test("the check of a key tells a KMS that is not reached, or a missing image, from an app that is not known yet", async () => {
+  const conditions = { unset: [] as string[] };
+  const { provider, responses, deploy } = createHost({ conditions });
+  const { cvm } = await deploy();
+  const check = () => Promise.all(provider.checkKeys(app, [{ machine: cvm.machine, image: cvm }]));
+  await check();
+  responses.set("GetSealedEnvPubKey", new Response("unknown app", { status: 400 }));
+  await expect(check()).rejects.toMatchObject({ name: "Error" });
+  const hopeless = (text: string) => ({
+    name: "HopelessError",
+    message: expect.stringContaining(text),
+  });
+  responses.set("ListImages", Response.json({ images: [] }));
+  await expect(check()).rejects.toMatchObject(hopeless("lacks the image"));
+  conditions.unset.push("kms_url");
+  await expect(check()).rejects.toMatchObject(hopeless("kms_url"));
+});
+
+test("a VM that has exited counts as stopped, and starts again with an update", async () => {
+  const { provider, deploy } = createHost();
+  const { vm, cvm } = await deploy();
+  vm.stop();
+  expect(await provider.listCvms(app.contract)).toMatchObject([
+    { state: "stopped", status: "exited" },
+  ]);
+  await provider.update(app, "node1", cvm, proceed);
+  expect(vm.status).toBe("running");
+});
+
+test("the log of an unknown VM is not blamed on the VMM's URL", async () => {
+  const { provider, responses, deploy } = createHost();
+  const { cvm } = await deploy();
+  await expect(provider.fetchBootLog({ ...cvm, id: "gone" })).rejects.toThrow("404: VM not found");
+  responses.set("GetMeta", new Response("", { status: 404 }));
+  await expect(provider.listMachines()).rejects.toThrow("expected the URL of a VMM");
+});

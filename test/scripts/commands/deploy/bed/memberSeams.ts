@@ -25,9 +25,10 @@ export function replaceMembers(program: Program, model: Model, change: Change): 
     const cvm = model.world.cvms.find(({ node }) => node?.url === new URL(url).origin);
     const isHidden = cvm !== undefined && model.world.hiddenMembers.has(getMemberName(cvm));
     if (cvm !== undefined && cvm.node?.standing !== "silent" && !isHidden) return cvm;
-    throw new program.request.UnavailableError("the gateway has closed the connection", {
+    const error = new program.request.UnavailableError("the gateway has closed the connection", {
       hasResponded: false,
     });
+    throw Object.assign(error, { code: "ECONNRESET" });
   }
 
   vi.spyOn(program.request, "get").mockImplementation(async (url) => {
