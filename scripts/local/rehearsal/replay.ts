@@ -34,6 +34,8 @@ type LivePlan = NonNullable<Recorder["plan"]>;
 
 /** A long wait is shortened to this many polls. It is more than the attempts at one request. */
 const repetitionsMax = 10;
+/** This many polls outlast the wait for a CVM that was started, and stays stopped. */
+const lastRepetitions = 35;
 
 /** @throws UsageError */
 export function openReplay(path: string): Replay {
@@ -87,7 +89,8 @@ function queueReplies(exchanges: readonly Exchange[]): ReadonlyMap<string, Excha
     // This run may poll more often, so the last reply lasts longer.
     const repeat = (exchange: Exchange) =>
       Array<Exchange>(
-        Math.min(exchange.count, repetitionsMax) + (exchange === group.at(-1) ? repetitionsMax : 0),
+        Math.min(exchange.count, repetitionsMax) +
+          (exchange === group.at(-1) ? lastRepetitions : 0),
       ).fill(exchange);
     groups.set(key, group.flatMap(repeat));
   }
