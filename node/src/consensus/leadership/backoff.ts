@@ -3,8 +3,10 @@
  *
  * A member counts the mandates that it has helped to end, separately for each situation. After a few, it acts only once
  * the situation has lasted for a time that doubles with each. So a fault that stays costs the logarithm of its length,
- * and one that comes and goes costs nothing more once the wait outlasts it. A new situation has no wait.
+ * and one that comes and goes costs nothing more once the wait outlasts it. A new situation has no wait,
+ * unless the member has failed in many others.
  */
+import type { ColdStart } from "../effect.ts";
 import type { ContractView } from "../state/contractView.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
@@ -12,17 +14,18 @@ import type { Backoff } from "../state/suspicion.ts";
 import { listResponding } from "./peers.ts";
 
 /** An `election` is a vote of no confidence, or a resignation. */
-type Remedy = "election" | "cold-start";
+type Remedy = "election" | ColdStart;
 
 /** An attempt after a leader has served probably helps, so more of these are free. */
-const attemptsWithoutWait = { afterService: 20, other: 6 } as const;
+const attemptsWithoutWait = { afterService: 20, other: 6, total: 32 } as const;
+/** A leader may serve briefly during an outage, so the counts are cleared only once it has served for this long. */
 const calmMs = 600_000;
-/** Older releases may have left any number of failed cold starts on the contract. */
-const recordedFailuresMax = attemptsWithoutWait.other + 8;
+/** For counts that say nothing of the present situation: the total, and the cold starts on the contract. */
+const blindDoublingsMax = 8;
 
 /** Call this with each report. It sums the members up in numbers, so that there are few different situations. */
 export function recordSituation(replica: Replica): Replica {
-  const { view, backoff, suspicion, setup, awakeMs } = replica;
+  const { view, backoff, setup, awakeMs } = replica;
   if (view === null) return replica;
   const { members } = view.roster;
   const responding = listResponding(replica, view.roster);
@@ -35,28 +38,32 @@ export function recordSituation(replica: Replica): Replica {
   const situation = `${leaderResponds} ${normal.length} ${reach}`;
   const boots = responding.map(({ boot }) => boot.bootKey).join();
   const isSame = situation === backoff.situation && boots === backoff.boots;
-  const isCutOff = reach < quorumSize(members.length);
-  const updated = {
+  const isServed = awakeMs - findServedMs(replica, view) <= setup.suspectAfterMs;
+  const calmAwakeMs = isServed ? backoff.calmAwakeMs : awakeMs;
+  const updated: Backoff = {
     ...backoff,
     situation,
     boots,
     sinceAwakeMs: isSame ? backoff.sinceAwakeMs : awakeMs,
-    cutOffAwakeMs: isCutOff ? awakeMs : backoff.cutOffAwakeMs,
-    calmAwakeMs: isCutOff || suspicion.cause !== null ? awakeMs : backoff.calmAwakeMs,
+    cutOffAwakeMs: reach < quorumSize(members.length) ? awakeMs : backoff.cutOffAwakeMs,
+    calmAwakeMs,
+    counts: awakeMs - calmAwakeMs > calmMs ? new Map() : backoff.counts,
   };
-  const isCalm = awakeMs - updated.calmAwakeMs > calmMs;
-  const counts = new Map([...backoff.counts].filter(([key]) => !isCalm || !isRecurring(key)));
-  return { ...replica, backoff: { ...updated, counts } };
+  return { ...replica, backoff: updated };
 }
 
 export function isBackingOff(replica: Replica, view: ContractView, remedy: Remedy): boolean {
   const { key, sinceMs } = describeAttempt(replica, view, remedy);
-  const recorded = remedy === "cold-start" ? countFailedColdStarts(replica, view) : 0;
+  const recorded = remedy === "election" ? 0 : countFailedColdStarts(view, remedy);
   const free = key === "served" ? attemptsWithoutWait.afterService : attemptsWithoutWait.other;
-  const doublings = Math.max(replica.backoff.counts.get(key) ?? 0, recorded) - free;
-  return (
-    doublings >= 0 && replica.awakeMs - sinceMs < replica.setup.suspectAfterMs * 2 ** doublings
+  const { counts } = replica.backoff;
+  const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
+  const doublings = Math.max(
+    Math.max(counts.get(key) ?? 0, recorded) - free,
+    Math.min(total - attemptsWithoutWait.total, blindDoublingsMax),
   );
+  const waitMs = replica.setup.suspectAfterMs * 2 ** doublings;
+  return doublings >= 0 && replica.awakeMs - sinceMs < waitMs;
 }
 
 /** The attempt counts only once the mandate ends, so a chain that is down makes no wait longer. */
@@ -66,32 +73,35 @@ export function recordAttempt(replica: Replica, view: ContractView, remedy: Reme
 }
 
 /** Call this when a mandate ends. */
-export function countAttempt({ backoff, awakeMs }: Replica, hasServed: boolean): Backoff {
+export function countAttempt({ backoff, awakeMs }: Replica): Backoff {
   const { attempt } = backoff;
-  const counts = new Map([...backoff.counts].filter(([key]) => !hasServed || isRecurring(key)));
+  const counts = new Map(backoff.counts);
   if (attempt !== null) counts.set(attempt, (counts.get(attempt) ?? 0) + 1);
   return { ...backoff, counts, attempt: null, sinceAwakeMs: awakeMs, calmAwakeMs: awakeMs };
 }
 
 /** The key under which an attempt counts, and since when its situation has lasted. */
 function describeAttempt(replica: Replica, view: ContractView, remedy: Remedy) {
-  const { backoff, suspicion, following, leadership } = replica;
+  const { cutOffAwakeMs, sinceAwakeMs, situation } = replica.backoff;
+  const servedMs = findServedMs(replica, view);
+  if (cutOffAwakeMs >= Math.max(servedMs, replica.suspicion.mandateSeenAwakeMs))
+    return { key: "reconnected", sinceMs: cutOffAwakeMs };
+  if (remedy !== "election") return { key: remedy.kind, sinceMs: sinceAwakeMs };
+  if (Number.isFinite(servedMs)) return { key: "served", sinceMs: servedMs };
+  return { key: situation, sinceMs: sinceAwakeMs };
+}
+
+/** When this mandate's leader was last known to serve, on the `awakeMs` clock. */
+function findServedMs({ following, leadership }: Replica, view: ContractView): number {
+  if (leadership?.stage === "active") return leadership.quorumAwakeMs;
   const isFollowing = following?.mandate === view.mandate && following.active;
-  const servedMs = isFollowing ? following.heardAwakeMs : (leadership?.quorumAwakeMs ?? 0);
-  if (backoff.cutOffAwakeMs >= Math.max(servedMs, suspicion.mandateSeenAwakeMs))
-    return { key: "reconnected", sinceMs: backoff.cutOffAwakeMs };
-  if (isFollowing || leadership?.stage === "active") return { key: "served", sinceMs: servedMs };
-  return { key: remedy === "election" ? backoff.situation : remedy, sinceMs: backoff.sinceAwakeMs };
+  return isFollowing ? following.heardAwakeMs : Number.NEGATIVE_INFINITY;
 }
 
-/** Leaders serve briefly in these situations, so only `calmMs` without any trouble clears their counts. */
-function isRecurring(key: string): boolean {
-  return key === "reconnected" || key === "served";
-}
-
-/** A leader that restarts forgets its counts, but the contract lists the cold starts that its log lacks. */
-function countFailedColdStarts({ membership }: Replica, view: ContractView): number {
-  if (view.coldMandate !== view.mandate) return 0;
-  const later = view.beginnings.length - 1 - view.beginnings.indexOf(membership.beginning);
-  return Math.min(later, recordedFailuresMax);
+/** A leader that restarts forgets its counts, but the contract lists the cold starts that the greatest log lacks. */
+function countFailedColdStarts({ beginnings }: ContractView, { former }: ColdStart): number {
+  const later = beginnings.includes(former)
+    ? beginnings.length - 1 - beginnings.indexOf(former)
+    : 0;
+  return Math.min(later, attemptsWithoutWait.other + blindDoublingsMax);
 }

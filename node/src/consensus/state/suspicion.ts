@@ -66,7 +66,7 @@ export type Backoff = {
   readonly sinceAwakeMs: number;
   /** When this member last neither reached a quorum, nor a member that hears one. */
   readonly cutOffAwakeMs: number;
-  /** Since when it has been in one mandate, neither cut off nor suspecting the leader. */
+  /** Since when this mandate's leader has served it without a break. */
   readonly calmAwakeMs: number;
   /** The situation in which this member has tried to end the mandate, and the counts of the earlier attempts. */
   readonly attempt: string | null;

@@ -2,18 +2,25 @@
 import { expect, test } from "vitest";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Input } from "../../../../node/src/consensus/input.ts";
+import { hash, mandate, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
+import { origin } from "../../../../node/src/consensus/state/log.ts";
+import { boot } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
-import { a, b, c, d, e } from "../boots.ts";
+import { a, a2, b, c, d, e } from "../boots.ts";
 import {
+  connect,
   durable,
   emptyDisk,
+  findEffects,
   makeAppend,
   makeReport,
   makeRoster,
+  makeSetup,
   makeView,
   observeView,
   receive,
   registered,
+  stepAll,
   tick,
 } from "../support.ts";
 
@@ -116,4 +123,36 @@ test("8.20 a member that keeps being cut off votes only once it is back, until t
   expect(member.waitFor("sign-vote", served, 610)).toBeNull();
   expect(member.waitFor("cast-vote", [], 10)).toBeNull();
   expect(member.waitFor("cast-vote", member.reports([c, d]))).toBe(2);
+});
+
+/** Seconds until a leader with an empty disk asks for a cold start, after so many that succeeded and failed. */
+function waitForColdStart(earlier: number, failed: number): number {
+  const beginnings = Array.from({ length: earlier + 1 + failed }, (_, at) =>
+    hash(`${at + 1}`.padStart(64, "0")),
+  );
+  const view = { ...makeView(makeRoster([a, b, c]), 1, a), coldMandate: mandate(1), beginnings };
+  const last = { ...origin, term: term(1), index: 1 };
+  const report = makeReport(1, {
+    status: "recovering",
+    last,
+    beginning: beginnings[earlier] ?? noHash,
+  });
+  let { replica } = stepAll(boot(makeSetup(a2), emptyDisk, 0), [
+    ...connect(b, c),
+    observeView(view),
+  ]);
+  for (;;) {
+    const taken = stepAll(replica, [
+      receive(b, report),
+      receive(c, report),
+      tick(replica.nowMs + 250),
+    ]);
+    replica = taken.replica;
+    if (findEffects(taken.effects, "cold-start").length > 0 || replica.nowMs > 600_000)
+      return Math.floor(replica.nowMs / 1_000);
+  }
+}
+
+test("8.20 a restarted leader counts the contract's failed cold starts, up to a limit, and none that succeeded", () => {
+  expect([0, 8, 500].map((failed) => waitForColdStart(30, failed))).toEqual([0, 4, 256]);
 });
