@@ -116,6 +116,8 @@ export async function startMeteredMember(rpcUrls: readonly string[]) {
         chain,
         tokenId,
         registration: async () => registration,
+        hasRejoined: () => true,
+        hasSpareFunds: () => true,
         onWaiting: ignore,
         log,
         signal,

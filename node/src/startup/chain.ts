@@ -245,7 +245,7 @@ function createViewReporter(
 
 /** NFT registration: registers this boot and its addresses with the contract. */
 export function register(
-  { config, identity, log, onWaiting, signal }: NodeContext,
+  { config, identity, nodeState, log, onWaiting, signal }: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
   prove: ProveBoot,
@@ -261,6 +261,8 @@ export function register(
     peerEndpoint,
     tokenId: config.tokenId,
     registration: async () => createRegistration(boot, (await prove()).quote),
+    hasRejoined: () => nodeState.member?.runner.replica().status === "normal",
+    hasSpareFunds: chain.canPayForApps,
     onWaiting,
     log: log.child({ part: "enrol" }),
     signal,

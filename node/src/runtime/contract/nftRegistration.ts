@@ -28,6 +28,8 @@ export type NftRegistrationOptions = {
   /** The token to register with; null to use the one that the contract finds for this wallet. */
   readonly tokenId: bigint | null;
   readonly registration: () => Promise<Registration>;
+  readonly hasRejoined: () => boolean;
+  readonly hasSpareFunds: () => boolean;
   readonly onWaiting: (reason: string | null) => void;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -92,7 +94,7 @@ function createRegistrationAttempt(
         // A cold start lists recovering boots as well, so the key alone does not show that this process registered.
         if (status.bootKey === bootKey && mayBeRegistered) return "this-boot";
         if (status.waiting) return reregister(await registration());
-        await announceRestart(options);
+        void announceRestart(options);
         return "earlier-boot";
       case "revoked":
         reportWaiting(
@@ -183,17 +185,19 @@ async function updateEndpoints(
   await update("ENDPOINT", listed.endpoint, endpoint, () => chain.updateEndpoint(endpoint));
 }
 
-/** Announces the restart on the chain. The roster does not change, so nothing depends on it. */
-async function announceRestart({
-  chain,
-  bootKey,
-  registration,
-  log,
-}: NftRegistrationOptions): Promise<void> {
+/**
+ * Announces the restart on the chain. The roster does not change, so nothing depends on it. A node may restart in a loop,
+ * so it pays only for a boot that has rejoined, and never from the funds that it needs for elections.
+ */
+async function announceRestart(options: NftRegistrationOptions): Promise<void> {
+  const { chain, bootKey, registration, hasRejoined, log, signal } = options;
   try {
+    while (!hasRejoined()) await pause(pollIntervalMs, undefined, { signal });
+    if (!options.hasSpareFunds()) throw new Error("the wallet is low on funds");
     const { quoteHash } = await registration();
     await chain.announceBoot(bootKey, quoteHash);
   } catch (error) {
+    if (signal.aborted) return;
     log.warn({ error: String(error) }, "this restart could not be announced on the chain");
   }
 }

@@ -6,6 +6,7 @@ import {
   registerWithNft,
 } from "../../../../node/src/runtime/contract/nftRegistration.ts";
 import type { Registration, RegistrationStatus } from "../../../../node/src/runtime/ports.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const own = bootKey("0b".repeat(32));
@@ -61,6 +62,8 @@ function startRegistration(
     ...published,
     tokenId: null,
     registration: async () => registration,
+    hasRejoined: () => true,
+    hasSpareFunds: () => true,
     onWaiting: (what) => waiting.push(what),
     log,
     signal: new AbortController().signal,
@@ -99,6 +102,24 @@ test("a restarted node announces its new boot, and does not count as the boot th
   const { outcome, sent, announced } = startRegistration([registered(former)], mined);
   expect(await outcome).toBe("earlier-boot");
   expect({ sent, announced }).toEqual({ sent: [], announced: [own] });
+});
+
+test("a restart is announced only once the boot has rejoined, and the start does not wait for that", async () => {
+  let isNormal = false;
+  const changes = { hasRejoined: () => isNormal };
+  const { outcome, announced } = startRegistration([registered(former)], mined, changes);
+  expect(await outcome).toBe("earlier-boot");
+  expect(announced).toEqual([]);
+  isNormal = true;
+  await expect.poll(() => announced, { timeout: patienceMs }).toEqual([own]);
+});
+
+test("a wallet that is low on funds announces no restart, and the log says so", async () => {
+  const changes = { hasSpareFunds: () => false };
+  const { outcome, announced, lines } = startRegistration([registered(former)], mined, changes);
+  await outcome;
+  expect(announced).toEqual([]);
+  expect(JSON.stringify(lines)).toContain("the wallet is low on funds");
 });
 
 test("a boot listed by a cold start counts as a restart, not as a registration", async () => {

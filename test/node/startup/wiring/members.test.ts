@@ -118,6 +118,7 @@ test("COLD_START: a cold start waits for all members, unless a majority is enoug
   setClockSpeed(50);
   for (const node of restarted) await node.waitUntilHealthy();
   expect(chain.sent).toContain("coldStart");
+  await until(() => expect(chain.sent).toContain("announceBoot"));
 });
 
 test("a member restarts without the chain only from a stored view that fits it", async () => {
@@ -153,8 +154,7 @@ test("a leader that stops hands over, and after losing its disk serves no read b
   const { inbox, adapters } = createSlowInbox();
   inbox.heldSender = chain.ledger().leader;
   const restarted = await start({ DATA_DIR: temporaryFolder() }, { adapters });
-  await until(() => expect(chain.sent).toContain("announceBoot"));
-  expect((await restarted.status()).role).toBe("recovering");
+  await until(async () => expect((await restarted.status()).role).toBe("recovering"));
   expect((await restarted.request("GET /counter?consistency=local")).status).toBe(503);
   // A cold start puts this boot into the contract, but that does not make it a boot that has lost nothing.
   await start({}, { instance: 1 });
@@ -162,6 +162,7 @@ test("a leader that stops hands over, and after losing its disk serves no read b
   await until(async () => expect((await restarted.status()).mandate).toBe(chain.ledger().mandate));
   await nextTurn();
   expect((await restarted.status()).role).toBe("recovering");
+  expect(chain.sent).not.toContain("announceBoot");
 });
 
 test("a member whose step breaks an invariant stops before it writes, and rejoins from its disk", async () => {
