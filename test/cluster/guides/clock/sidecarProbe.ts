@@ -7,6 +7,7 @@ import { appendFileSync } from "node:fs";
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { join } from "node:path";
 import promises from "node:timers/promises";
+import { renewalPath } from "../../../../node/src/http/credentials/connectionId.ts";
 
 type Exchange = { readonly request: ClientRequest; readonly response: IncomingMessage };
 
@@ -17,14 +18,16 @@ const pause = promises.setTimeout;
 
 /**
  * Records `verified` after each verification, `checked` after each round of health checks, whatever their results, and
- * `STATUS PATH` for each response of a member.
+ * `STATUS PATH` for each response of a member. `moved` follows once all members have responded to a renewal.
  */
 export function probeSidecar(folder: string, readSkippedMs: () => number): void {
   const file = join(folder, `sidecar-${process.argv[process.argv.indexOf("--port") + 1]}`);
   const record = (event: string) => appendFileSync(file, `${readSkippedMs()} ${event}\n`);
+  let hasMoved = false;
   subscribe("http.client.response.finish", (exchange) => {
     const { request, response } = exchange as Exchange;
     if (request.protocol === "https:") record(`${response.statusCode} ${request.path}`);
+    if (request.path === renewalPath && response.statusCode === 200) hasMoved = true;
   });
   globalThis.setTimeout = new Proxy(setTimeout, {
     apply(target, self, args) {
@@ -39,7 +42,11 @@ export function probeSidecar(folder: string, readSkippedMs: () => number): void 
         record("checked");
         return pauseWithoutHop(readSkippedMs, args[0]);
       }
-      if (isCalledBy("keepRenewing")) return pause(2 * pollMs, undefined, { ref: false });
+      if (isCalledBy("keepRenewing")) {
+        if (hasMoved) record("moved");
+        hasMoved = false;
+        return pause(2 * pollMs, undefined, { ref: false });
+      }
       return isCalledBy("keepSignedIn") ? pauseUnlessBehind(args[0]) : pause(...args);
     },
   });

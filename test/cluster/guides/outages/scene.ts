@@ -1,7 +1,6 @@
 /** The running app and its cluster, with the means to fail their providers and to let hours pass. */
 import { expect } from "vitest";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { renewalPath } from "../../../../node/src/http/credentials/connectionId.ts";
 import { listRpcUrls } from "../../../../scripts/clusterAccess/addresses.ts";
 import { openChain, readRunningRehearsal } from "../../../../scripts/local/rehearsal/running.ts";
 import type { CollateralFault } from "../../../../simulator/src/faults.ts";
@@ -62,7 +61,7 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
       await hop(minutesUntil(count) - minutesUntil(count - 1));
       const writtenCount = shop.written.length;
       expect(shop.takeFailedWrites(), message).toEqual([]);
-      await expect.poll(() => clock.listEvents(url), { message }).toContain(`200 ${renewalPath}`);
+      await expect.poll(() => clock.listEvents(url), { message }).toContain("moved");
       await expect.poll(() => shop.written.length, { message }).toBeGreaterThan(writtenCount);
       for (const other of otherSidecars)
         await expect.poll(() => clock.listEvents(other), { message }).toContain("verified");
