@@ -210,7 +210,7 @@ test.skipIf(noBrowser)("a web page of another origin shows the seats", async () 
 test("a route that the service lacks is refused before anything is paid", async () => {
   const command = "npx dstack-cluster deploy --phala --account operator 'PUBLIC_ROUTES=GET /seat'";
   await expect(openInRehearsal(command).ended).rejects.toThrow(
-    /GET \/seat cannot be public.*GET \/seats/,
+    /^error: PUBLIC_ROUTES: GET \/seat cannot be public.*GET \/seats/m,
   );
 });
 

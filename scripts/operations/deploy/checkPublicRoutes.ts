@@ -1,8 +1,8 @@
 /** Compares `PUBLIC_ROUTES` with the routes of a release. A member only warns of a wrong one, and responds with 404. */
 import { execFile } from "node:child_process";
-import { mkdtemp, rm, symlink } from "node:fs/promises";
+import { mkdtemp, realpath, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Config } from "../../../node/src/config/config.ts";
@@ -21,12 +21,18 @@ export type RoutesQuestion = {
 const program = fileURLToPath(new URL("./checkRoutesProgram.ts", import.meta.url));
 const loadMsMax = 60_000;
 
-export async function checkPublicRoutes(config: Config, release: Release): Promise<Findings> {
+/** @param record the file that lists the release */
+export async function checkPublicRoutes(
+  config: Config,
+  release: Release,
+  record: string,
+): Promise<Findings> {
   const { publicRoutes: routes, servicesOn, servicesOff } = config;
   if (routes.length === 0) return { refusals: [], warnings: [] };
   const scratch = await mkdtemp(join(tmpdir(), "routes-"));
   try {
-    const files = config.services.length === 0 ? [] : [await exportService(release, scratch)];
+    const files =
+      config.services.length === 0 ? [] : [await exportService(release, record, scratch)];
     const question: RoutesQuestion = { files, selection: { servicesOn, servicesOff }, routes };
     // The service gets none of this process's secrets.
     const options = { env: {}, timeout: loadMsMax, killSignal: "SIGKILL" } as const;
@@ -46,8 +52,13 @@ export async function checkPublicRoutes(config: Config, release: Release): Promi
 }
 
 /** @returns the service's file as of the release's commit, with the packages that are installed now */
-async function exportService({ service, gitCommit }: Release, scratch: string): Promise<string> {
-  const project = findServiceProject();
+async function exportService(
+  { service, gitCommit }: Release,
+  record: string,
+  scratch: string,
+): Promise<string> {
+  // The workspace of a rehearsal is not the project, but its record is a link into it.
+  const project = findServiceProject() ?? findServiceProject(dirname(await realpath(record)));
   if (project === null || service === undefined) throw new Error("the service is not here");
   if (gitCommit === noCommit) return join(project.folder, serviceFile);
   const folder = join(scratch, "service");
