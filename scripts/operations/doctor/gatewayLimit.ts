@@ -22,7 +22,8 @@ export async function checkGatewayLimits(
   // The test briefly keeps callers from a member, which only a healthy cluster can afford.
   for (const [name, { url }] of members) {
     const { result } = await checkClientEndpoint({ name, member: { endpoint: url } }, timeoutMs);
-    if (result === "ill") return [unjudged("gateway", `${name} is unhealthy`, "fix that first")];
+    if (result === "ill")
+      return [unjudged("gateway limit", `${name} is unhealthy`, "fix that first")];
   }
   const byGateway = new Map([...members.values()].map(({ url }) => [getGateway(url), url]));
   const diagnoses: Diagnosis[] = [];
@@ -33,7 +34,7 @@ export async function checkGatewayLimits(
 const getGateway = (url: string) => new URL(url).host.replace(/^[^.]*\./, "");
 
 export async function probeGateway(url: string, timeoutMs: number): Promise<Diagnosis> {
-  const check = `gateway ${getGateway(url)}`;
+  const check = `${getGateway(url)}: gateway limit`;
   const { hostname, port } = new URL(url);
   const sockets: TLSSocket[] = [];
   async function isAccepted(): Promise<boolean> {

@@ -35,11 +35,12 @@ test("callers fill the gateway although the node closes their connections, and d
       environment,
     );
     const diagnoses: readonly Diagnosis[] = JSON.parse(stdout);
-    return diagnoses.filter(({ check }) => check.startsWith("gateway"));
+    return diagnoses.filter(({ check }) => check.endsWith("gateway limit"));
   }
 
+  // These callers alone reach the limit, because the connections of `deploy` may end at any time.
+  for (let count = 0; count < 40; count += 1) expect(await callAndStay()).toBe(true);
   gateway.setLimits({ connectionsMax: 40 });
-  for (let count = 0; count < 40; count += 1) await callAndStay();
   expect(await callAndStay()).toBe(false);
   expect(await checkGateways()).toMatchObject([
     { found: "could not be judged: node2 is unhealthy" },
@@ -49,7 +50,7 @@ test("callers fill the gateway although the node closes their connections, and d
   gateway.setLimits({ connectionsMax: 100 });
   expect(await checkGateways()).toMatchObject(
     ["prod1", "prod2"].map((machine) => ({
-      check: `gateway ${machine}.localhost:${gatewayPort}`,
+      check: `${machine}.localhost:${gatewayPort}: gateway limit`,
       result: "doubtful",
       remedy: expect.stringContaining("max_connections_per_app = 0"),
     })),
