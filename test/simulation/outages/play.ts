@@ -43,7 +43,8 @@ export function playOutage(shape: ShapeName, seed: number, outageMs: number): Ou
   const repairedMs = world.queue.nowMs();
   stage.until("a leader serves", () => sites.some((site) => isServing(stage, site)), 2_000);
   const recoveryMs = world.queue.nowMs() - repairedMs;
-  stage.run(100);
+  // A pause or a slow write that began during the outage may not have ended yet.
+  stage.run(1_000);
   stage.untilWell();
   stage.expectValue(1, sites);
   return { paid, recoveryMs };
