@@ -144,6 +144,8 @@ test("a member restarts without the chain only from a stored view that fits it",
 });
 
 test("a leader that stops hands over, and after losing its disk serves no read before it has rejoined", async () => {
+  // Made first, so that it is removed after the nodes have stopped.
+  const emptyDisk = temporaryFolder();
   const { chain, start, serveAll } = createTestBed(simulator, 2);
   const [leader, follower] = (await serveAll()) as readonly [TestNode, TestNode];
   await leader.request("POST /increment");
@@ -153,7 +155,7 @@ test("a leader that stops hands over, and after losing its disk serves no read b
   await follower.stop();
   const { inbox, adapters } = createSlowInbox();
   inbox.heldSender = chain.ledger().leader;
-  const restarted = await start({ DATA_DIR: temporaryFolder() }, { adapters });
+  const restarted = await start({ DATA_DIR: emptyDisk }, { adapters });
   await until(async () => expect((await restarted.status()).role).toBe("recovering"));
   expect((await restarted.request("GET /counter?consistency=local")).status).toBe(503);
   // A cold start puts this boot into the contract, but that does not make it a boot that has lost nothing.
