@@ -138,3 +138,14 @@ furtherTest("a member restarts while callers fill the URL up to a gateway's limi
   await fault({ kind: "node-fault", act: "start", number: 2 });
   await waitUntilHealthy(operator);
 });
+
+furtherTest("a member that only hears the leader leaves the URL", async () => {
+  const { operator, trials, send, fault, curl } = await deployPublicly();
+  const [shared = "", single = ""] = trials.map(({ url }) => url);
+  // node2 cannot dial the other two, which still dial it.
+  await send("/cloud", new URL(shared).hostname.replace(/^\w+\./, ""));
+  await expect.poll(() => curl(`${single}/status`).catch(() => "closed"), slowly).toBe("closed");
+  await fault({ kind: "part-fault", act: "let-go" });
+  await waitUntilHealthy(operator);
+  await expect.poll(() => curl("-X", "POST", `${single}/increment`), slowly).toHaveProperty("value");
+});

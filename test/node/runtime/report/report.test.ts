@@ -172,6 +172,17 @@ test("the status lists the RPC endpoints that disagree about the chain, and none
   expect(getNodeStatus({ ...nodeState, chain: null }, nowMs).chain.disagreeing).toEqual([]);
 });
 
+test("a follower that hears the leader is unhealthy if it cannot reach the leader, or the leader has no quorum", () => {
+  const served = { ...withLeader(alone, 10), awakeMs: nowMs };
+  const getReason = (changes: Partial<Replica>) =>
+    getHealthReason(createNodeState({ ...served, ...changes }, [viewWith(all)]));
+  expect(getReason({})).toBe("healthy");
+  const peer = { ...makePeer(otherMember.id, 10), connected: false };
+  expect(getReason({ peers: new Map([[otherMember.bootKey, peer]]) })).toContain("no channel to the leader");
+  const following = { ...(served.following ?? expect.unreachable()), heardAwakeMs: 0 };
+  expect(getReason({ following })).toContain("last reported a quorum 10000 ms ago");
+});
+
 test("status fields are null while unknown, also after a restart", () => {
   const self = { bootKey: selfMember.bootKey, endpoint: "", version: "0", startedMs: 0 };
   expect(getNodeStatus(newNodeState({ ...self, attestationRoot: "intel" }), nowMs)).toMatchObject({
