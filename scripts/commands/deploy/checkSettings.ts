@@ -41,7 +41,7 @@ export async function checkSettings(
     return members.map(({ endpoint }) => endpoint);
   });
   const config = isNew && problems.length === 0 ? readMeasuredConfig(appCompose.text) : null;
-  const routes = config && (await checkPublicRoutes(config, release, options.record));
+  const routes = config && (await checkPublicRoutes(config, release, options));
   // A file that is deployed already must not keep the operator from replacing a member.
   return {
     refusals: [

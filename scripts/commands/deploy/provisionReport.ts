@@ -5,6 +5,7 @@ import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
+import { listPublicRoutes } from "../../operations/deploy/publicUrls.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import {
   describeAppAnchors,
@@ -234,11 +235,14 @@ function listChanges({
 }: ProvisionPlan): readonly string[] {
   if (previous === null) return [];
   const changed = Object.entries(values).filter(([name, value]) => previous.values[name] !== value);
+  const routes = listPublicRoutes({ values });
+  const closed = listPublicRoutes(previous).filter((route) => !routes.includes(route));
   return [
     ...(previous.release === release
       ? []
       : [`Move from release ${previous.release} to ${release}.`]),
     ...changed.map(([name, value]) => `Set ${name}=${value}.`),
+    ...(closed.length === 0 ? [] : [`Close the public routes ${closed.join(", ")}.`]),
     ...(osImages.length > previous.osImages.length && formerOsImages === undefined
       ? ["Only new members get the new OS image. --move-to-os-image also moves the others."]
       : []),

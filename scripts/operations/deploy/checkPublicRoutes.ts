@@ -10,6 +10,7 @@ import type { ServiceSelection } from "../../../node/src/services/catalog.ts";
 import { exportCommit } from "../release/commit.ts";
 import { findServiceProject, serviceFile } from "../release/project.ts";
 import { noCommit, type Release } from "../release/records.ts";
+import type { DeployOptions } from "./options.ts";
 import type { Findings } from "./overriddenValues.ts";
 
 export type RoutesQuestion = {
@@ -18,14 +19,15 @@ export type RoutesQuestion = {
   readonly routes: readonly string[];
 };
 
+export type RoutesAnswer = { readonly problem: string | null; readonly known: readonly string[] };
+
 const program = fileURLToPath(new URL("./checkRoutesProgram.ts", import.meta.url));
 const loadMsMax = 60_000;
 
-/** @param record the file that lists the release */
 export async function checkPublicRoutes(
   config: Config,
   release: Release,
-  record: string,
+  { record, values }: Pick<DeployOptions, "record" | "values">,
 ): Promise<Findings> {
   const { publicRoutes: routes, servicesOn, servicesOff } = config;
   if (routes.length === 0) return { refusals: [], warnings: [] };
@@ -41,8 +43,11 @@ export async function checkPublicRoutes(
       [program, JSON.stringify(question)],
       options,
     );
-    const problem: string | null = JSON.parse(stdout.slice(stdout.lastIndexOf("\n")));
-    return { refusals: problem === null ? [] : [problem], warnings: [] };
+    const { problem, known }: RoutesAnswer = JSON.parse(stdout.slice(stdout.lastIndexOf("\n")));
+    if (problem === null) return { refusals: [], warnings: [] };
+    const lacking = routes.filter((route) => !known.includes(route)).join(", ");
+    const outdated = `release ${release.version} does not serve ${lacking}, which the deployment has in PUBLIC_ROUTES: add 'PUBLIC_ROUTES=${known.join()}' to this command`;
+    return { refusals: ["PUBLIC_ROUTES" in values ? problem : outdated], warnings: [] };
   } catch {
     const warning = `PUBLIC_ROUTES is not checked, because the services of release ${release.version} cannot be loaded here: run this in the service's repository, after \`npm ci\``;
     return { refusals: [], warnings: [warning] };
