@@ -24,7 +24,7 @@ export const host = "127.0.0.1";
 export const nodeCountMax = 21;
 const peerOffset = 100;
 /** The ports below this offset belong to proxies, clones and sidecars. */
-const publicOffset = 800;
+export const publicOffset = 800;
 /** A node number is never reused, and each number has its own ports. */
 export const nodeNumberMax = peerOffset - 1;
 /** How long a block of ports stays reserved: long enough for a cluster to start listening on them. */

@@ -191,7 +191,7 @@ test("version 0.1.0 is shipped, and serves without the optional services", async
   load = keepReserving();
 });
 
-test.skipIf(noBrowser)("a web page of another origin shows the seats", async () => {
+test.skipIf(noBrowser)("a web page of another origin watches and reserves seats", async () => {
   const url = (await openInRehearsal('echo "$PUBLIC_URL"').ended).trim();
   const html = take("html", "fetch").replace("PUBLIC_URL", url);
   const site = createServer((_, response) =>
@@ -202,9 +202,19 @@ test.skipIf(noBrowser)("a web page of another origin shows the seats", async () 
   // The rehearsal's gateway has its own certificate authority.
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
   await page.goto(`http://127.0.0.1:${await listenLocally(site)}`);
-  await expect.poll(() => page.textContent("#seats"), { timeout: patienceMs }).toContain("Bob");
-  const write = `fetch("${url}/seats/c3", { method: "PUT", body: "{}" }).then(({ status }) => status)`;
-  expect(await page.evaluate(write)).toBe(404);
+  await expect.poll(() => page.textContent("#seats"), { timeout: patienceMs }).toMatch(/Bob.*Cy/s);
+  expect(await reserve("Di")).toBe(true);
+  await expect
+    .poll(() => page.textContent("#seats"), { timeout: patienceMs })
+    .toMatch(/"changes".*"Di"/);
+  // Its headers make the browser ask first.
+  const init = {
+    method: "PUT",
+    headers: { "content-type": "application/json", "idempotency-key": randomUUID() },
+    body: '{"guest":"Flo"}',
+  };
+  const write = `fetch("${url}/seats/f6", ${JSON.stringify(init)}).then(({ status }) => status)`;
+  expect([await page.evaluate(write), await page.evaluate(write)]).toEqual([204, 204]);
 });
 
 test("a route that the service lacks is refused before anything is paid", async () => {

@@ -213,7 +213,7 @@ async function choosePublicRoutes({
   if (!hasVariable(await readTemplate(record, named.version), "PUBLIC_ROUTES")) return {};
   const hasCounter =
     named.service === undefined && !Object.keys(values).some((name) => name.startsWith("SERVICES"));
-  return { PUBLIC_ROUTES: hasCounter ? "GET /status,POST /increment" : "GET /status" };
+  return { PUBLIC_ROUTES: hasCounter ? "GET /status,GET /counter,POST /increment" : "GET /status" };
 }
 
 /**

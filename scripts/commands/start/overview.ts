@@ -2,7 +2,7 @@
 import { relative } from "node:path";
 import { providerName } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
-import { getPccsPort, host } from "../../clusterAccess/ports.ts";
+import { getPccsPort, host, publicOffset } from "../../clusterAccess/ports.ts";
 import { readRecord } from "../../clusterAccess/record.ts";
 import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
 import type { Contracts } from "../../contracts/contracts.ts";
@@ -58,6 +58,7 @@ export function formatOverview(
   return [
     "",
     `Console: ${nodes[0]?.url}`,
+    ...describePublicUrl(nodes[0]),
     "",
     ...columns(rows).map((line) => `  ${line}`),
     "",
@@ -99,6 +100,13 @@ export function toDocument(cluster: Cluster, contracts: Contracts): object {
     rootPassword: cluster.rootPassword,
   };
   return { dataDir: layout.dataDir, rpcUrl, chainId, ...contracts, ...trust, ...production, nodes };
+}
+
+function describePublicUrl(node: ClusterNode | undefined): readonly string[] {
+  const { PUBLIC_ROUTES: routes = "" } = process.env;
+  if (routes === "" || node === undefined) return [];
+  const port = Number(new URL(node.url).port) + publicOffset;
+  return [`Public URL: http://${host}:${port}, for ${routes}`];
 }
 
 function listProviders({ production, clientRpcUrls }: Cluster): readonly string[] {

@@ -142,6 +142,8 @@ export async function startSimulatedProviders(
     const environment = {
       ETH_RPC_URL: rpc,
       CURL_CA_BUNDLE: gatewayCa,
+      // `doctor` asks the hosts only if it has a token.
+      ...(vmmCount > 0 && { DSTACK_VMM_TOKEN: "simulated" }),
       NODE_OPTIONS: `--import=${localhostNamesModule}`,
     };
     if (vmmCount === 0) {

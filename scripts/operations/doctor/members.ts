@@ -270,7 +270,7 @@ export function checkMemberRoot(
 }
 
 const unreachableRemedy =
-  "is its CVM running, and published by the gateway with TLS passed through (…s)? If so, its code may hang: `deploy` the last version that worked, as in docs/troubleshooting.md";
+  "are its CVM and its gateway running? If so, its code may hang: `deploy` the last version that worked, as in docs/troubleshooting.md";
 
 const bootSchema = z.object({ node: z.object({ bootKey: z.string() }) });
 

@@ -39,8 +39,14 @@ test("a cluster runs until Ctrl-C, and keeps its counter at the next start", asy
     expect(JSON.parse(line)).toHaveProperty("level");
   }
 
-  const second = launchScript("start", ["--data-dir", place.dataDir]);
+  const second = launchScript("start", ["--data-dir", place.dataDir], {
+    PUBLIC_ROUTES: "GET /counter",
+  });
   await waitForOutput(second, "Ctrl-C stops everything.");
+  const [, publicUrl] = /^Public URL: (\S+), for GET \/counter$/m.exec(second.output()) ?? [];
+  await expect
+    .poll(() => get(`${publicUrl}/counter`, patienceMs), { timeout: patienceMs })
+    .toMatchObject({ status: 200 });
   expect(second.output()).toContain("found, with its members");
   expect(second.output()).not.toContain("do not follow the governance");
   expect(await increment(urls[1] ?? "")).toBe(4);

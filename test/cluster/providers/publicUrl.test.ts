@@ -147,5 +147,7 @@ furtherTest("a member that only hears the leader leaves the URL", async () => {
   await expect.poll(() => curl(`${single}/status`).catch(() => "closed"), slowly).toBe("closed");
   await fault({ kind: "part-fault", act: "let-go" });
   await waitUntilHealthy(operator);
-  await expect.poll(() => curl("-X", "POST", `${single}/increment`), slowly).toHaveProperty("value");
+  await expect
+    .poll(() => curl("-X", "POST", `${single}/increment`), slowly)
+    .toHaveProperty("value");
 });

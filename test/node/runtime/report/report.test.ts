@@ -178,7 +178,9 @@ test("a follower that hears the leader is unhealthy if it cannot reach the leade
     getHealthReason(createNodeState({ ...served, ...changes }, [viewWith(all)]));
   expect(getReason({})).toBe("healthy");
   const peer = { ...makePeer(otherMember.id, 10), connected: false };
-  expect(getReason({ peers: new Map([[otherMember.bootKey, peer]]) })).toContain("no channel to the leader");
+  expect(getReason({ peers: new Map([[otherMember.bootKey, peer]]) })).toContain(
+    "no channel to the leader",
+  );
   const following = { ...(served.following ?? expect.unreachable()), heardAwakeMs: 0 };
   expect(getReason({ following })).toContain("last reported a quorum 10000 ms ago");
 });

@@ -50,7 +50,9 @@ test("a remembered route that is no longer served is refused with the list that 
   await bed.deploy(["PUBLIC_ROUTES=GET /status,POST /increment"]);
   const refused = await bed.deploy(["SERVICES_ON=none"]);
   expect(refused).toMatchObject({ code: 1, changeCount: 0 });
-  expect(refused.stderr).toMatch(/does not serve POST \/increment.*add 'PUBLIC_ROUTES=GET \/status'/);
+  expect(refused.stderr).toMatch(
+    /does not serve POST \/increment.*add 'PUBLIC_ROUTES=GET \/status'/,
+  );
   const plan = await bed.deploy(["SERVICES_ON=none", "PUBLIC_ROUTES=GET /status", "--dry-run"]);
   expect(plan.stdout).toContain("Close the public routes POST /increment.");
 });
