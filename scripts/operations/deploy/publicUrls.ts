@@ -33,11 +33,16 @@ export function listPublicRoutes({
   return splitList(PUBLIC_ROUTES);
 }
 
-/** @param gateways domains, perhaps with a port. A gateway leads only to the members behind it */
+/**
+ * @param gateways each member's domain, perhaps with a port. A gateway leads only to the members behind it
+ * @returns first the URL with the most members. The order in which they have registered does not matter
+ */
 export function listPublicUrls(cluster: Cluster, gateways: readonly string[]): readonly string[] {
   if (listPublicRoutes(cluster).length === 0) return [];
   const appId = cluster.contract.slice(2).toLowerCase();
-  return [...new Set(gateways)].map((gateway) => `https://${appId}.${gateway}`);
+  return [...Map.groupBy(gateways.toSorted(), (gateway) => gateway)]
+    .toSorted(([, some], [, others]) => others.length - some.length)
+    .map(([gateway]) => `https://${appId}.${gateway}`);
 }
 
 /** A command for each listed route that needs neither a parameter nor a body. */

@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { listPublicUrls } from "../../../../scripts/operations/deploy/publicUrls.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 
@@ -55,4 +56,14 @@ test("a remembered route that is no longer served is refused with the list that 
   );
   const plan = await bed.deploy(["SERVICES_ON=none", "PUBLIC_ROUTES=GET /status", "--dry-run"]);
   expect(plan.stdout).toContain("Close the public routes POST /increment.");
+});
+
+test.each([
+  ["a c c b", "c a b"],
+  ["b c a c", "c a b"],
+  ["c b a", "a b c"],
+])("members behind the gateways %s get their URLs in the order %s", (gateways, expected) => {
+  const cluster = { contract: "0xAB", values: { PUBLIC_ROUTES: "GET /status" } };
+  const urls = expected.split(" ").map((gateway) => `https://ab.${gateway}`);
+  expect(listPublicUrls(cluster, gateways.split(" "))).toEqual(urls);
 });
