@@ -38,6 +38,8 @@ export type ListenerOptions = Pick<AppOptions, "count" | "log"> & {
   readonly limits: ListenerLimits;
   /** Addresses and networks whose connections must begin with a PROXY header. */
   readonly proxyProtocolFrom?: readonly string[];
+  /** Added to the refusals that no router sees. */
+  readonly refusalHeaders?: HttpResponse["headers"];
 };
 
 export type ListenFault = {
@@ -148,7 +150,8 @@ export function readProxyHeaders(server: Server, options: ListenerOptions): () =
 export function refuse(socket: Socket, error: RequestError, options: ListenerOptions): void {
   const refusal = problemResponse(error);
   options.count("http_requests_total", { path: otherPath, status: String(refusal.status) });
-  socket.write(formatRawResponse(refusal));
+  const headers = { ...refusal.headers, ...options.refusalHeaders };
+  socket.write(formatRawResponse({ ...refusal, headers }));
   linger(socket, options.limits);
 }
 

@@ -46,6 +46,9 @@ type PublicOptions = AppOptions &
     readonly logsRequests?: boolean;
   };
 
+/** No caller has credentials here, so a page gains nothing from its user's browser. */
+const anyOrigin = { "access-control-allow-origin": "*", "access-control-expose-headers": "*" };
+
 /** The wildcard does not cover `authorization`, so a browser never sends a token through the gateway. */
 const preflight = {
   "access-control-allow-methods": "GET, HEAD, POST, PUT, PATCH, DELETE",
@@ -65,7 +68,7 @@ export function servePublicRoutes(
   const { limits, log, service } = options;
   const server = createListener(limits, () => false);
   server.maxConnections = connectionsMax;
-  serveRequests(server, options, guard, routes);
+  serveRequests(server, { ...options, refusalHeaders: anyOrigin }, guard, routes);
   const closeWaiting = readProxyHeaders(server, options);
   const failures = trackRepeatedFailures();
   const shouldListen = tolerateFailures(() => {
@@ -141,14 +144,9 @@ function serveRequests(
   });
 }
 
-/**
- * No caller has credentials here, so a page gains nothing from its user's browser.
- *
- * @returns whether this was a preflight request, which is now answered
- */
+/** @returns whether this was a preflight request, which is now answered */
 function allowAnyOrigin({ method, headers }: IncomingMessage, response: ServerResponse): boolean {
-  response.setHeader("access-control-allow-origin", "*");
-  response.setHeader("access-control-expose-headers", "*");
+  for (const [name, value] of Object.entries(anyOrigin)) response.setHeader(name, value);
   if (method !== "OPTIONS" || headers["access-control-request-method"] === undefined) return false;
   response.writeHead(204, preflight).end();
   return true;

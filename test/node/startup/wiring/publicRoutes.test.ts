@@ -156,6 +156,12 @@ test("pages of any origin may call the port, and read its refusals", async () =>
     expect(response.headers.get("access-control-allow-origin")).toBe("*");
 });
 
+test("a page can also read why its request was not parsed", async () => {
+  const { node } = await servePublic();
+  const response = await sendRaw(node, `GET /status HTTP/1.1\r\nx: ${"a".repeat(70_000)}\r\n\r\n`);
+  expect(response).toMatch(/^HTTP\/1.1 431 .*\r\naccess-control-allow-origin: \*\r\n/s);
+});
+
 test("X-Forwarded-For changes no limit, and both ports share one", async () => {
   const { bed, node, request } = await servePublic({
     RATE_LIMIT: "1",
