@@ -260,10 +260,10 @@ test("verify fails without a result if the RPC endpoints disagree", async () => 
     liar.tamper(async ({ method }, answer) =>
       method === "eth_chainId" ? '{"jsonrpc":"2.0","id":1,"result":"0x1"}' : answer(),
     );
-    const both = ["--rpc", cluster.rpcUrl, "--rpc", liar.url, "--timeout", "5"];
-    const { code, output, complaint } = await run(contract(), ...both);
+    const all = [cluster.rpcUrl, liar.url, cluster.rpcUrl].flatMap((url) => ["--rpc", url]);
+    const { code, output, complaint } = await run(contract(), ...all, "--timeout", "5");
     expect({ code, output }).toEqual({ code: 1, output: "" });
-    expect(complaint).toMatch(/the chain is disputed: rpc 1 \(.*\), rpc 2 \(.*\) disagree/);
+    expect(complaint).toMatch(/disputed: .* in the minority: rpc 2 \(\S+\)\. Every --rpc must/);
   } finally {
     await liar.stop();
   }

@@ -90,5 +90,5 @@ function adviseRecovery({ recovery }: Run): string {
     recovery === undefined
       ? "recover the cluster with --recover and a backup, as in docs/recover.md"
       : `begin another recovery with --recovery-number ${recovery.plan.number}`;
-  return `the remaining members are not a quorum, and cannot replace anyone: if the loss is permanent, ${remedy}`;
+  return `the remaining members are not a quorum, and cannot replace anyone: if the loss is permanent, and no outage of a gateway, ${remedy}`;
 }

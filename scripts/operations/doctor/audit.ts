@@ -1,5 +1,6 @@
 /** Shows the weaknesses that `verify` warns of. Unlike `verify`, `doctor` does not check the signatures of the quotes. */
 import type { Bytes32 } from "../deploy/deployment.ts";
+import { isCrowded } from "../provision/placement.ts";
 import { type AuditOptions, audit } from "../verify/audit/audit.ts";
 import { describeSharedMachines } from "../verify/audit/summary.ts";
 import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
@@ -23,7 +24,7 @@ export async function checkWeaknesses(
       topic === "release" && isReleaseKnown ? healthy(topic, text) : [],
     ),
     ...warnings.map(({ topic, found, remedy }) => doubtful(topic, found, remedy)),
-    ...describeSharedMachines(members).map((found) =>
+    ...describeSharedMachines(members, (count) => isCrowded(count, members.length)).map((found) =>
       doubtful("machines", found, "keep backups, and spread the members if you get more machines"),
     ),
   ];

@@ -1,9 +1,10 @@
 /** Checks whether the loss of one gateway would stop the cluster. The members' URLs in the contract name their gateways. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findGatewayDomain } from "../../clusterAccess/gatewayDomain.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { findCrowdedGateways } from "../provision/readiness.ts";
-import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
+import { type Diagnosis, doubtful } from "./diagnosis.ts";
 
 export async function checkGateways(
   rpc: Endpoint,
@@ -13,10 +14,11 @@ export async function checkGateways(
   const { members } = await membershipReader(rpc, contract).membership();
   const sites = members.map(({ wallet, endpoint }) => {
     const name = memberName(deployment?.members ?? {}, wallet) ?? wallet;
-    const [, gateway] = /^https:\/\/[0-9a-f]{40}-\d+s\.([^:/]+)/.exec(endpoint) ?? [];
+    const gateway = findGatewayDomain(endpoint);
     return { name, gateway, machine: deployment?.hosting?.members[name]?.machine };
   });
-  return findCrowdedGateways(sites).map(({ found, remedy }) =>
-    remedy === null ? healthy("gateway", found) : doubtful("gateway", found, remedy),
+  // Without a remedy, the members also share a machine, which has its own warning.
+  return findCrowdedGateways(sites).flatMap(({ found, remedy }) =>
+    remedy === null ? [] : doubtful("gateway", found, remedy),
   );
 }

@@ -2,6 +2,7 @@
 
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
+import { findGatewayDomain } from "../../clusterAccess/gatewayDomain.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Audit } from "./audit/facts.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
@@ -135,7 +136,9 @@ function formatMember(member: MemberVerdict, report: Report): readonly string[] 
   const failures = findings.filter(({ result }) => result === "failed");
   if (!hasResponded && !isVerbose) {
     const reasons = failures.map(({ actual }) => actual).join("; ");
-    return [title, `  does not respond: is it running? (${reasons})`];
+    const gateway = findGatewayDomain(endpoint);
+    const subject = gateway === undefined ? "is it" : `are it and the gateway ${gateway}`;
+    return [title, `  does not respond: ${subject} running? (${reasons})`];
   }
   const listed = isVerbose ? findings : failures;
   return [title, ...columns(toRows(listed)).map((line) => `  ${line}`)];
@@ -247,16 +250,28 @@ function formatSurvivorHint({ verdict, target }: Report): readonly string[] {
     ];
   }
   const recover = "bring the cluster back with `deploy --recover FILE`, as in docs/recover.md.";
+  const gatewayHint = formatGatewayHint(verdict.members);
   if (commands.length === 0) {
     const responding = verdict.members.filter(({ answers }) => answers);
     const isLost = verdict.cluster.view.mandate > 0 && responding.length < verdict.quorum;
-    return isLost ? [`If most machines are lost for good, ${recover}`] : [];
+    return isLost ? [...gatewayHint, `If most machines are lost for good, ${recover}`] : [];
   }
   return [
+    ...gatewayHint,
     "If the quorum is lost for good, take a backup from a member whose quote is valid:",
     ...commands,
     `Then ${recover}`,
   ];
+}
+
+/** From outside, a gateway's outage looks like the loss of its members. But a recovery would lose writes for nothing. */
+function formatGatewayHint(members: readonly MemberVerdict[]): readonly string[] {
+  const gateways = Map.groupBy(members, ({ endpoint }) => findGatewayDomain(endpoint));
+  return [...gateways].flatMap(([gateway, group]) =>
+    gateway === undefined || group.some(({ answers }) => answers)
+      ? []
+      : `Nothing responds behind the gateway ${gateway}. If only the gateway is down, its members return with it.`,
+  );
 }
 
 function formatPinningHint(members: readonly MemberVerdict[]): readonly string[] {

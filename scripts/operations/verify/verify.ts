@@ -67,10 +67,19 @@ export async function verifyCluster(
     } catch (error) {
       // Endpoints that are a block apart agree a moment later.
       const isDisputed = error instanceof ChainError && error.fault.code === "chain.disputed";
-      if (isLastRound || !isDisputed) throw error;
+      const needsAll = method.openContract === undefined && target.endpoints.length > 1;
+      if (isLastRound || !isDisputed) throw needsAll ? explainUnanimity(error) : error;
     }
     await pause(retryMs);
   }
+}
+
+function explainUnanimity(error: unknown): unknown {
+  if (!(error instanceof ChainError)) return error;
+  const { fault, message } = error;
+  if (fault.code !== "chain.disputed" && fault.code !== "chain.unreachable") return error;
+  const remedy = "Every --rpc must respond and agree: try again, or leave out the faulty one";
+  return new ChainError(fault, `${message.replace(/\.$/, "")}. ${remedy}`, { cause: error });
 }
 
 /**

@@ -101,8 +101,12 @@ function noQuorumError<T>(
   quorum: number,
 ): ChainError {
   if (results.length < quorum) return unreachable(failed.map(({ reason }) => reason).join("; "));
-  const names = results.map(({ endpoint }) => endpoint.name).join(", ");
-  const reason = `${names} disagree, and fewer than ${quorum} return the same result`;
+  const listNames = (group: typeof results) =>
+    group.map(({ endpoint }) => endpoint.name).join(", ");
+  const majority = findQuorum(results, Math.floor(results.length / 2) + 1);
+  const others = results.filter(({ key }) => key !== majority?.key);
+  const minority = majority === null ? "" : `; in the minority: ${listNames(others)}`;
+  const reason = `${listNames(results)} disagree, and fewer than ${quorum} return the same result${minority}`;
   return new ChainError({ code: "chain.disputed", reason }, `the chain is disputed: ${reason}`);
 }
 

@@ -105,9 +105,12 @@ function summarizeContract(contract: ContractFacts, members: readonly MeasuredMe
   ];
 }
 
-export function describeSharedMachines(members: readonly MeasuredMember[]): readonly string[] {
+export function describeSharedMachines(
+  members: readonly MeasuredMember[],
+  isTooMany = (count: number) => count > 1,
+): readonly string[] {
   return [...Map.groupBy(members, ({ deviceId }) => deviceId)]
-    .filter(([, group]) => group.length > 1)
+    .filter(([, group]) => isTooMany(group.length))
     .map(
       ([deviceId, group]) =>
         `${listNames(group)} run on the same device, ${deviceId}, so they fail together`,

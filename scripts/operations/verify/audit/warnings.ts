@@ -42,7 +42,7 @@ export function findWeaknesses(facts: Facts, trusted: Trusted): readonly Warning
   const warnings = [
     ...warnIf(otherMembers.length > 0, "members", {
       found: `there is no valid quote of ${otherMembers.join(", ")}, so this covers only the others`,
-      remedy: "fix or replace them",
+      remedy: "check them and their gateways, and replace any that is lost for good",
     }),
     ...files.flatMap((file) => checkFile(file, trusted)),
     ...checkPermissions(facts),

@@ -166,9 +166,7 @@ test("the plan and doctor warn of a gateway whose loss stops the cluster, unless
   const check = async () =>
     checkGateways(bed.chain.rpc, await bed.readContract(), await readSaved());
   await bed.reset();
-  expect(await check()).toMatchObject([
-    { result: "well", found: expect.stringContaining("node1, node3 share") },
-  ]);
+  expect(await check()).toEqual([]);
   expect((await bed.deploy()).stdout).toContain("whenever that machine or its gateway is down");
 
   // Phala Cloud names no gateway for prod3, which the plan must not take for prod1's.

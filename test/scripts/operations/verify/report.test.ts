@@ -104,6 +104,18 @@ test("a passing member takes one line, and a failing member lists its failures",
   ]);
 });
 
+test("a silent gateway is named before the advice to recover", () => {
+  const members = passing.map((member, index) => ({
+    ...member,
+    endpoint: `https://${"ab".repeat(20)}-8080s.${index === 0 ? "one" : "two"}.example`,
+    ...(index === 0 ? {} : { answers: false, passes: false, findings: failingFindings }),
+  }));
+  const text = formatReport(createReport({ members }));
+  expect(text).toContain("does not respond: are it and the gateway two.example running?");
+  expect(text).toMatch(/behind the gateway two\.example\. .*\nIf .* lost for good/);
+  expect(text).not.toContain("behind the gateway one");
+});
+
 test("an unreachable member shows the reason, and no checks", () => {
   const none = { expected: "a response to GET /attestation", actual: "/attestation: refused" };
   const findings = [failed("chain of trust", "attestation", none)];
