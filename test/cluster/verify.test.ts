@@ -256,16 +256,17 @@ test("the caller's compose hashes are checked in addition to the contract's", as
 
 test("verify fails without a result if the RPC endpoints disagree", async () => {
   const liar = await startRpcProxy(cluster.rpcUrl);
+  const honest = await startRpcProxy(cluster.rpcUrl);
   try {
     liar.tamper(async ({ method }, answer) =>
       method === "eth_chainId" ? '{"jsonrpc":"2.0","id":1,"result":"0x1"}' : answer(),
     );
-    const all = [cluster.rpcUrl, liar.url, cluster.rpcUrl].flatMap((url) => ["--rpc", url]);
+    const all = [cluster.rpcUrl, liar.url, honest.url].flatMap((url) => ["--rpc", url]);
     const { code, output, complaint } = await run(contract(), ...all, "--timeout", "5");
     expect({ code, output }).toEqual({ code: 1, output: "" });
     expect(complaint).toMatch(/disputed: .* in the minority: rpc 2 \(\S+\)\. Every --rpc must/);
   } finally {
-    await liar.stop();
+    await Promise.all([liar.stop(), honest.stop()]);
   }
 });
 
