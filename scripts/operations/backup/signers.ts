@@ -12,7 +12,7 @@ import {
   type VerificationStep,
 } from "../receipts/certificate.ts";
 import { isLogName, selectSigningRoster } from "../receipts/history.ts";
-import { readRoster, type SavedRoster } from "../receipts/roster.ts";
+import { readRevocations, readRoster, type SavedRoster } from "../receipts/roster.ts";
 
 export type SignerVerdict = {
   readonly holds: boolean;
@@ -46,19 +46,16 @@ export async function checkSignersOnChain(
   const current = await checkSigners(header, await readRoster(rpc, contract));
   const failures = current.steps.filter(({ result }) => result === "failed");
   if (failures.length !== 1 || failures[0]?.step !== "quorum") return current;
-  const select = (roster: SavedRoster) => selectSigningRoster(roster, header.certified.checkpoint);
-  const former = await readRoster(rpc, contract, header.block).then(select, () => null);
+  const former = await readRoster(rpc, contract, header.block).then(
+    (roster) => selectSigningRoster(roster, header.certified.checkpoint),
+    () => null,
+  );
   if (former === null) {
     const detail = `the endpoint lacks block ${header.block}, whose members may have signed: expected an archive node in --rpc, or --roster`;
     return { ...current, steps: [...current.steps, failed("former members", detail)] };
   }
-  const revoked = select(current.roster)
-    .members.filter((member) => member.revoked)
-    .map(({ wallet }) => wallet);
-  const members = former.members.map((member) => ({
-    ...member,
-    revoked: member.revoked || revoked.includes(member.wallet),
-  }));
+  const latest = { blockHash: current.roster.block.hash };
+  const members = await readRevocations(rpc, contract, former.members, latest);
   return await checkSigners(header, { ...former, members });
 }
 

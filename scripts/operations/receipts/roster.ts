@@ -137,14 +137,6 @@ async function readSavedRecoveries(
   block: BlockSelector,
 ): Promise<readonly SavedRecovery[]> {
   const { callAt, decodeOrThrow } = createViewCalls(rpc, contract);
-
-  /** The owner can still revoke a void token, if its wallet's key has leaked. */
-  async function readMember(member: SavedRoster["members"][number]) {
-    const data = await callAt(nodeOfFunction, [member.wallet], block);
-    const { standing } = decodeOrThrow(() => AbiFunction.decodeResult(nodeOfFunction, data));
-    return toSavedMember({ ...member, revoked: standing === revokedStanding });
-  }
-
   const recoveries: SavedRecovery[] = [];
   for (const { number, checkpoint, lastMandate } of await readRecoveries(rpc, contract, block)) {
     const data = await callAt(abandonedFunction, [BigInt(number)], block);
@@ -154,11 +146,32 @@ async function readSavedRecoveries(
     const abandoned = {
       mandate: lastMandate,
       beginnings,
-      members: await Promise.all(members.map(readMember)),
+      members: await readRevocations(rpc, contract, members, block),
     };
     recoveries.push(recoverySchema.parse({ number, checkpoint, abandoned }));
   }
   return recoveries;
+}
+
+/**
+ * The roster forgets a member that has left. But if its key has leaked, the owner can still revoke its token, even a void one.
+ *
+ * @returns the former members, each marked as revoked if it is so at this block
+ */
+export function readRevocations(
+  rpc: Endpoint,
+  contract: string,
+  members: SavedRoster["members"],
+  block: BlockSelector,
+): Promise<SavedRoster["members"]> {
+  const { callAt, decodeOrThrow } = createViewCalls(rpc, contract);
+  return Promise.all(
+    members.map(async (member) => {
+      const data = await callAt(nodeOfFunction, [member.wallet], block);
+      const { standing } = decodeOrThrow(() => AbiFunction.decodeResult(nodeOfFunction, data));
+      return toSavedMember({ ...member, revoked: member.revoked || standing === revokedStanding });
+    }),
+  );
 }
 
 function toSavedMember({ slot, wallet, revoked }: SavedRoster["members"][number]) {
