@@ -1,8 +1,8 @@
 /**
  * Protects a SQLite file from rollbacks and clones.
  *
- * Each commit also stores a new random token, and the previous one. The app then swaps a key of the cluster from the
- * previous token to the new one, and only then releases the results. So the file is at most one swap ahead of the key,
+ * Each commit also stores a new random token, and the last confirmed one. The app then swaps a key of the cluster from the
+ * confirmed token to the newest, and only then releases the results. So the file is at most one swap ahead of the key,
  * and a start repeats that swap. Any other token in the key means that another copy of the file has gone further.
  * A counter would not do, because two copies can reach the same number with different contents.
  *
@@ -10,13 +10,16 @@
  */
 import { randomUUID } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
+import { isAsyncFunction } from "node:util/types";
 import type { Swap } from "./register.ts";
 
 /**
  * Runs `work` in a transaction, and holds its result or error until no host can undo it. Use it for reads too.
- * `work` must be synchronous, and have no effect outside the database.
+ * `work` must be synchronous, and have no effect outside the database. An error undoes only its own transaction.
  */
-export type Transact = <Result>(work: () => Result) => Promise<Result>;
+export type Transact = <Result>(
+  work: () => Result extends PromiseLike<unknown> ? never : Result,
+) => Promise<Result>;
 
 export type ProtectOptions = {
   /** Each of an app's databases needs its own name, in ASCII. */
@@ -45,6 +48,8 @@ type Job = {
 };
 
 const noToken = "none";
+const notSynchronous =
+  "transact: expected a synchronous function that returns plain data, because later work would be unprotected";
 
 /** Resolves once the file is known to be the newest, and all other copies are fenced. @throws StaleFileError */
 export async function protect(database: DatabaseSync, options: ProtectOptions): Promise<Transact> {
@@ -53,29 +58,47 @@ export async function protect(database: DatabaseSync, options: ProtectOptions): 
   const waiting: Job[] = [];
   let lastBatch = Promise.resolve();
   let tokens = prepareFile(database);
+  // The first commit names the key as its predecessor, so no file of another history can create that key.
+  let confirmed = key;
 
   async function confirm({ previous, current }: Tokens): Promise<void> {
     const found = await swap(key, previous === key ? null : previous, current);
     if (found !== current) throw new StaleFileError(current);
+    confirmed = current;
+  }
+
+  function commit<Result>(work: () => Result): Result {
+    const next = { previous: confirmed, current: randomUUID() };
+    const result = runTransaction(database, tokens.current, next, work);
+    tokens = next;
+    return result;
   }
 
   async function runBatch(): Promise<void> {
-    const jobs = [...waiting];
+    const jobs = waiting.splice(0);
     if (jobs.length === 0) return;
-    // The first commit names the key as its predecessor, so no file of another history can create that key.
-    const previous = tokens.current === firstToken ? key : tokens.current;
-    const next = { previous, current: randomUUID() };
-    const releases = commit(database, tokens.current, next, jobs);
-    tokens = next;
-    await confirm(next);
-    waiting.splice(0, jobs.length);
+    const tokensBefore = tokens;
+    const releases = jobs.map(runJob);
+    try {
+      // Errors need a new token too.
+      if (tokens === tokensBefore) commit(() => undefined);
+      // A commit that has failed may have reached the file. The swap would then make the app refuse its own file.
+      if (readTokens(database).current !== tokens.current) throw new StaleFileError(tokens.current);
+    } catch (error) {
+      if (error instanceof StaleFileError) throw error;
+      // The file is locked or cannot be written, which reveals nothing about its contents.
+      for (const job of jobs) job.reject(error);
+      return;
+    }
+    await confirm(tokens);
     for (const release of releases) release();
   }
 
   function transact<Result>(work: () => Result): Promise<Result> {
+    if (isAsyncFunction(work)) return Promise.reject(new TypeError(notSynchronous));
     return new Promise((resolve, reject) => {
-      waiting.push({ run: () => resolve.bind(null, work()), reject });
-      // One batch is in flight at a time, and none runs after one has failed.
+      waiting.push({ run: () => resolve.bind(null, commit(work)), reject });
+      // One batch is in flight at a time, and none runs once the file is stale.
       lastBatch = lastBatch.then(runBatch);
       lastBatch.catch(reject);
     });
@@ -94,10 +117,29 @@ function prepareFile(database: DatabaseSync): Tokens {
     PRAGMA synchronous = EXTRA;
     CREATE TABLE IF NOT EXISTS rollback_tokens AS SELECT '${noToken}' AS previous, '${noToken}' AS current;
   `);
+  return readTokens(database);
+}
+
+function readTokens(database: DatabaseSync): Tokens {
   return database.prepare("SELECT previous, current FROM rollback_tokens").get() as Tokens;
 }
 
-function commit(database: DatabaseSync, expected: string, next: Tokens, jobs: readonly Job[]) {
+/** An error is held like a result, because it also reveals what the file contains. */
+function runJob(job: Job): () => void {
+  try {
+    return job.run();
+  } catch (error) {
+    if (error instanceof StaleFileError) throw error;
+    return () => job.reject(error);
+  }
+}
+
+function runTransaction<Result>(
+  database: DatabaseSync,
+  expected: string,
+  next: Tokens,
+  work: () => Result,
+): Result {
   database.exec("BEGIN IMMEDIATE");
   try {
     const { changes } = database
@@ -105,23 +147,18 @@ function commit(database: DatabaseSync, expected: string, next: Tokens, jobs: re
       .run(next.previous, next.current, expected);
     // The file was replaced, or another process uses it.
     if (changes !== 1) throw new StaleFileError(expected);
-    const releases = jobs.map((job) => runJob(database, job));
+    const result = requireFinished(work());
     database.exec("COMMIT");
-    return releases;
+    return result;
   } finally {
     if (database.isTransaction) database.exec("ROLLBACK");
   }
 }
 
-/** An error is held like a result, because it also reveals what the file contains. */
-function runJob(database: DatabaseSync, job: Job): () => void {
-  database.exec("SAVEPOINT job");
-  try {
-    return job.run();
-  } catch (error) {
-    // On a full disk, SQLite may have ended the whole transaction.
-    if (!database.isTransaction) throw error;
-    database.exec("ROLLBACK TO job");
-    return () => job.reject(error);
-  }
+function requireFinished<Result>(result: Result): Result {
+  // Its outcome comes too late, and must not end the process.
+  if (result instanceof Promise) result.catch(() => undefined);
+  const { then, next } = Object(result);
+  if (typeof then === "function" || typeof next === "function") throw new TypeError(notSynchronous);
+  return result;
 }

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { DatabaseSync } from "node:sqlite";
 import { parseArgs } from "node:util";
-import { protect } from "./protect.ts";
+import { protect, StaleFileError } from "./protect.ts";
 import { createSwap } from "./register.ts";
 
 await main().catch(exit);
@@ -26,7 +26,8 @@ async function main(): Promise<void> {
       const transact = await starting;
       response.end(`ticket ${await transact(() => issueTicket(database))}\n`);
     } catch (error) {
-      exit(error);
+      if (error instanceof StaleFileError) exit(error);
+      response.writeHead(500).end(`${error}\n`);
     }
   });
   await starting;

@@ -74,6 +74,7 @@ export function createHost() {
 
     return {
       file,
+      database,
       starting,
       respond,
       readToken: () =>

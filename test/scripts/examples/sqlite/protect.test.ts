@@ -1,10 +1,20 @@
 import { copyFileSync, writeFileSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { StaleFileError } from "../../../../scripts/examples/sqlite/protect.ts";
 import { type App, createHost, mishaps, settle } from "./host.ts";
 
-const ownSteps = ["append", "respond", "mishap", "arrive", "kill", "killInTransaction"] as const;
+const ownSteps = [
+  "append",
+  "appendTwice",
+  "fail",
+  "respond",
+  "mishap",
+  "arrive",
+  "kill",
+  "killInTransaction",
+] as const;
 const copySteps = ["save", "startCopy", "startEmpty", "startTwice"] as const;
 type Step = {
   readonly kind: (typeof ownSteps | typeof copySteps)[number];
@@ -41,6 +51,12 @@ async function play(steps: readonly Step[]): Promise<readonly unknown[]> {
     }
     const actions = {
       append,
+      appendTwice() {
+        append();
+        // The host copies the file between two transactions of one batch.
+        append(() => saved.push(host.createFile(app.file)));
+      },
+      fail: () => append(() => app.database.exec(pick(["ROLLBACK", "SELECT nothing"]))),
       respond: app.respond,
       mishap: () => app.respond(pick(Object.keys(mishaps)) as keyof typeof mishaps),
       arrive: () => host.requests.length > 0 && host.execute(pick(host.requests.slice(-3))),
@@ -154,6 +170,71 @@ test("transactions that wait together share one swap, and one's error undoes onl
     { value: "abcd" },
   ]);
   expect(host.requests).toHaveLength(1);
+});
+
+const schema = `
+  CREATE TABLE parents (id INTEGER PRIMARY KEY);
+  CREATE TABLE children (parent REFERENCES parents DEFERRABLE INITIALLY DEFERRED);
+  CREATE TRIGGER keep BEFORE DELETE ON parents BEGIN SELECT RAISE(ROLLBACK, 'parents stay'); END;
+  INSERT INTO parents VALUES (1);
+`;
+
+test.each([
+  ["INSERT INTO children VALUES (7)", "FOREIGN KEY constraint failed"],
+  ["INSERT OR ROLLBACK INTO parents VALUES (1)", "UNIQUE constraint failed"],
+  ["DELETE FROM parents", "parents stay"],
+  ["BEGIN", "within a transaction"],
+  ["ROLLBACK", "no transaction is active"],
+  ["VACUUM", "within a transaction"],
+  ["PRAGMA max_page_count = 20; INSERT INTO log VALUES (zeroblob(999999))", "disk is full"],
+])("%s fails only its own transaction, once the file is confirmed", async (sql, message) => {
+  const { app } = await startWithHistory();
+  await app.finish(app.append("", () => app.database.exec(schema)));
+  const fail = () => app.append("x", () => app.database.exec(sql));
+  const batch = [app.append("c"), fail(), app.append("d")];
+  expect(await app.finish(Promise.allSettled(batch))).toMatchObject([
+    { value: "abc" },
+    { reason: { message: expect.stringContaining(message) } },
+    { value: "abcd" },
+  ]);
+  const alone = fail().catch(() => "released");
+  expect(await Promise.race([alone, settle()])).toBeUndefined();
+  expect(await write(app, "e")).toBe("abcde");
+  expect(await alone).toBe("released");
+});
+
+test("the app goes on after another connection has held the file for too long", async () => {
+  const { app } = await startWithHistory();
+  const reader = new DatabaseSync(app.file, { readOnly: true });
+  reader.exec("BEGIN; SELECT * FROM log");
+  await expect(write(app, "x")).rejects.toThrow("database is locked");
+  reader.close();
+  expect(await write(app, "c")).toBe("abc");
+});
+
+test("after a commit that seemed to fail, the app stops, and its file is still accepted", async () => {
+  const { host, app } = await startWithHistory();
+  const batch = [app.append("c"), app.append("d", () => app.database.exec("COMMIT"))];
+  await expect(app.finish(Promise.all(batch))).rejects.toThrow(StaleFileError);
+  app.kill();
+  expect(await write(host.start(app.file), "e")).toBe("abcde");
+});
+
+test("work that would go on after the commit is refused, and changes nothing", async () => {
+  const { app } = await startWithHistory();
+  const transact = await app.starting;
+  const clear = () => app.database.exec("UPDATE log SET entries = ''");
+  const works = [
+    async () => {
+      await null;
+      clear();
+    },
+    () => Promise.resolve(clear()),
+    () => app.database.prepare("SELECT * FROM log").iterate(),
+  ];
+  for (const work of works)
+    await expect(app.finish(transact<unknown>(work))).rejects.toThrow("expected a synchronous");
+  expect(await write(app, "c")).toBe("abc");
 });
 
 test("a version that adopts a backup accepts only that file, and only once", async () => {
