@@ -105,3 +105,9 @@ export function describeError(error: unknown): string {
   const causeMessage = error.cause instanceof Error ? error.cause.message : "";
   return causeMessage === "" ? error.message : `${error.message}: ${causeMessage}`;
 }
+
+/** Whether `fetch` has certainly sent nothing. Browsers hide the reason for a failure, so there it is always false. */
+export function hasFailedToConnect(error: unknown): boolean {
+  const { code } = Object(Object(error).cause ?? error);
+  return ["ECONNREFUSED", "ENOTFOUND", "UND_ERR_CONNECT_TIMEOUT"].includes(code);
+}

@@ -2,7 +2,7 @@
  * Calls a cluster's services, from Node.js and from web pages. It needs only `fetch`.
  *
  * It calls any member that responds, and ensures that a service's command takes effect only once, however often it is sent.
- * The store's routes under `/v3/` ignore idempotency keys, so a retry can apply a write to them twice.
+ * The routes under `/v3/` and `/@cluster/` ignore idempotency keys, so it does not repeat a write to them that may have run.
  */
 
 import type { Domain } from "../src/services/typedCall.ts";

@@ -23,9 +23,15 @@ export type Request = {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
-  /** The same for all attempts of a command; null for a read-only call. */
+  /** A `command` can be repeated because of its key. A `write` has no key, so it must not arrive twice. */
+  readonly kind: "read" | "command" | "write";
+  /** The same for all attempts of a command; null for other calls. */
   readonly idempotencyKey: string | null;
 };
+
+/** Only services' commands use idempotency keys. The store's routes and the node's own ignore them. */
+const keylessPath = /^\/(v3|v3beta|v3alpha|@cluster)\//;
+const storeReadPath = /^\/v3.*\/(range|get|list|status|leases|timetolive|authenticate)$/;
 
 /** @throws TypeError for a parameter that is missing, or cannot be part of a path */
 export function buildRequest(route: string, input: CallInput): Request {
@@ -40,18 +46,21 @@ export function buildRequest(route: string, input: CallInput): Request {
     value === undefined ? [] : [[name, String(value)]],
   );
   const search = query.length === 0 ? "" : `?${new URLSearchParams(Object.fromEntries(query))}`;
-  const isQuery = method === "GET";
-  const idempotencyKey = isQuery ? null : (input.idempotencyKey ?? createIdempotencyKey());
+  const kind = findKind(method, filledPath);
   return {
     method,
     path: `${filledPath}${search}`,
-    idempotencyKey,
+    kind,
     // For requests from web pages, members accept only this content type, even if there is no body.
-    headers: isQuery
-      ? {}
-      : { "content-type": "application/json", "idempotency-key": `${idempotencyKey}` },
+    headers: method === "GET" ? {} : { "content-type": "application/json" },
+    idempotencyKey: kind === "command" ? (input.idempotencyKey ?? createIdempotencyKey()) : null,
     body: input.body === undefined ? null : JSON.stringify(input.body),
   };
+}
+
+function findKind(method: string, path: string): Request["kind"] {
+  if (method === "GET" || storeReadPath.test(path)) return "read";
+  return keylessPath.test(path) ? "write" : "command";
 }
 
 function encodeSegment(name: string, value: string | undefined): string {

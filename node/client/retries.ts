@@ -1,13 +1,15 @@
 /**
  * Calls one member after another until one responds, always with the same idempotency key.
  *
- * Safety assumes: members remember the key, so that a command takes effect only once, however often it is sent.
+ * Safety assumes: members remember the key, so that a command takes effect only once, however often it is sent. A write
+ * without a key is sent again only if it has certainly not run.
  */
 import type { Discover } from "./discovery.ts";
 import {
   type CallError,
   DoNotRetryError,
   describeError,
+  hasFailedToConnect,
   type Outcome,
   type Problem,
   RefusedError,
@@ -93,8 +95,13 @@ export async function callWithRetries<Result>(
       if (attemptResult.kind === "succeeded") return attemptResult.result;
       if (attemptResult.kind === "refused")
         throw toRefusedError(attemptResult.problem, { outcome, idempotencyKey });
-      if (idempotencyKey !== null && attemptResult.outcome === "indefinite") outcome = "indefinite";
+      if (request.kind !== "read" && attemptResult.outcome === "indefinite") outcome = "indefinite";
       ({ cause, pauseMs } = attemptResult);
+      if (request.kind === "write" && outcome === "indefinite") {
+        signal?.throwIfAborted();
+        const message = `the call may have run, so it was not repeated: ${url} (${describeError(cause)})`;
+        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
+      }
       // An attempt that the timeout cut off is less informative than the previous one.
       if (!timeout.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(cause));
       if (attemptResult.isFinal) permanentlyFailed.add(url);
@@ -137,20 +144,22 @@ type AttemptContext = Omit<Connection, "token"> & {
 
 async function attemptCall<Result>(
   { members, discover, send, token, signal: outer }: AttemptContext,
-  { method, path, headers, body, idempotencyKey }: Request,
+  { method, path, headers, body, kind, idempotencyKey }: Request,
   member: string,
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<AttemptResult<Result>> {
   const requestHeaders = new Headers({
     ...headers,
+    ...(idempotencyKey === null ? {} : { "idempotency-key": idempotencyKey }),
     ...(token === undefined ? {} : { authorization: token }),
   });
   // A redirect would turn a command into a GET request, whose response could be mistaken for the command's result.
-  const redirect = idempotencyKey === null ? "follow" : "manual";
+  const redirect = method === "GET" ? "follow" : "manual";
   discover(member);
   const timeout = createTimeout(attemptTimeoutMs, outer);
   try {
-    const { signal } = timeout;
+    // A write has no second attempt, so it gets the call's whole time.
+    const signal = kind === "write" ? outer : timeout.signal;
     const init = {
       method,
       headers: requestHeaders,
@@ -179,7 +188,8 @@ async function attemptCall<Result>(
     const relayError = error instanceof RelayError ? error : null;
     members.markFailed(member, relayError?.backoffMs);
     const isFinal = error instanceof DoNotRetryError;
-    const outcome = isFinal ? "definite" : (relayError?.outcome ?? "indefinite");
+    const isUnsent = isFinal || hasFailedToConnect(error);
+    const outcome = isUnsent ? "definite" : (relayError?.outcome ?? "indefinite");
     return { kind: "failed", outcome, cause: error, pauseMs: 0, isFinal };
   } finally {
     timeout.clear();

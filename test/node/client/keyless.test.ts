@@ -1,0 +1,58 @@
+/** Calls whose idempotency key a member would ignore. */
+import { afterEach, expect, test, vi } from "vitest";
+import { createClient } from "../../../node/client/index.ts";
+import { freePort } from "../../support/processes.ts";
+import { a, b, json, problem, silent, stubMembers, unreachable } from "./members.ts";
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+const done = () => json({ done: true });
+
+/** The second member serves every call. */
+async function call(route: `${string} /${string}`, respond: () => Response | Promise<Response>) {
+  vi.useFakeTimers();
+  const members = stubMembers({ [a]: [respond], [b]: [done] });
+  const service = createClient({ members: [a, b], fetch: members.fetch }).service();
+  const pending = service.call(route).catch((error: unknown) => error);
+  await vi.advanceTimersByTimeAsync(30_000);
+  return { result: await pending, order: members.order(), key: members.asked[0]?.key };
+}
+
+test.each([
+  ["POST /v3/kv/put", unreachable],
+  ["POST /v3/kv/txn", silent],
+  ["POST /v3beta/kv/deleterange", () => Response.json({ code: 14 }, { status: 503 })],
+  ["POST /v3/lease/grant", () => new Response("<html>", { status: 502 })],
+  ["PUT /@cluster/shares", () => problem(504, "commit.timeout")],
+] as const)("%s is not repeated once it may have run", async (route, respond) => {
+  expect(await call(route, respond)).toMatchObject({
+    result: { name: "UnansweredError", outcome: "indefinite", idempotencyKey: null },
+    order: [a],
+    key: null,
+  });
+});
+
+test.each([
+  ["POST /v3/kv/range", silent],
+  ["POST /v3/auth/user/list", unreachable],
+  ["PUT /@cluster/shares", () => problem(503, "leader.unknown")],
+] as const)("%s is repeated if it only reads, or has not run", async (route, respond) => {
+  expect(await call(route, respond)).toMatchObject({ result: { done: true }, order: [a, b] });
+});
+
+test("a write waits longer than an attempt of a command", async () => {
+  const late = () => new Promise<Response>((resolve) => setTimeout(() => resolve(done()), 20_000));
+  expect(await call("POST /v3/kv/put", late)).toMatchObject({ result: { done: true }, order: [a] });
+});
+
+test("a write moves on from a member that refuses the connection", async () => {
+  const down = `http://127.0.0.1:${await freePort()}`;
+  const members = stubMembers({ [b]: [done] });
+  const store = createClient({
+    members: [down, b],
+    fetch: (url, init) => (String(url).startsWith(down) ? fetch : members.fetch)(url, init),
+  }).service();
+  expect(await store.call("POST /v3/kv/put")).toEqual({ done: true });
+});
