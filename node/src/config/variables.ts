@@ -399,7 +399,7 @@ export const variables = {
     schema: wholeNumber(1, 1_000).default(1),
     group: "chain",
     description:
-      "After how many blocks a change of leader or membership is final, counting the block that contains it. The same delay needs more on a faster chain. A new leader serves before the change is final, unless too few members have the log.",
+      "After how many blocks a change of leader or membership, a contract's event or a service's transaction is final, counting the block that contains it. The same delay needs more on a faster chain. A new leader serves before the change is final, unless too few members have the log.",
     setBy: "operator",
     threat: threats.outdatedChain,
   },

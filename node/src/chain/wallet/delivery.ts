@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { allFailedError, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
 import { createBusyRetrier } from "../endpoints/retries.ts";
-import { classifyError, type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
+import { classifyError, type Endpoint, hexCount } from "../endpoints/rpc.ts";
 import type { SentTransaction } from "./unmined.ts";
 
 export type Delivery = {
@@ -24,7 +24,7 @@ export type Delivery = {
    * @param hashes its versions with different fees, to which the caller may add meanwhile
    */
   waitForReceipt(
-    hashes: string | readonly string[],
+    hashes: readonly string[],
     timeoutMs: number,
   ): Promise<NonNullable<Receipt> | null>;
 };
@@ -34,7 +34,7 @@ const pauseMsMax = 500;
 const rebroadcastEveryMs = 2_000;
 const slowdownMax = 15;
 
-const receiptSchema = z.object({ status: hexCount, blockNumber: hexCount }).nullable();
+export const receiptSchema = z.object({ status: hexCount, blockNumber: hexCount }).nullable();
 export type Receipt = z.infer<typeof receiptSchema>;
 
 /**
@@ -63,15 +63,13 @@ export function createDelivery(
   }
 
   async function waitForReceipt(
-    hashes: string | readonly string[],
+    hashes: readonly string[],
     timeoutMs: number,
   ): Promise<NonNullable<Receipt> | null> {
     const startMs = performance.now();
     let pauseMs = firstPauseMs * slowdown;
     while (performance.now() - startMs < timeoutMs) {
-      const receipts = await Promise.all(
-        [hashes].flat().map((hash) => fetchReceipt(endpoints, hash)),
-      );
+      const receipts = await Promise.all(hashes.map((hash) => fetchReceipt(endpoints, hash)));
       const receipt = receipts.find((found) => found !== null) ?? null;
       if (receipt !== null) {
         slowdown = 1;
@@ -96,19 +94,6 @@ export function createDelivery(
 
   const broadcast = (raw: string) => retryWhileBusy(() => sendToAll(raw));
   return { broadcast, rebroadcast, waitForReceipt };
-}
-
-/** @param confirmations how many blocks the transaction needs, including its own */
-export async function isConfirmedAt(
-  endpoint: Endpoint,
-  hash: string,
-  confirmations: number,
-): Promise<boolean> {
-  // The head is read first, so that a reorganisation in between cannot add to the depth.
-  const head = parseResult(hexCount, await endpoint.call("eth_blockNumber", []), "eth_blockNumber");
-  const method = "eth_getTransactionReceipt";
-  const receipt = parseResult(receiptSchema, await endpoint.call(method, [hash]), method);
-  return receipt !== null && Number(head) - Number(receipt.blockNumber) + 1 >= confirmations;
 }
 
 /** Returns null if the transaction is not mined, as far as the current endpoint knows. */

@@ -4,7 +4,7 @@
  */
 
 import * as Address from "ox/Address";
-import type { Mined, Outgoing } from "../../framework/service.ts";
+import type { Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import {
   type Account,
@@ -13,24 +13,22 @@ import {
   WalletError,
 } from "../../runtime/hosting/sharedWallet.ts";
 import { failover } from "../endpoints/failover.ts";
+import { readMedian } from "../endpoints/medianRead.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
+import { withRateLimitRetries } from "../endpoints/retries.ts";
 import { type Endpoint, hexCount, hexWei, parseResult } from "../endpoints/rpc.ts";
 import { type Fees, isSignedBy, signTransaction } from "../signed/envelope.ts";
 import { readMaxCost, requireAffordable, type WalletState } from "./affordability.ts";
+import { type ConfirmedSendOptions, sendConfirmed } from "./confirmedSend.ts";
 import { fetchDataFee } from "./dataFee.ts";
-import { createDelivery, type Delivery, isConfirmedAt } from "./delivery.ts";
+import { createDelivery } from "./delivery.ts";
 import { capFees, createFeeEstimator, raiseFees, replacementFees } from "./fees.ts";
 
-export type SharedWalletOptions = {
-  readonly endpoints: readonly Endpoint[];
+export type SharedWalletOptions = ConfirmedSendOptions & {
   readonly currentFees: () => Promise<Fees>;
   readonly chainId: number;
-  /** How many endpoints must confirm that a transaction was given up, and after how many blocks. */
-  readonly quorum: number;
-  readonly confirmations: number;
   /** Maximum cost of one transaction without its value, in wei. */
   readonly costMax: bigint;
-  readonly minedTimeoutMs: number;
 };
 
 /** @param openEndpoint creates an endpoint of another chain */
@@ -43,16 +41,18 @@ export function createSharedWallets(
 
   async function openOtherChain(urls: readonly string[]): Promise<typeof homeChainFactory> {
     const endpoints = urls.map(openEndpoint);
-    const response = await failover(endpoints).call("eth_chainId", []);
-    const chainId = Number(parseResult(hexCount, response, "eth_chainId"));
+    const quorum = Math.floor(endpoints.length / 2) + 1;
+    // Transactions are recorded by chain, so with a wrong id an effect would send its transaction a second time.
+    const chainId = await readWithQuorum(endpoints.map(withRateLimitRetries), quorum, {
+      query: async (endpoint) =>
+        Number(parseResult(hexCount, await endpoint.call("eth_chainId", []), "eth_chainId")),
+      toKey: String,
+    });
     // If the given endpoints serve the cluster's own chain, the wallet has the same nonces there, so it is the same
     // wallet.
     if (chainId === homeChain.chainId) return homeChainFactory;
-    const quorum = Math.floor(endpoints.length / 2) + 1;
-    return createWalletFactory(
-      { ...homeChain, endpoints, quorum, currentFees: createFeeEstimator(endpoints, 1), chainId },
-      chainId,
-    );
+    const currentFees = createFeeEstimator(endpoints, quorum);
+    return createWalletFactory({ ...homeChain, endpoints, quorum, currentFees, chainId }, chainId);
   }
 
   return async (wallet, rpcUrls) => {
@@ -66,125 +66,130 @@ export function createSharedWallets(
 }
 
 function createWalletFactory(
-  options: SharedWalletOptions,
+  plainOptions: SharedWalletOptions,
   chain: SharedWallet["chain"],
 ): (wallet: Wallet) => SharedWallet {
-  const endpoints = failover(options.endpoints);
-  const delivery = createDelivery(options.endpoints, () => []);
-
-  async function estimateCost(wallet: Wallet, outgoing: Outgoing) {
-    const request = { from: wallet.address, ...toCallRequest(outgoing) };
-    const [estimate, marketFees, code] = await Promise.all([
-      endpoints.call("eth_estimateGas", [request]),
-      options.currentFees(),
-      request.data === "0x" ? null : endpoints.call("eth_getCode", [request.to, "latest"]),
-    ]);
-    // The transaction would succeed, but do nothing.
-    if (code === "0x") {
-      throw new Error(
-        `${request.to} is not a contract on chain ${options.chainId}: expected one to call`,
-      );
-    }
-    const gas = (BigInt(parseResult(hexCount, estimate, "eth_estimateGas")) * 12n) / 10n;
-    return { gas, marketFees, feeMax: options.costMax / gas };
-  }
-
-  function signOutgoing(
-    wallet: Wallet,
-    outgoing: Outgoing,
-    gas: bigint,
-    nonce: number,
-    fees: Fees,
-  ): SignedTransaction {
-    const { chainId } = options;
-    const { to, data, value } = toCallRequest(outgoing);
-    const unsigned = { chainId, to, data, value: BigInt(value), gas, nonce, fees };
-    const { raw, hash } = signTransaction(wallet, unsigned);
-    const { maxFeePerGas, maxPriorityFeePerGas } = fees;
-    return {
-      from: wallet.address,
-      nonce,
-      hash,
-      raw,
-      maxFeePerGas: String(maxFeePerGas),
-      maxPriorityFeePerGas: String(maxPriorityFeePerGas),
-    };
-  }
-
-  async function readAccount({ address }: Wallet): Promise<Account> {
-    const read = async (method: string, schema: typeof hexCount) =>
-      BigInt(parseResult(schema, await endpoints.call(method, [address, "latest"]), method));
-    // In this order, a transaction that is mined in between counts as both paid and pending, and never as neither.
-    const minedCount = Number(await read("eth_getTransactionCount", hexCount));
-    return { minedCount, balance: await read("eth_getBalance", hexWei) };
-  }
+  const options = { ...plainOptions, endpoints: plainOptions.endpoints.map(withRateLimitRetries) };
+  const { chainId } = options;
+  const endpoints = failover(plainOptions.endpoints);
+  const delivery = createDelivery(plainOptions.endpoints, () => []);
 
   async function readState(
     wallet: Wallet,
     recorded: WalletState["recorded"],
   ): Promise<WalletState> {
-    const [account, dataFee] = await Promise.all([readAccount(wallet), fetchDataFee(endpoints)]);
+    const [account, dataFee] = await Promise.all([
+      readAccount(options, wallet),
+      fetchDataFee(endpoints),
+    ]);
     return { ...account, dataFee, address: wallet.address, recorded };
   }
 
   return (wallet) => ({
     address: wallet.address,
     chain,
-    readAccount: () => readAccount(wallet),
+    readAccount: () => readAccount(options, wallet),
     confirmCount: (recordedCount) => confirmCount(options, wallet, recordedCount),
-    async sign(outgoing, nonceMin, recorded) {
+    async sign(outgoing, nonce, recorded) {
       const state = await readState(wallet, recorded);
-      const nonce = Math.max(nonceMin, state.minedCount);
       // Without this, an empty wallet would fail in the simulation, with a reason that differs between endpoints.
       const value = BigInt(toCallRequest(outgoing).value);
       requireChecksum(outgoing.to);
       requireAffordable(state, nonce, value);
-      const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
-      const signed = signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
-      return requirePayable(state, signed);
+      const { gas, marketFees, feeMax } = await estimateCost(options, wallet, outgoing);
+      const fees = capFees(feeMax, marketFees);
+      return requirePayable(state, signOutgoing(wallet, outgoing, { chainId, gas, nonce, fees }));
     },
     async raiseFee(outgoing, previous, recorded) {
       const state = await readState(wallet, recorded);
       requireUnusedNonce(state, previous);
       requirePayable(state, previous);
-      const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
+      const { gas, marketFees, feeMax } = await estimateCost(options, wallet, outgoing);
       const fees = chooseHigherFees(state, previous, marketFees, feeMax);
-      return requirePayable(state, signOutgoing(wallet, outgoing, gas, previous.nonce, fees));
+      return requirePayable(
+        state,
+        signOutgoing(wallet, outgoing, { chainId, gas, nonce: previous.nonce, fees }),
+      );
     },
     async signEmpty(previous, recorded) {
       const state = await readState(wallet, recorded);
       if (state.minedCount > previous.nonce) return null;
       const empty = { to: wallet.address };
-      const { gas, marketFees } = await estimateCost(wallet, empty);
+      const { gas, marketFees } = await estimateCost(options, wallet, empty);
       // It may exceed the limit on fees by one step, because the chain's nodes would not accept it otherwise.
       const fees = raiseFees(parseFees(previous), capFees(options.costMax / gas, marketFees));
-      return requirePayable(state, signOutgoing(wallet, empty, gas, previous.nonce, fees));
+      return requirePayable(
+        state,
+        signOutgoing(wallet, empty, { chainId, gas, nonce: previous.nonce, fees }),
+      );
     },
-    send: (signed) => sendAny(delivery, signed, options.minedTimeoutMs),
-    isConfirmed: (hash) => isConfirmed(options, hash),
+    send: (signed) => sendConfirmed(options, delivery, signed),
     hasSigned: ({ from, raw }) =>
       from === undefined ? isSignedBy(wallet, raw) : from === wallet.address,
     async sendBalance(to, nonceMin) {
-      const { balance, minedCount: nonce } = await readAccount(wallet);
+      const { balance, minedCount: nonce } = await readAccount(options, wallet);
       if (balance === 0n || nonce < nonceMin) return;
-      const { gas, marketFees, feeMax } = await estimateCost(wallet, { to });
+      const { gas, marketFees, feeMax } = await estimateCost(options, wallet, { to });
       const fees = capFees(feeMax, marketFees);
       const dataFee = await fetchDataFee(endpoints);
       // Twice the fee for gas, because a chain may add other fees too.
       const value = balance - 2n * gas * fees.maxFeePerGas - dataFee(0);
       if (value <= 0n) return;
-      const signed = signOutgoing(wallet, { to, value: String(value) }, gas, nonce, fees);
-      await sendAny(delivery, [signed], options.minedTimeoutMs);
+      const signed = signOutgoing(
+        wallet,
+        { to, value: String(value) },
+        { chainId, gas, nonce, fees },
+      );
+      await delivery.broadcast(signed.raw);
+      await delivery.waitForReceipt([signed.hash], options.minedTimeoutMs);
     },
   });
 }
 
-function isConfirmed(options: SharedWalletOptions, hash: string): Promise<boolean> {
-  return readWithQuorum(options.endpoints, options.quorum, {
-    query: (endpoint) => isConfirmedAt(endpoint, hash, options.confirmations),
+async function estimateCost(options: SharedWalletOptions, wallet: Wallet, outgoing: Outgoing) {
+  const request = { from: wallet.address, ...toCallRequest(outgoing) };
+  const [estimate, marketFees] = await Promise.all([
+    // With too little gas, the transaction would be mined and fail.
+    readMedian(options, "eth_estimateGas", [request], hexCount),
+    options.currentFees(),
+    request.data === "0x" ? null : requireContract(options, request.to),
+  ]);
+  const gas = (estimate * 12n) / 10n;
+  return { gas, marketFees, feeMax: options.costMax / gas };
+}
+
+/** A call of an address without code would succeed, but do nothing. */
+async function requireContract({ endpoints, quorum, chainId }: SharedWalletOptions, to: string) {
+  const hasCode = await readWithQuorum(endpoints, quorum, {
+    query: async (endpoint) => (await endpoint.call("eth_getCode", [to, "latest"])) !== "0x",
     toKey: String,
-    isPreferred: (result) => result,
   });
+  if (!hasCode)
+    throw new Error(`${to} is not a contract on chain ${chainId}: expected one to call`);
+}
+
+function signOutgoing(
+  wallet: Wallet,
+  outgoing: Outgoing,
+  terms: { chainId: number; gas: bigint; nonce: number; fees: Fees },
+): SignedTransaction {
+  const { to, data, value } = toCallRequest(outgoing);
+  const { raw, hash } = signTransaction(wallet, { ...terms, to, data, value: BigInt(value) });
+  return {
+    from: wallet.address,
+    nonce: terms.nonce,
+    hash,
+    raw,
+    maxFeePerGas: String(terms.fees.maxFeePerGas),
+    maxPriorityFeePerGas: String(terms.fees.maxPriorityFeePerGas),
+  };
+}
+
+async function readAccount(options: SharedWalletOptions, { address }: Wallet): Promise<Account> {
+  const params = [address, "latest"];
+  // In this order, a transaction that is mined in between counts as both paid and pending, and never as neither.
+  const minedCount = Number(await readMedian(options, "eth_getTransactionCount", params, hexCount));
+  return { minedCount, balance: await readMedian(options, "eth_getBalance", params, hexWei) };
 }
 
 async function confirmCount(
@@ -237,36 +242,6 @@ function chooseHigherFees(
   const summary = `${previous.hash} is still pending, and a higher fee would not help, or would exceed TRANSACTION_GWEI_MAX`;
   throw new WalletError("unmined", summary);
 }
-
-async function sendAny(
-  delivery: Delivery,
-  signed: readonly SignedTransaction[],
-  timeoutMs: number,
-): Promise<Mined | null> {
-  const last = signed.at(-1);
-  if (last === undefined) return null;
-  // If one of the signed transactions is already mined, the broadcast is refused. The receipt of that transaction will
-  // show this.
-  const refusal = await delivery.broadcast(last.raw).then(
-    () => null,
-    (error: unknown) => error,
-  );
-  const waits = signed.map(async ({ hash }) => {
-    const receipt = await delivery.waitForReceipt(
-      hash,
-      refusal === null ? timeoutMs : refusedReceiptTimeoutMs,
-    );
-    if (receipt === null) throw new Error(`${hash} has not been mined`);
-    const succeeded = BigInt(receipt.status) === 1n;
-    return { hash, block: Number(receipt.blockNumber), succeeded };
-  });
-  const mined = await Promise.any(waits).catch(() => null);
-  if (mined === null && refusal !== null) throw refusal;
-  return mined;
-}
-
-/** Timeout for a receipt that should already exist. */
-const refusedReceiptTimeoutMs = 2_000;
 
 function toCallRequest({ to, data = "0x", value = "0" }: Outgoing) {
   if (!/^0x[0-9a-fA-F]{40}$/.test(to)) throw new Error(`to: expected an address, got "${to}"`);

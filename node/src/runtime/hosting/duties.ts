@@ -27,10 +27,11 @@ import {
   createFailureGauges,
   describeFailure,
   type FailingEffects,
+  findWalletError,
   groupFailures,
 } from "./failures.ts";
 import { bindSecrets, secretPath } from "./serviceSecrets.ts";
-import type { OpenSharedWallet } from "./sharedWallet.ts";
+import { type OpenSharedWallet, UnconfirmedError } from "./sharedWallet.ts";
 import {
   createTransact,
   type ServiceWallets,
@@ -140,15 +141,13 @@ export function createDuties(options: DutiesOptions): Duties {
       const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
       task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return;
-      task.failures += 1;
+      if (findWalletError(error) instanceof UnconfirmedError) {
+        task.nextAttemptMs = nowMs() + retryBackoff.firstMs;
+        task.lastFailure = null;
+        return;
+      }
+      const { message } = recordFailure(service, duty, task, error);
       const { kind, name, id } = duty;
-      const { reason, message } = describeFailure(service, error);
-      const isDeclared = (kind === "timer" ? service.timers : service.effects).has(name);
-      task.lastFailure = {
-        ...describeDuty(duty, task),
-        reason: isDeclared ? reason : "undeclared",
-        message,
-      };
       const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
       log.warn(
         { ...fields, reason: message },
@@ -195,6 +194,18 @@ export function createDuties(options: DutiesOptions): Duties {
       await Promise.all(inFlight);
     },
   };
+}
+
+function recordFailure(service: AnyService, duty: Duty, task: QueuedDuty, error: unknown) {
+  const { reason, message } = describeFailure(service, error);
+  const isDeclared = (duty.kind === "timer" ? service.timers : service.effects).has(duty.name);
+  task.failures += 1;
+  task.lastFailure = {
+    ...describeDuty(duty, task),
+    reason: isDeclared ? reason : "undeclared",
+    message,
+  };
+  return task.lastFailure;
 }
 
 /** A timer's due time may be private, or long past after an outage. So its age counts from when this leader found it. */

@@ -93,7 +93,7 @@ function findThrownMessage(error: unknown): string | undefined {
 }
 
 /** An effect may throw its own error, with the wallet's as the cause. */
-function findWalletError(error: unknown): WalletError | undefined {
+export function findWalletError(error: unknown): WalletError | undefined {
   try {
     return [error, (error as Error).cause].find((each) => each instanceof WalletError);
   } catch {

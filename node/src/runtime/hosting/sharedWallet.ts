@@ -33,6 +33,13 @@ export class WalletError extends Error {
   }
 }
 
+/** The transaction is mined, and only lacks blocks. An attempt that ends with this has not failed. */
+export class UnconfirmedError extends WalletError {
+  constructor(hash: string) {
+    super("unmined", `${hash} waits for CONFIRMATIONS blocks: the next attempt goes on waiting`);
+  }
+}
+
 export type Account = {
   /** In wei. */
   readonly balance: bigint;
@@ -60,11 +67,8 @@ export type SharedWallet = {
    * a transaction that is not recorded waits to be mined.
    */
   confirmCount(recordedCount: number): Promise<number>;
-  /**
-   * Signs a transaction without sending it.
-   * @param nonceMin lower nonces belong to other transactions
-   */
-  sign(outgoing: Outgoing, nonceMin: number, recorded: Recorded): Promise<SignedTransaction>;
+  /** Signs a transaction without sending it. */
+  sign(outgoing: Outgoing, nonce: number, recorded: Recorded): Promise<SignedTransaction>;
   /** Signs a replacement transaction, at a price high enough for the chain's nodes to accept it. */
   raiseFee(
     outgoing: Outgoing,
@@ -73,11 +77,11 @@ export type SharedWallet = {
   ): Promise<SignedTransaction>;
   /** Signs a replacement that does nothing. @returns null if the nonce is mined already */
   signEmpty(previous: SignedTransaction, recorded: Recorded): Promise<SignedTransaction | null>;
-  /** Whether a quorum of the endpoints has this transaction in a block with enough confirmations. */
-  isConfirmed(hash: string): Promise<boolean>;
   /**
-   * Sends the last transaction in `signed`, and waits until any transaction in that list is mined.
+   * Sends the last transaction in `signed`, and waits until a quorum of the endpoints has one of that list in a block
+   * with enough confirmations. If a reorganisation drops it meanwhile, it is sent again.
    * @returns null if none is mined in time
+   * @throws UnconfirmedError if one is mined in time, but not confirmed
    */
   send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
   hasSigned(signed: SignedTransaction): boolean;

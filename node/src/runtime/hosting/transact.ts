@@ -8,7 +8,6 @@
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, toRequest } from "../../framework/command.ts";
-import { readRecovery } from "../../framework/recovery.ts";
 import {
   listTransactions,
   nextNonce,
@@ -93,12 +92,10 @@ export function createTransact({
     }
   }
 
-  /** After a recovery, the chain may have transactions that the state lacks. */
+  /** After a recovery or a rollback, the chain may have transactions that the state lacks. */
   async function findFreeNonce(attempt: Attempt): Promise<number> {
     const { service, key, wallets } = attempt;
     const recordedCount = readNextNonce(service.name, wallets);
-    const recovery = replicated().read((_store, _moment, lookup) => readRecovery(lookup));
-    if (recovery === undefined) return recordedCount;
     const minedCount = await wallets.wallet.confirmCount(recordedCount);
     if (minedCount > recordedCount)
       requireNotHeld(attempt, await record(service, key, [], minedCount));
@@ -113,12 +110,12 @@ export function createTransact({
       const recorded = await record(service, key, []);
       if (recorded.signed.length > 0) return recorded;
       requireNotHeld(attempt, recorded);
-      const nonceMin = await findFreeNonce(attempt);
+      const nonce = await findFreeNonce(attempt);
       if (recorded.isGivenUp) return recorded;
       if (generation > 0) await collectFormerCoins(service.name, wallets);
       const signed = await wallet.sign(
         outgoing,
-        nonceMin,
+        nonce,
         listRecorded(replicated(), service.name, wallet),
       );
       return record(service, key, [{ ...signed, signedMs: wallMs() }]);
@@ -174,10 +171,7 @@ export function createTransact({
       : recorded.signed;
     const mined = await wallet.send(signed);
     if (mined === null) return raiseFee(attempt, signed);
-    if (!signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash)) return mined;
-    // The service may now pay in another way. So neither one endpoint nor a short fork may be able to cause this result.
-    if (await wallet.isConfirmed(mined.hash)) return null;
-    throw new WalletError("unmined", `the empty transaction ${mined.hash} is not confirmed yet`);
+    return signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash) ? null : mined;
   };
 }
 

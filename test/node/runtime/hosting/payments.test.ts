@@ -1,7 +1,13 @@
 /** A service's wallet on a real chain, with the real routes and state machine of one leader. */
 import { randomBytes } from "node:crypto";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { readMedian } from "../../../../node/src/chain/endpoints/medianRead.ts";
+import {
+  createRpcEndpoint,
+  type Endpoint,
+  hexCount,
+  RpcRefusal,
+} from "../../../../node/src/chain/endpoints/rpc.ts";
 import { createFeeEstimator } from "../../../../node/src/chain/wallet/fees.ts";
 import { createSharedWallets } from "../../../../node/src/chain/wallet/sharedWallet.ts";
 import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus/state/ids.ts";
@@ -34,8 +40,34 @@ afterAll(() => anvil.stop());
 
 const mine = () => anvil.rpc("evm_mine");
 
-/** The service's wallet starts with half an ether. No block is mined unless the test does it. */
-async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 } = {}) {
+/** An endpoint that changes its responses to one method. */
+function alter(method: string, change: (response: object | null) => unknown): Endpoint {
+  return {
+    name: "liar",
+    async call(called, params) {
+      const response = await rpc.call(called, params);
+      return called === method ? change(response as object | null) : response;
+    },
+  };
+}
+
+/** It responds after an endpoint that `alter` has made. */
+const slow: Endpoint = {
+  name: "slow",
+  call: (...args) => rpc.call("eth_chainId", []).then(() => rpc.call(...args)),
+};
+
+/**
+ * The service's wallet starts with half an ether. No block is mined unless the test does it. With another
+ * `homeChainId`, the endpoints are the service's own `rpcUrls`.
+ */
+async function createLeader({
+  endpoints = [rpc],
+  quorum = 1,
+  confirmations = 1,
+  homeChainId = 31_337,
+  minedTimeoutMs = 50,
+} = {}) {
   const wallet = createWallet(randomBytes(32));
   const to = `0x${randomBytes(20).toString("hex")}`;
   const fund = (wei: bigint) =>
@@ -48,12 +80,14 @@ async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 }
   const readState = () => store.read("local", (...state) => state);
   let state = await readState();
   const currentFees = createFeeEstimator([rpc], 1);
-  const chain = { endpoints, quorum, confirmations, currentFees, chainId: 31_337 };
+  const chain = { endpoints, quorum, confirmations, currentFees, chainId: homeChainId };
   const open = createSharedWallets(
-    { ...chain, costMax: tenthOfEther, minedTimeoutMs: 50 },
-    () => rpc,
+    { ...chain, costMax: tenthOfEther, minedTimeoutMs },
+    (_url, position) => endpoints[position] ?? rpc,
   );
+  const rpcUrls = homeChainId === 31_337 ? undefined : endpoints.map(({ name }) => name);
   const metrics = createMetrics();
+  const warnings: string[] = [];
   const duties = createDuties({
     services: [spender],
     replicated: () => ({ read: (read) => read(...state) }),
@@ -66,10 +100,10 @@ async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 }
       return outcome;
     },
     secrets: { current: async () => ({ secret: "", generation: 0 }), former: async () => [] },
-    shareWallet: () => open(wallet),
+    shareWallet: () => open(wallet, rpcUrls),
     within: (_service, run) => run(),
     outside: (run) => run(),
-    log: { warn: () => undefined },
+    log: { warn: (_fields, message) => void warnings.push(message) },
     count: metrics.count,
   });
   const app = createApp({ ...fixture({ store }), services: [spender] });
@@ -84,6 +118,7 @@ async function createLeader({ endpoints = [rpc], quorum = 1, confirmations = 1 }
     openWallet: () => open(wallet),
     send,
     metrics,
+    warnings,
     report: duties.report,
     pay: (wei: bigint, mayGiveUp = "root"): Promise<string> =>
       send("POST", "/spend", { to, value: String(wei), mayGiveUp }),
@@ -239,11 +274,9 @@ test("a transaction that is mined in place of its empty replacement counts as pa
 
 test("an empty transaction counts only once a quorum of endpoints has it deep enough", async () => {
   let isBehind = true;
-  const second: Endpoint = {
-    name: "second",
-    call: async (...args) =>
-      isBehind && args[0] === "eth_blockNumber" ? "0x0" : rpc.call(...args),
-  };
+  const second = alter("eth_getBlockByNumber", (block) =>
+    isBehind ? { ...block, number: "0x0" } : block,
+  );
   const leader = await createLeader({ endpoints: [rpc, second], quorum: 2, confirmations: 2 });
   const id = await leader.pay(7n);
   await leader.attempt();
@@ -257,6 +290,115 @@ test("an empty transaction counts only once a quorum of endpoints has it deep en
   isBehind = false;
   await leader.attempt();
   expect(await leader.outcomes()).toEqual({ [id]: "given up" });
+});
+
+const receipt = "eth_getTransactionReceipt";
+const lies: Record<string, Parameters<typeof alter>> = {
+  "that it has failed": [receipt, (real) => real && { ...real, status: "0x0" }],
+  "that it is mined already": [receipt, () => ({ status: "0x1", blockNumber: "0x0" })],
+  "that it is not mined": [receipt, () => null],
+  "a high nonce": ["eth_getTransactionCount", () => "0x100"],
+  "an empty wallet": ["eth_getBalance", () => "0x0"],
+  "too little gas": ["eth_estimateGas", () => "0x1000"],
+  "another chain": ["eth_chainId", () => "0x5"],
+};
+
+describe.each([
+  ["the cluster's chain", { quorum: 2 }],
+  ["a service's own chain", { homeChainId: 1 }],
+])("on %s", (_, chain) => {
+  test.each(Object.entries(lies))(
+    "a payment is not misled by one endpoint of three that reports %s",
+    async (_, lie) => {
+      const leader = await createLeader({ ...chain, endpoints: [alter(...lie), slow, slow] });
+      const id = await leader.pay(7n);
+      await leader.attempt();
+      expect(await leader.outcomes()).toEqual({});
+      await mine();
+      await leader.attempt();
+      expect(await leader.outcomes()).toEqual({ [id]: "paid" });
+      expect(await leader.received()).toBe(7n);
+    },
+  );
+});
+
+test("a payment's outcome waits while no quorum agrees on its block", async () => {
+  const liar = alter(receipt, (real) => real && { ...real, blockNumber: "0x0" });
+  const leader = await createLeader({ endpoints: [liar, rpc], quorum: 2 });
+  await leader.pay(7n);
+  await leader.attempt();
+  await mine();
+  await leader.attempt();
+  expect((await leader.report()).effects[0]?.lastError).toContain("the chain is disputed");
+});
+
+test("an estimate of gas is the median if all endpoints differ, and a revert keeps its reason", async () => {
+  const estimate = (...endpoints: Endpoint[]) =>
+    readMedian({ endpoints, quorum: 2 }, "eth_estimateGas", [{}], hexCount);
+  const reporting = (gas: string): Endpoint => ({ name: gas, call: async () => gas });
+  const revert = new RpcRefusal(3, "execution reverted", "0x");
+  const reverting: Endpoint = { name: "reverting", call: () => Promise.reject(revert) };
+  expect(await estimate(...["0x1", "0x100", "0x20"].map(reporting))).toBe(0x20n);
+  expect(await estimate(reporting("0x1"), reporting("0x20"), reverting)).toBe(0x20n);
+  await expect(estimate(reporting("0x1"), reverting, reverting)).rejects.toBe(revert);
+});
+
+test("a payment waits for its confirmations without a failure, a higher fee or a give-up", async () => {
+  const leader = await createLeader({ confirmations: 3 });
+  const id = await leader.pay(7n);
+  await leader.attempt();
+  await leader.giveUp(id);
+  const [records, warnings] = [leader.listRecords(), [...leader.warnings]];
+  for (const _block of [1, 2]) {
+    await mine();
+    await leader.attempt();
+    expect((await leader.report()).effects).toMatchObject([{ failures: 1, lastError: null }]);
+  }
+  expect(leader.listRecords()).toMatchObject(records);
+  expect(leader.listRecords()).not.toHaveProperty(`service/sent/${id}/empty/1`);
+  expect(leader.warnings).toEqual(warnings);
+  await mine();
+  await leader.attempt(200);
+  expect(await leader.outcomes()).toEqual({ [id]: "paid" });
+});
+
+test("a payment that waits for confirmations fails once the chain has stopped", async () => {
+  const stopped = alter("eth_getBlockByNumber", (block) => ({ ...block, timestamp: "0x1" }));
+  const leader = await createLeader({ endpoints: [stopped], confirmations: 2 });
+  await leader.pay(7n);
+  await leader.attempt();
+  await mine();
+  await leader.attempt();
+  expect((await leader.report()).effects[0]?.lastError).toContain("has no new block to confirm");
+});
+
+test("a payment that a reorganisation drops while it waits is sent again in the same attempt", async () => {
+  let receiptCount = 0;
+  const counting = alter(receipt, (real) => {
+    if (real !== null) receiptCount += 1;
+    return real;
+  });
+  const leader = await createLeader({
+    endpoints: [counting],
+    confirmations: 2,
+    minedTimeoutMs: patienceMs,
+  });
+  const countPending = async () =>
+    Number((await anvil.rpc<{ pending: string }>("txpool_status")).pending);
+  await mine();
+  const id = await leader.pay(7n);
+  const attempt = leader.attempt();
+  await expect.poll(countPending).toBe(1);
+  await mine();
+  await expect.poll(() => receiptCount).toBeGreaterThan(1);
+  await anvil.rpc("anvil_reorg", [1, []]);
+  await expect.poll(countPending).toBe(1);
+  expect(await leader.outcomes()).toEqual({});
+  await anvil.rpc("anvil_mine", [2]);
+  await attempt;
+  expect(await leader.outcomes()).toEqual({ [id]: "paid" });
+  expect(await leader.received()).toBe(7n);
+  expect(leader.warnings).toEqual([]);
 });
 
 test("an effect is given up only by those whom its declaration names", async () => {

@@ -27,7 +27,6 @@ test("a transaction that the former wallet signed is replaced only by that walle
       raiseFee: vi.fn(async () => signed),
       signEmpty: () => expect.unreachable(),
       confirmCount: () => expect.unreachable(),
-      isConfirmed: () => expect.unreachable(),
       send: async () => null,
       hasSigned: ({ raw }) => isSignedBy(key, raw),
       sendBalance: () => expect.unreachable(),

@@ -74,7 +74,6 @@ const unreachableWallet: SharedWallet = {
   raiseFee: notModelled,
   signEmpty: notModelled,
   confirmCount: notModelled,
-  isConfirmed: notModelled,
   send: notModelled,
   hasSigned: () => false,
   sendBalance: notModelled,
