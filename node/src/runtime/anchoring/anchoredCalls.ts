@@ -2,8 +2,8 @@
  * Decides when a call with the header `Anchored` may be answered (protocol.md, 12.12).
  *
  * Hosts may move this member to another fork at any time. So a call is bound to this member's log. Each request goes to a leader
- * of that log, and is valid only in that leader's term. The call fails if the log gets another beginning, or if a snapshot replaces
- * it. Otherwise the committed log has only grown, so an anchor with its root covers all that the call has read or written.
+ * of that log, and is valid only in that leader's term. The call fails if the log gets another beginning, or if a peer's snapshot
+ * replaces it. Otherwise the committed log has only grown, so an anchor of that log covers all that the call has read or written.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { ContractView } from "../../consensus/state/contractView.ts";
@@ -30,6 +30,8 @@ const retryMs = 100;
 const commitPollMs = 20;
 /** If the contract lacks a mined anchor for this long, the chain has taken it back. */
 const missingMsMax = 10_000;
+/** The app pays for each anchor that is mined, even if this member's endpoints never show it. */
+const anchorsPerCallMax = 3;
 
 export function createAnchoredCalls(
   options: AnchoringOptions,
@@ -101,7 +103,8 @@ function refuseRecoveries(
 }
 
 async function confirm(context: Context, call: WaitingCall): Promise<void> {
-  for (;;) {
+  let anchorCount = 0;
+  while (anchorCount < anchorsPerCallMax) {
     requireWaiting(context, call);
     const replica = context.member.runner.replica();
     const leader = findLeaderOfOwnLog(replica);
@@ -109,8 +112,13 @@ async function confirm(context: Context, call: WaitingCall): Promise<void> {
     if (response?.kind === "refused") throw new EtcdError("anchorUnconfirmed", response.detail);
     const isNewEntry = response?.kind === "done" && response.index > replica.commitIndex;
     if (isNewEntry && (await waitUntilCovered(context, call, response.index))) return;
+    if (response?.kind === "done") anchorCount += 1;
     await pause(retryMs);
   }
+  throw new EtcdError(
+    "anchorUnconfirmed",
+    `this member's RPC endpoints show none of its ${anchorCount} anchors: use another member`,
+  );
 }
 
 /** @returns false if the call needs another anchor */
@@ -125,12 +133,10 @@ async function waitUntilCovered(
     requireWaiting(context, call);
     const refusal = refuseRecoveries(view, call);
     if (refusal !== null) throw new EtcdError("anchorUnconfirmed", refusal);
-    const coverage = judgeCoverage(context.member.runner.replica(), view?.anchor ?? null, index);
+    const coverage = judgeCoverage(context.member.runner.replica(), view, index);
     switch (coverage) {
       case "covered":
         return true;
-      case "compacted":
-        return false;
       case "otherLog":
         throw new EtcdError("anchorUnconfirmed", "the contract has the anchor of another log");
       case "uncommitted":

@@ -1,7 +1,9 @@
 /** What a member's own log proves about its leader, and about an anchor (protocol.md, 12.12). */
 import { frontierAt } from "../../consensus/checkpoints/frontiers.ts";
 import { rootOf } from "../../consensus/checkpoints/merkle.ts";
+import { nameOfLog } from "../../consensus/state/beginning.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
+import type { Hash } from "../../consensus/state/ids.ts";
 import { positionAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { findServingLeader, type ServingLeader } from "../calls/currentLeader.ts";
@@ -20,19 +22,33 @@ export function findLeaderOfOwnLog(replica: Replica): ServingLeader | null {
 
 /**
  * - `tooOld`: the contract shows no anchor at or after the entry.
- * - `uncommitted`, `compacted`: this member cannot compute the root yet, or any more.
+ * - `uncommitted`: this member's committed log does not reach the anchor yet.
  */
-export type Coverage = "covered" | "tooOld" | "uncommitted" | "compacted" | "otherLog";
+export type Coverage = "covered" | "tooOld" | "uncommitted" | "otherLog";
 
-/** Whether the anchor covers the entry at `index` of this member's committed log. */
+/**
+ * Whether the view's anchor covers the entry at `index` of this member's committed log.
+ *
+ * Under load, this member may compact the anchored entry before its block is mined, and then cannot compute the root. The
+ * anchor's name decides instead, as in 17.2. No fork can pass that check: a quorum signs only committed entries, under a name
+ * that hashes their own log's beginning (12.5, 17.7). A fork has another beginning, because one beginning has one committed log
+ * (section 17). So the signers had committed the same entries as this member, up to the anchor.
+ */
 export function judgeCoverage(
   replica: Replica,
-  anchor: ContractView["anchor"],
+  view: Pick<ContractView, "anchor" | "beginnings"> | null,
   index: number,
 ): Coverage {
-  if (anchor === null || anchor.index < index) return "tooOld";
-  if (anchor.index > replica.commitIndex) return "uncommitted";
+  if (view?.anchor == null || view.anchor.index < index) return "tooOld";
+  const { anchor, beginnings } = view;
+  const { commitIndex, membership, setup } = replica;
+  if (anchor.index > commitIndex) return "uncommitted";
   const frontier = frontierAt(replica, anchor.index);
-  if (frontier === null) return "compacted";
-  return rootOf(frontier, replica.setup.treeHash) === anchor.logRoot ? "covered" : "otherLog";
+  const isOwnName = (newest: Hash) =>
+    nameOfLog(newest, membership.beginning, setup.digest) === anchor.beginning;
+  const isOwn =
+    frontier === null
+      ? beginnings.some(isOwnName)
+      : rootOf(frontier, setup.treeHash) === anchor.logRoot;
+  return isOwn ? "covered" : "otherLog";
 }

@@ -1,9 +1,10 @@
 /** A follower with a real log, whose hosts interfere between a call and its anchor. */
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { frontierAt } from "../../../../node/src/consensus/checkpoints/frontiers.ts";
 import { rootOf } from "../../../../node/src/consensus/checkpoints/merkle.ts";
-import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
+import { nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
+import { type Hash, hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { createAnchoredCalls } from "../../../../node/src/runtime/anchoring/anchoredCalls.ts";
 import { createLeaderRequests } from "../../../../node/src/runtime/anchoring/leaderRequests.ts";
@@ -70,14 +71,41 @@ test("12.12 neither an old entry from the leader nor an old anchor confirms a ca
 test("12.12 only the root of the member's own committed log counts", () => {
   const { replica, anchorAt, append } = createFollower();
   const anchor = anchorAt(append());
+  const view = { anchor, beginnings: [anchor.beginning] };
   expect([
-    judgeCoverage(replica(), anchor, 2),
-    judgeCoverage(replica(), anchor, 3),
-    judgeCoverage(replica(), null, 2),
-    judgeCoverage(replica(), { ...anchor, logRoot: foreign }, 2),
-    judgeCoverage({ ...replica(), commitIndex: 1 }, anchor, 2),
-    judgeCoverage({ ...replica(), frontiers: [] }, anchor, 2),
-  ]).toEqual(["covered", "tooOld", "tooOld", "otherLog", "uncommitted", "compacted"]);
+    judgeCoverage(replica(), view, 2),
+    judgeCoverage(replica(), view, 3),
+    judgeCoverage(replica(), { ...view, anchor: null }, 2),
+    judgeCoverage(replica(), { ...view, anchor: { ...anchor, logRoot: foreign } }, 2),
+    judgeCoverage({ ...replica(), commitIndex: 1 }, view, 2),
+  ]).toEqual(["covered", "tooOld", "tooOld", "otherLog", "uncommitted"]);
+});
+
+test("12.12 an anchor whose entry is compacted counts only under a name of the member's own log", () => {
+  const { replica, anchorAt, append } = createFollower();
+  const anchor = anchorAt(append());
+  const [earlier, own, later] = [hash("e0".repeat(32)), anchor.beginning, foreign];
+  const judge = (newest: Hash, logBeginning: Hash) => {
+    const beginning = nameOfLog(newest, logBeginning, replica().setup.digest);
+    const view = { anchor: { ...anchor, beginning }, beginnings: [earlier, own, later] };
+    return judgeCoverage({ ...replica(), frontiers: [] }, view, 2);
+  };
+  expect([judge(own, own), judge(later, own)]).toEqual(["covered", "covered"]);
+  const forks = [judge(later, later), judge(own, earlier), judge(later, earlier)];
+  expect(forks).toEqual(["otherLog", "otherLog", "otherLog"]);
+});
+
+test("12.12 a call gives up after three anchors that its member's endpoints do not show", async () => {
+  const { admit, read, show, runRound } = createFollower();
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  read.mockImplementation(async () => {
+    nowMs += 11_000;
+    return show(1);
+  });
+  await expect((await admit(request)).confirm(waiting)).rejects.toThrow("none of its 3 anchors");
+  expect(runRound).toHaveBeenCalledTimes(3);
 });
 
 test.for(["beginning", "snapshot", "recovery"] as const)(
