@@ -373,7 +373,7 @@ groups:
         annotations:
           summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
           description: Send funds to `node.wallet` in its /status. If all wallets are empty, no new leader is recorded, and a cold start fails.
-      # Entries wait for an anchor, which is over five minutes later than `ANCHOR_EVERY_MS`.
+      # Entries wait for an anchor, which is over five minutes later than `ANCHOR_EVERY_MS`, or which the chain dropped that long ago.
       - alert: AnchorOld
         expr: dstack_cluster_anchor_overdue_seconds > 300
         for: 5m

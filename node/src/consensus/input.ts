@@ -1,5 +1,5 @@
 /** Everything that can happen to a replica. */
-import type { SignedCheckpoint } from "./checkpoints/checkpoint.ts";
+import type { Certificate, SignedCheckpoint } from "./checkpoints/checkpoint.ts";
 import type { Message, NoConfidence, Removal } from "./message.ts";
 import type { ContractView } from "./state/contractView.ts";
 import type { Boot, BootKey, Hash, MemberId, Term } from "./state/ids.ts";
@@ -118,6 +118,10 @@ export type ElectionsEnabled = { readonly kind: "elections-enabled" };
 export type SuspensionsEnabled = { readonly kind: "suspensions-enabled"; readonly afterMs: number };
 /** A call waits for a certificate that covers this entry. The runtime repeats this input until there is one. */
 export type CheckpointRequested = { readonly kind: "checkpoint-requested"; readonly index: number };
+/** An anchor should cover this entry without waiting for the interval. */
+export type AnchorRequested = { readonly kind: "anchor-requested"; readonly index: number };
+/** This node has a receipt for its anchor. */
+export type AnchorMined = { readonly kind: "anchor-mined"; readonly certificate: Certificate };
 
 export type Input =
   | Tick
@@ -140,6 +144,8 @@ export type Input =
   | FilesFetched
   | StateHashed
   | CheckpointRequested
+  | AnchorRequested
+  | AnchorMined
   | CheckpointSigned
   | VoteSigned
   | RemovalSigned

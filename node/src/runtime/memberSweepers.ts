@@ -6,6 +6,7 @@ import { declareProtection } from "../framework/protection.ts";
 import { createProtectionReader } from "../stateMachine/owners/protection.ts";
 import { reportShares } from "../stateMachine/owners/report.ts";
 import type { Request } from "../stateMachine/request.ts";
+import { createFirstAnchorRequester } from "./anchoring/firstAnchor.ts";
 import { createGrantRecorder } from "./contract/grantRecorder.ts";
 import { createPermitMonitor } from "./contract/permitMonitor.ts";
 import { createWalletMonitor } from "./contract/walletMonitor.ts";
@@ -67,6 +68,7 @@ export function createInputSweepers(
     createSuspicionTimeout({ setup, replica, replicated, input }),
     createWalletMonitor(chain, runner),
     createPermitMonitor(chain, runner),
+    createFirstAnchorRequester(core),
   ];
 }
 

@@ -122,6 +122,8 @@ export function createPerformer(
 const sentences: Partial<Record<Note["event"], string>> = {
   "rollback-detected":
     "rollback-detected: the members' logs lack the anchor on the chain, so they wait: bring back a disk that holds it",
+  "anchor-lost":
+    "the chain has dropped an anchor, or this node's RPC endpoints lag: the leader sends it again",
 };
 
 function logNote(note: Note, { log, names, elections }: PerformerOptions): void {

@@ -27,6 +27,12 @@ export function findBudgetWaitMs(
   return Math.max(0, Math.ceil(((used + 1 - perDay) * dayMs) / perDay));
 }
 
+/** @returns null if no app has ever paid for an anchor */
+export function readLastChargeMs(lookup: Lookup): number | null {
+  const stored = lookup(usageKey);
+  return stored === null ? null : (JSON.parse(stored) as Usage).timeMs;
+}
+
 export function toChargeRequest(charge: Charge): Request {
   const command = JSON.stringify(charge);
   return { caller: null, idempotencyKey: null, service: chargeAnchorService, command };

@@ -50,7 +50,7 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
   gauge("anchor_overdue_seconds", () => {
     const replica = nodeState.member?.runner.replica();
     if (replica === undefined) return null;
-    const overdueMs = measureAnchorOverdueMs(replica, now() - nodeState.startedMs);
+    const overdueMs = measureAnchorOverdueMs(replica);
     return overdueMs === null ? null : overdueMs / 1_000;
   });
   gauge("chain_age_seconds", () => {

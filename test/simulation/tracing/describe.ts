@@ -22,6 +22,8 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     case "state-captured":
     case "state-hashed":
     case "checkpoint-requested":
+    case "anchor-requested":
+    case "anchor-mined":
     case "checkpoint-signed":
     case "vote-signed":
     case "removal-signed":

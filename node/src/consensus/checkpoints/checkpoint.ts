@@ -1,5 +1,5 @@
 /** Members sign checkpoints: the log and the state up to one index (protocol.md, "Checkpoints"). */
-import type { Hash, MemberId } from "../state/ids.ts";
+import type { Hash, Mandate, MemberId } from "../state/ids.ts";
 
 export type Checkpoint = {
   /**
@@ -55,15 +55,28 @@ export type Certification = {
   /** The latest checkpoint that this member signed. */
   readonly ownSigned: SignedCheckpoint | null;
   readonly lastSentMs: number;
-  /** When the contract's anchor last changed. */
-  readonly anchoredMs: number;
-  /** When this replica last requested an anchor. */
-  readonly anchorSentMs: number;
 };
 
+export type Anchoring = {
+  /** The highest anchor that a view or a receipt has shown since the last recovery. */
+  readonly highestIndex: number;
+  /** When the anchor last advanced. */
+  readonly anchoredMs: number;
+  /** While the contract's anchor is below this index, the next one does not wait for the interval. */
+  readonly urgent: { readonly index: number; readonly sinceMs: number };
+  /** The last certificate that this node has sent. */
+  readonly last: { readonly certificate: Certificate; readonly mandate: Mandate } | null;
+  readonly sentMs: number;
+};
+
+export function noAnchoring(nowMs: number): Anchoring {
+  const urgent = { index: 0, sinceMs: nowMs };
+  const sentMs = Number.NEGATIVE_INFINITY;
+  return { highestIndex: 0, anchoredMs: nowMs, urgent, last: null, sentMs };
+}
+
 export function noCertification(nowMs: number): Certification {
-  const none = { open: [], certificate: null, unsigned: null, ownSigned: null };
-  return { ...none, lastSentMs: nowMs, anchoredMs: nowMs, anchorSentMs: Number.NEGATIVE_INFINITY };
+  return { open: [], certificate: null, unsigned: null, ownSigned: null, lastSentMs: nowMs };
 }
 
 export function isSameCheckpoint(a: Checkpoint, b: Checkpoint): boolean {

@@ -51,6 +51,7 @@ export function createAnchorRounds(options: AnchoringOptions): JoinRound {
     for (const app of apps) if (!unpaid.has(app)) unpaid.set(app, entry.index);
     await chain
       .anchor({ checkpoint: certificate.checkpoint, signatures })
+      .then(() => member.runner.input({ kind: "anchor-mined", certificate }))
       .catch((error: unknown) => {
         // A regular anchor, or another leader's, has come first.
         if (!(error instanceof ClusterError && isRequestObsolete(error.fault))) throw error;

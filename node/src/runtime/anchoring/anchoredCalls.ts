@@ -6,6 +6,7 @@
  * replaces it. Otherwise the committed log has only grown, so an anchor of that log covers all that the call has read or written.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { missingMsMax } from "../../consensus/checkpoints/anchorTick.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
 import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
@@ -28,8 +29,6 @@ type WaitingCall = AnchoredRequest & {
 
 const retryMs = 100;
 const commitPollMs = 20;
-/** If the contract lacks a mined anchor for this long, the chain has taken it back. */
-const missingMsMax = 10_000;
 /** The app pays for each anchor that is mined, even if this member's endpoints never show it. */
 const anchorsPerCallMax = 3;
 

@@ -215,6 +215,10 @@ async function send(
     }
     case "anchor":
       await chain.anchor(await buildCertificate(request, view, recoverCheckpointSigner));
+      input({
+        kind: "anchor-mined",
+        certificate: { checkpoint: request.checkpoint, signatures: request.signatures },
+      });
       return true;
     case "report-equivocation":
       await chain.reportEquivocation(await verifyEvidence(request, recoverCheckpointSigner));

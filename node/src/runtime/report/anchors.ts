@@ -6,18 +6,20 @@ import { quorumSize } from "../../consensus/state/quorum.ts";
 import type { Replica, Rollback } from "../../consensus/state/replica.ts";
 
 /**
- * By how much the time since the last anchor exceeds the interval, while entries wait for one.
+ * By how much the time since the last anchor exceeds the interval, while entries wait for one. An urgent anchor, such as
+ * one that the chain has dropped, is overdue from the start.
  *
  * @returns null if the cluster does not anchor
  */
-export function measureAnchorOverdueMs(replica: Replica, uptimeMs: number): number | null {
-  const { setup, view, commitIndex, certification, nowMs } = replica;
+export function measureAnchorOverdueMs(replica: Replica): number | null {
+  const { setup, view, commitIndex, anchoring, nowMs } = replica;
   if (setup.anchorEveryMs === null || view === null) return null;
+  const shownIndex = view.anchor?.index ?? 0;
   // An idle log ends with the anchored mark and its checkpoint.
-  if (commitIndex <= (view.anchor?.index ?? 0) + 1) return 0;
+  if (commitIndex <= shownIndex + 1) return 0;
   const intervalMs = Math.max(setup.anchorEveryMs, setup.checkpointMs);
-  // The first anchor after a recovery is due since the beginning of time.
-  return Math.min(Math.max(0, nowMs - certification.anchoredMs - intervalMs), uptimeMs);
+  const urgentMs = shownIndex < anchoring.urgent.index ? nowMs - anchoring.urgent.sinceMs : 0;
+  return Math.max(urgentMs, nowMs - anchoring.anchoredMs - intervalMs);
 }
 
 /** For a member without a leader. Only a leader compares the logs in full, so this goes by the members' reports. */

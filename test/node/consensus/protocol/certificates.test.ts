@@ -188,6 +188,81 @@ test.each([
   expect(anchors(cluster, a)).toEqual([]);
 });
 
+const hourMs = 3_600_000;
+const anchoredAt = (index: number) => ({ ...view, anchor: checkpointAt(index) });
+const warnings = (cluster: Cluster, by: Boot) =>
+  findEffects(cluster.effects(by), "note").filter(({ event }) => event === "anchor-lost");
+
+function certifyAt(cluster: Cluster, index: number): void {
+  cluster.take(a, ownSignature(a, checkpointAt(index)), receiveSignature(b, checkpointAt(index)));
+}
+
+function reportMined(cluster: Cluster): void {
+  const certificate = cluster.replica(a).certification.certificate ?? expect.unreachable();
+  cluster.take(a, { kind: "anchor-mined", certificate });
+}
+
+test("12.13 an anchor that the chain drops is sent again at once, and then each minute", () => {
+  const cluster = certified(hourMs);
+  cluster.show(anchoredAt(7));
+  cluster.show(anchoredAt(3));
+  cluster.pass(100);
+  expect(anchors(cluster, a)).toEqual([7]);
+  cluster.show(anchoredAt(3));
+  cluster.pass(60_000);
+  expect(anchors(cluster, a)).toEqual([7, 7]);
+  for (const member of [a, b])
+    expect(warnings(cluster, member)).toMatchObject([
+      { severity: "warn", detail: { anchorIndex: 7, shownIndex: 3 } },
+    ]);
+});
+
+test("12.13 a mined anchor that no view has shown is lost after ten seconds", () => {
+  const cluster = certified(hourMs);
+  reportMined(cluster);
+  certifyAt(cluster, 9);
+  cluster.show(view);
+  cluster.pass(10_000);
+  expect([anchors(cluster, a), warnings(cluster, a)]).toEqual([[], []]);
+  cluster.show(view);
+  cluster.pass(100);
+  expect(anchors(cluster, a)).toEqual([7]);
+});
+
+test("12.13 a leader without a certificate for the lost anchor waits for one", () => {
+  const cluster = certified(hourMs);
+  cluster.show(anchoredAt(8));
+  cluster.show(view);
+  cluster.pass(100);
+  certifyAt(cluster, 9);
+  cluster.pass(100);
+  expect(anchors(cluster, a)).toEqual([9]);
+});
+
+test.each(["flap", "are stuck"])("12.13 endpoints that %s cost one new anchor", (fault) => {
+  const cluster = certified(hourMs);
+  cluster.show(anchoredAt(5));
+  for (let turn = 0; turn < 5; turn += 1) {
+    cluster.show(anchoredAt(3));
+    cluster.pass(30_000);
+    if (fault === "flap") cluster.show(anchoredAt(7));
+    else if (turn === 0) reportMined(cluster);
+    certifyAt(cluster, 9 + turn);
+  }
+  expect(new Set(anchors(cluster, a))).toEqual(new Set([7]));
+});
+
+test("12.13 endpoints that flap do not postpone the regular anchor", () => {
+  const cluster = certified(4_000);
+  cluster.show(anchoredAt(5));
+  for (let turn = 0; turn < 4; turn += 1) {
+    cluster.show(anchoredAt(3));
+    cluster.show(anchoredAt(5));
+    cluster.pass(1_000);
+  }
+  expect(anchors(cluster, a)).toEqual([7]);
+});
+
 const forked = checkpointAt(7, { logRoot: hash("1b".repeat(32)) });
 const reports = (self: Boot, culprit: Boot, of: Checkpoint) => {
   const others = [a, b, c].filter((one) => one !== self);

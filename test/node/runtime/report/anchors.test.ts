@@ -17,7 +17,7 @@ import { emptyDisk, propose } from "../../consensus/support.ts";
 
 test("an anchor is overdue after its own interval, unless the last one covers the log", () => {
   const cluster = createServingCluster([a, b, c], { anchorEveryMs: 2_000, checkpointMs: 500 });
-  const measure = () => measureAnchorOverdueMs(cluster.replica(b), 60_000);
+  const measure = () => measureAnchorOverdueMs(cluster.replica(b));
   cluster.take(a, propose(1));
   cluster.pass(2_000);
   expect(measure()).toBe(0);
@@ -28,8 +28,25 @@ test("an anchor is overdue after its own interval, unless the last one covers th
   expect(measure()).toBe(0);
 });
 
+test("an anchor that the chain has dropped is overdue until the contract shows it again", () => {
+  const cluster = createServingCluster([a, b, c], { anchorEveryMs: 3_600_000 });
+  const anchored = { ...view, anchor: makeAnchor(genesis) };
+  cluster.take(a, propose(1));
+  cluster.show(anchored);
+  cluster.pass(1_000);
+  for (const overdueMs of [1_000, 2_000]) {
+    cluster.show(view);
+    cluster.pass(1_000);
+    expect(measureAnchorOverdueMs(cluster.replica(b))).toBe(overdueMs);
+  }
+  cluster.take(a, propose(2), propose(3), propose(4));
+  cluster.show(anchored);
+  cluster.pass(1_000);
+  expect(measureAnchorOverdueMs(cluster.replica(b))).toBe(0);
+});
+
 test("a cluster that does not anchor has no overdue anchor", () => {
-  expect(measureAnchorOverdueMs(createServingCluster([a]).replica(a), 60_000)).toBeNull();
+  expect(measureAnchorOverdueMs(createServingCluster([a]).replica(a))).toBeNull();
 });
 
 test.each([

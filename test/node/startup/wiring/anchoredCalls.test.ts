@@ -1,4 +1,5 @@
 /** The header `Anchored` at whole nodes. Each test decides when the chain mines an anchor, and what it shows. */
+import { Agent } from "node:https";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
@@ -97,6 +98,12 @@ async function startCluster(size: number, given: Variables = {}) {
   };
 }
 
+async function logInAsRoot(node: TestNode) {
+  const credentials = { name: "root", password: "secret" };
+  const login = await node.request("POST /v3/auth/authenticate", credentials);
+  return { authorization: (login.body as { token: string }).token };
+}
+
 function expectError(response: Response, status: number, text: string): void {
   expect(response).toMatchObject({ status, text: expect.stringContaining(text) });
   expect(response.anchored).toBeUndefined();
@@ -144,6 +151,88 @@ test("a call outlasts a failed transaction, and a leader that stops with its anc
   await leader.stop();
   expect(await put).toMatchObject(confirmed);
   expect(await app.readPlain()).toContain('"version":"4"');
+});
+
+test("a call takes one anchor, although snapshots pass it before its block is mined", async () => {
+  const { contract, leader, app } = await startCluster(1, { SNAPSHOT_EVERY: "100" });
+  const headers = await logInAsRoot(leader);
+  // The call's 30 s must not depend on the machine's speed.
+  const setTimer = setTimeout;
+  const timers = vi
+    .spyOn(globalThis, "setTimeout")
+    .mockImplementation((run, ms, ...args) => setTimer(run, ms === 30_000 ? 600_000 : ms, ...args));
+  onTestFinished(() => timers.mockRestore());
+  const block = Promise.withResolvers<void>();
+  contract.beforeMining = () => block.promise;
+  const put = app.put(leader, "new");
+  await until(() => expect(contract.sentCount).toBe(1));
+  // A snapshot keeps the last 5,000 entries.
+  const agent = new Agent({ keepAlive: true, maxSockets: 50 });
+  onTestFinished(() => agent.destroy());
+  const write = () => leader.request("POST /v3/kv/put", toPut("other"), { agent, headers });
+  const writes = await Promise.all(Array.from({ length: 5_300 }, write));
+  expect(writes.find(({ status }) => status !== 200)).toBeUndefined();
+  block.resolve();
+  expect(await put).toMatchObject(confirmed);
+  expect(contract.sentCount).toBe(1);
+});
+
+test("an anchor that the chain drops is sent again once the wallet can pay, and the metric shows the wait", async () => {
+  const { bed, contract, leader, app } = await startCluster(1);
+  const readOverdue = async () =>
+    /^dstack_cluster_anchor_overdue_seconds (.+)$/m.exec(
+      (await leader.request("GET /metrics")).text,
+    )?.[1];
+  expect(await app.put(leader, "new")).toMatchObject(confirmed);
+  const { anchor } = contract.shown;
+  await until(async () => expect((await leader.status()).anchor?.index).toBe(anchor?.index));
+  contract.beforeMining = () => Promise.reject(unreachable("the wallet is empty"));
+  contract.shown = {};
+  await until(() => expect(contract.sentCount).toBe(2));
+  await until(async () => expect(Number(await readOverdue())).toBeGreaterThan(0));
+  expect(
+    leader.lines.filter(({ sentence }) => sentence.includes("dropped an anchor")),
+  ).toMatchObject([{ level: "warn" }]);
+  contract.beforeMining = async () => null;
+  bed.setClockSpeed(100);
+  await until(() => expect(contract.shown).toEqual({ anchor }));
+  await until(async () => expect(await readOverdue()).toBe("0"));
+});
+
+test("an app's anchor that the chain drops before the leader has read it is sent again", async () => {
+  const { bed, contract, leader, app } = await startCluster(1, { CHAIN_POLL_MS: "5000" });
+  expect(await app.put(leader, "new")).toMatchObject(confirmed);
+  const { anchor } = contract.shown;
+  contract.shown = {};
+  bed.setClockSpeed(20);
+  await until(() => expect(contract.shown).toEqual({ anchor }));
+});
+
+test.for([
+  ["a change of leader", 3],
+  ["a restart", 1],
+] as const)("an app's anchor that the chain drops during %s is replaced", async ([, size]) => {
+  const { bed, contract, leader, app, restart } = await startCluster(size);
+  // The members that stay must never read the anchor.
+  for (const member of bed.chain.ledger().roster.members.slice(1)) bed.chain.blind.add(member.id);
+  expect(await app.put(leader, "new")).toMatchObject(confirmed);
+  const { index } = contract.shown.anchor ?? expect.unreachable();
+  contract.beforeMining = () => Promise.reject(unreachable("it is down"));
+  contract.shown = {};
+  bed.chain.blind.clear();
+  await leader.stop();
+  contract.beforeMining = async () => null;
+  if (size === 1) await restart();
+  await until(() => expect(contract.shown.anchor?.index).toBeGreaterThan(index));
+});
+
+test("a restart does not postpone an anchor that is overdue", async () => {
+  const { bed, contract, leader, restart } = await startCluster(1);
+  await leader.stop();
+  bed.stepClock(Number(defaults.ANCHOR_EVERY_MS));
+  bed.setClockSpeed(1);
+  await restart();
+  await until(() => expect(contract.sentCount).toBe(1));
 });
 
 test("a call that cannot be anchored is refused before it runs", async () => {
@@ -207,11 +296,7 @@ test("APP_ANCHORS_PER_DAY: each app has its own budget, which a restart does not
 
 test("in a full store, reads, deletions and the refusal of a put are confirmed", async () => {
   const { leader, app } = await startCluster(1);
-  const login = await leader.request("POST /v3/auth/authenticate", {
-    name: "root",
-    password: "secret",
-  });
-  const headers = { authorization: (login.body as { token: string }).token };
+  const headers = await logInAsRoot(leader);
   await leader.request(
     "POST /v3/maintenance/alarm",
     { action: "ACTIVATE", alarm: "NOSPACE" },
