@@ -94,7 +94,7 @@ export const coldStartRules: readonly Rule[] = [
         replace: "false",
       },
       {
-        file: "leadership/stepDown.ts",
+        file: "leadership/coldStart.ts",
         find: "findBlockingDisks(replica).length > 0",
         replace: "false",
       },

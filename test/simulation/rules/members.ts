@@ -61,7 +61,7 @@ export const memberRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/stepDown.ts",
-        find: "if (isWaitingForChain(replica, view)) return stay(replica);",
+        find: 'if (isWaitingForChain(replica, view)) return wait("mandate-unconfirmed");',
         replace: "",
       },
       {
@@ -77,7 +77,7 @@ export const memberRules: readonly Rule[] = [
     section: "8.10",
     edits: [
       {
-        file: "leadership/stepDown.ts",
+        file: "leadership/resignation.ts",
         find: "const timeoutsWithVotes = 3;",
         replace: "const timeoutsWithVotes = 1;",
       },

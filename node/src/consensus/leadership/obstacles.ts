@@ -10,10 +10,10 @@ import { hasSuspension } from "../state/membership.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember, type Roster } from "../state/roster.ts";
+import { isReplaced, listAbleToPromise, listRostersInPlay } from "./coldStart.ts";
 import { listDispensable } from "./omissibleMembers.ts";
 import { listExcused, listSilent } from "./omittedMembers.ts";
 import { listResponding } from "./peers.ts";
-import { isReplaced, listAbleToPromise, listRostersInPlay } from "./stepDown.ts";
 
 export type Obstacle =
   /** Without these members, a roster in play has no quorum. */

@@ -6,8 +6,16 @@
  */
 import type { ContractView } from "../state/contractView.ts";
 import type { MemberId } from "../state/ids.ts";
-import type { Replica } from "../state/replica.ts";
+import { asLeader, type Leadership, type Replica } from "../state/replica.ts";
+import { leaderTimeoutMs } from "../state/suspicion.ts";
 import { listResponding } from "./peers.ts";
+
+/**
+ * The other members wait for one timeout before they vote. If they form a quorum without this leader, they are better
+ * placed to choose: a leader that cannot reach them would name a successor that cannot reach them either. So the leader
+ * waits this many timeouts, and resigns only after they have had time to vote.
+ */
+export const timeoutsWithVotes = 3;
 
 /** A resignation lapses after this many suspicion times, unless the leader repeats it. */
 const resignationTimeouts = 3;
@@ -40,4 +48,16 @@ export function findRequestedSuccessor(replica: Replica, view: ContractView): Me
     ({ boot }) => boot.member === successor,
   );
   return isReachable && !view.revoked.includes(successor) ? successor : null;
+}
+
+/** True once the leader has been without a quorum for `timeoutCount` times the timeout that the other members use. */
+export function hasWaited(replica: Replica, leadership: Leadership, timeoutCount: number): boolean {
+  const { nowMs, awakeMs, setup, suspicion } = replica;
+  const isLeading = asLeader(replica) !== null;
+  const waitedMs = isLeading ? awakeMs - leadership.quorumAwakeMs : nowMs - leadership.sinceMs;
+  const timeoutMs =
+    leadership.stage === "active"
+      ? setup.suspectAfterMs
+      : leaderTimeoutMs(setup.suspectAfterMs, suspicion);
+  return waitedMs >= timeoutMs * timeoutCount;
 }
