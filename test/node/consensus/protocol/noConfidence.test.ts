@@ -197,6 +197,25 @@ test("8.6 a vote with a deadline that is past, or far ahead, is not counted", ()
   ]);
 });
 
+test.each([
+  { reason: "other-mandate", from: c, vote: makeVote(0, d, deadline) },
+  { reason: "voter-not-listed", from: makeBoot(9), vote: makeVote(1, d, deadline) },
+  { reason: "voter-revoked", from: d, vote: makeVote(1, c, deadline) },
+  { reason: "successor-not-listed", from: c, vote: makeVote(1, makeBoot(9), deadline) },
+  { reason: "successor-is-leader", from: c, vote: makeVote(1, a, deadline) },
+  { reason: "deadline-passed", from: c, vote: makeVote(1, b, seconds) },
+  { reason: "deadline-too-far", from: c, vote: makeVote(1, b, seconds + 303) },
+])("8.6 a refused vote is logged with its reason: $reason", ({ reason, from, vote }) => {
+  const { replica, effects } = stepAll(createSuspectingMember(b), [
+    { kind: "view", view: { ...view, revoked: [d.member] } },
+    receive(from, vote),
+  ]);
+  expect(replica.suspicion.votes.size).toBe(0);
+  expect(effects).toMatchObject([
+    { event: "vote-refused", detail: { reason, voter: from.member } },
+  ]);
+});
+
 test("8.6 a vote signed with a clock that was ahead is signed again after the clock is corrected", () => {
   const ahead = signed(makeVote(1, b, seconds + 172_800));
   const { effects } = stepAll(createSuspectingMember(b), [ahead, tick(3_000)]);
