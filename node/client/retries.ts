@@ -51,6 +51,7 @@ type AttemptResult<Result> =
 const attemptTimeoutMs = 6_000;
 /** The random fraction added to each backoff, so that clients that were refused together do not retry together. */
 const jitter = 0.25;
+const keyUnsupported = "idempotency.unsupported";
 
 /**
  * @param read reads the result from a response, within the attempt's timeout
@@ -58,11 +59,12 @@ const jitter = 0.25;
  */
 export async function callWithRetries<Result>(
   connection: Connection,
-  request: Request,
+  firstRequest: Request,
   { signal, timeoutMs = connection.timeoutMs }: CallOptions,
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<Result> {
-  const { idempotencyKey } = request;
+  let request = firstRequest;
+  let { idempotencyKey } = request;
   const timeout = createTimeout(timeoutMs, signal);
   let outcome: Outcome = "definite";
   let [cause, pauseMs]: [unknown, number] = [undefined, 0];
@@ -93,8 +95,17 @@ export async function callWithRetries<Result>(
       const context = { ...connection, token, signal: timeout.signal };
       const attemptResult = await attemptCall(context, request, url, read);
       if (attemptResult.kind === "succeeded") return attemptResult.result;
-      if (attemptResult.kind === "refused")
-        throw toRefusedError(attemptResult.problem, { outcome, idempotencyKey });
+      if (attemptResult.kind === "refused") {
+        const { problem } = attemptResult;
+        // An earlier attempt may have reached a version of the service that takes a key.
+        const mayDropKey = idempotencyKey !== null && outcome === "definite";
+        if (problem.code !== keyUnsupported || !mayDropKey)
+          throw toRefusedError(problem, { outcome, idempotencyKey });
+        // Only members know that a command is anchored, and so takes no key.
+        idempotencyKey = null;
+        request = { ...request, kind: "write", idempotencyKey };
+        continue;
+      }
       if (request.kind !== "read" && attemptResult.outcome === "indefinite") outcome = "indefinite";
       ({ cause, pauseMs } = attemptResult);
       if (request.kind === "write" && outcome === "indefinite") {
@@ -130,7 +141,8 @@ function toRefusedError(
   earlierAttempts: Pick<CallError, "outcome" | "idempotencyKey">,
 ) {
   const { status, code } = problem;
-  const isBeforeService = status === 401 || status === 403 || /^(request|http)\./.test(code);
+  const isBeforeService =
+    status === 401 || status === 403 || code === keyUnsupported || /^(request|http)\./.test(code);
   return new RefusedError(
     problem,
     isBeforeService ? earlierAttempts : { ...earlierAttempts, outcome: "definite" },

@@ -438,7 +438,7 @@ export const variables = {
     schema: wholeNumber(0, 1_000_000).default(1_000),
     group: "disk",
     description:
-      "How many anchors each app may cause in a day by [anchored calls](docs/reference/anchored-calls.md). The leader's wallet pays for them. With 0, such calls are refused.",
+      "How many anchors each app or service may cause in a day by [anchored calls](docs/reference/anchored-calls.md). The leader's wallet pays for them. With 0, such calls are refused.",
     setBy: "operator",
     threat: "Drain wallets, or make the node offer too low a fee for an election.",
   },

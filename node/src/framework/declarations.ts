@@ -45,6 +45,11 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    */
   readonly open?: boolean;
   /**
+   * For a command: return its result only once no host can undo it. The value is the number of the owner's recoveries
+   * to accept, usually 0. Refusals and the size of the writes are not held, so they must not depend on a secret.
+   */
+  readonly anchored?: number;
+  /**
    * Accept the command even while some members lack its route or would reject its input. Set this only if it is fine
    * that those members ignore its effects. The rows that it writes are still checked.
    */

@@ -56,3 +56,29 @@ test("a write moves on from a member that refuses the connection", async () => {
   }).service();
   expect(await store.call("POST /v3/kv/put")).toEqual({ done: true });
 });
+
+const keyRefused = () => problem(400, "idempotency.unsupported");
+
+test.each([
+  ["a result", done, { done: true }],
+  [
+    "an unknown outcome",
+    () => problem(504, "anchor.unconfirmed"),
+    { outcome: "indefinite", idempotencyKey: null },
+  ],
+])("an anchored command is sent once without its key, and gives %s", async (_, respond, result) => {
+  const members = stubMembers({ [a]: [keyRefused, respond], [b]: [done] });
+  const service = createClient({ members: [a, b], fetch: members.fetch }).service();
+  expect(await service.call("POST /draw").catch((error: unknown) => error)).toMatchObject(result);
+  expect(members.asked).toMatchObject([
+    { member: a, key: expect.any(String) },
+    { member: a, key: null },
+  ]);
+});
+
+test("a command that may have run with its key is not sent without it", async () => {
+  const members = stubMembers({ [a]: [unreachable], [b]: [keyRefused, done] });
+  const service = createClient({ members: [a, b], fetch: members.fetch }).service();
+  await expect(service.call("POST /draw")).rejects.toMatchObject({ outcome: "indefinite" });
+  expect(members.order()).toEqual([a, b]);
+});

@@ -39,6 +39,7 @@ export type RequestFault =
       readonly reason: string;
       readonly condition: "unknownWorkload";
     }
+  | { readonly code: "idempotency.unsupported" }
   | { readonly code: "request.unknownPath" }
   | { readonly code: "request.methodNotAllowed"; readonly allowed: readonly string[] };
 
@@ -48,6 +49,7 @@ export type NodeFault =
       readonly code: "node.unhealthy" /** Further fields for the problem document. */;
       readonly details?: object;
     }
+  | { readonly code: "anchor.unconfirmed" }
   | { readonly code: "node.failed" };
 
 export class RequestError extends ClusterError<RequestFault | NodeFault> {}
@@ -112,6 +114,12 @@ export const problems = {
     outcome: "definite",
     title: "The idempotency key was used for another command",
   },
+  "idempotency.unsupported": {
+    status: 400,
+    outcome: "definite",
+    title: "The command takes no key",
+  },
+  "anchor.unconfirmed": { status: 504, outcome: "indefinite", title: "Not anchored in time" },
   "commit.timeout": { status: 504, outcome: "indefinite", title: "Not committed in time" },
   "read.timeout": { status: 503, outcome: "definite", title: "The read was not confirmed in time" },
   "receipt.notYet": { status: 404, outcome: "definite", title: "No receipt yet" },

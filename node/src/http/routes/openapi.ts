@@ -201,7 +201,7 @@ function describeServiceCall(
   { call }: NonNullable<RouteDescription["declared"]>,
 ): OperationSchema {
   if (call.kind === "raw") return describeRawCall(method);
-  const { query, body, returns } = call.options;
+  const { query, body, returns, anchored } = call.options;
   const operation = ["paths", path, method.toLowerCase()];
   const querySchema = query === undefined ? {} : toJsonSchema(query, "input", operation);
   const { properties = {}, required = [] } = querySchema as {
@@ -211,9 +211,10 @@ function describeServiceCall(
   const parameters = Object.entries(properties).map(([name, schema]) => {
     return { name, in: "query", required: required.includes(name), schema: schema as Json };
   });
+  const ownParameters = anchored === undefined ? commandParameters : [];
   const pointer = [...operation, "requestBody", "content", jsonType, "schema"];
   return {
-    parameters: [...parameters, ...(call.kind === "command" ? commandParameters : queryParameters)],
+    parameters: [...parameters, ...(call.kind === "command" ? ownParameters : queryParameters)],
     body:
       body === undefined
         ? null
@@ -237,14 +238,14 @@ function describeRawCall(method: string): OperationSchema {
 }
 
 function describeResponses(
-  { kind }: Call,
+  { kind, options }: Call,
   returns: z.ZodType | undefined,
   operation: string[],
 ): Json {
   const pointer = [...operation, "responses", "200", "content", jsonType, "schema"];
   const schema = returns === undefined ? {} : toJsonSchema(returns, "output", pointer);
   const successResponse = {
-    description: "The call's result.",
+    description: `The call's result${options.anchored === undefined ? "" : ", once an anchor covers it"}.`,
     content: { [jsonType]: { schema } },
   };
   if (kind === "watch") {

@@ -98,7 +98,7 @@ function refuseRecoveries(
 ): string | null {
   const recoveries = view?.recoveries ?? 0;
   if (recoveries <= recoveriesMax) return null;
-  return `its owner has declared recovery ${recoveries}, and the header accepts at most ${recoveriesMax}: raise that only if the app can accept lost writes`;
+  return `its owner has declared recovery ${recoveries}, and the call accepts at most ${recoveriesMax}: raise that only if you can accept lost writes`;
 }
 
 async function confirm(context: Context, call: WaitingCall): Promise<void> {

@@ -11,7 +11,8 @@ export const anchoringService = "dstack-cluster-anchors";
 
 const requestSchema = z.object({
   kind: z.enum(["admit", "anchor"]),
-  app: z.string().max(40),
+  /** A leader of 0.6.0 accepts 40 characters, so it refuses the calls of a service with a name of over 31. */
+  app: z.string().max(72),
   term: z.number(),
 });
 const responseSchema = z.discriminatedUnion("kind", [
@@ -63,7 +64,7 @@ export function createLeaderRequests(options: AnchoringOptions): {
     const response = await peers()?.request(leader, message, anchoredCallMsMax);
     if (response?.kind === "service") return responseSchema.parse(fromJson(response.answer));
     if (response?.kind !== "failed" || response.fault.code !== "command.failed") return retry;
-    const detail = "the leader's release is too old: expected 0.6.0 or later; finish the upgrade";
+    const detail = "the leader's release is too old for this call: finish the upgrade";
     return { kind: "refused", error: "anchorUnsupported", detail };
   }
 
@@ -100,7 +101,7 @@ function explainExhausted(
     findBudgetWaitMs(lookup, app, anchorsPerDay, member.clock.nowMs()),
   );
   if (waitMs > 0)
-    return `the app has used its ${anchorsPerDay} anchors a day: try again in ${Math.ceil(waitMs / 1_000)} s, or have APP_ANCHORS_PER_DAY raised`;
+    return `${app} has used its ${anchorsPerDay} anchors a day: try again in ${Math.ceil(waitMs / 1_000)} s, or have APP_ANCHORS_PER_DAY raised`;
   if (chain.canPayForApps()) return null;
   chain.refreshBalance();
   return `the leader's wallet ${member.runner.replica().setup.self.member} has only its reserve for elections at current prices: add funds to it`;

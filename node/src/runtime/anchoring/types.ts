@@ -1,13 +1,18 @@
 export type AnchoredRequest = {
-  /** The app whose budget pays. */
+  /** The owner of the budget that pays: an app's id, or `services/NAME`. */
   readonly app: string;
   /** The greatest number of the owner's recoveries that the caller accepts. */
   readonly recoveriesMax: number;
 };
 
 export type AnchoredCall = {
-  /** Call this in the same turn in which a write is sent. @throws CallError leader.unknown, EtcdError anchorUnavailable */
-  readonly beforeWrite: () => void;
+  /**
+   * Call this in the same turn in which a write is sent.
+   *
+   * @returns the term in which the write is valid
+   * @throws CallError leader.unknown, EtcdError anchorUnavailable
+   */
+  readonly beforeWrite: () => { readonly term: number };
   /** Call this once the outcome is definite. Resolves when it may be revealed. @throws EtcdError anchorUnconfirmed */
   confirm(signal: Pick<AbortSignal, "aborted">): Promise<void>;
 };

@@ -2,13 +2,11 @@
 import { Agent } from "node:https";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
-import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
-import { hash } from "../../../../node/src/consensus/state/ids.ts";
 import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
-import type { Adapters } from "../../../../node/src/startup/adapters.ts";
 import { toAnyVersionUser } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
 import { findAppPrefix } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { admit } from "../../../../scripts/clusterAccess/admit.ts";
+import { controlAnchors } from "./anchors.ts";
 import { type Response, toPut } from "./request.ts";
 import {
   createTestBed,
@@ -30,33 +28,7 @@ const confirmed = { status: 200, anchored: "0" };
 
 async function startCluster(size: number, given: Variables = {}) {
   const bed = createTestBed(simulator, size);
-  const contract = {
-    shown: {} as Partial<ContractView>,
-    anchorsOneLog: true as boolean | null,
-    canPay: true,
-    sentCount: 0,
-    beforeMining: async (): Promise<unknown> => null,
-    logRoot: null as string | null,
-  };
-  const openChain: Adapters["openChain"] = async (options) => {
-    const chain = await bed.chain.open(options);
-    return {
-      ...chain,
-      anchorsOneLog: async () => contract.anchorsOneLog,
-      canPayForApps: () => contract.canPay,
-      async read() {
-        const read = await chain.read();
-        return { ...read, view: { ...read.view, ...contract.shown } };
-      },
-      async anchor({ checkpoint: { beginning, index, logRoot } }) {
-        contract.sentCount += 1;
-        await contract.beforeMining();
-        contract.shown = {
-          anchor: { beginning, index, logRoot: hash(contract.logRoot ?? logRoot) },
-        };
-      },
-    };
-  };
+  const { contract, openChain } = controlAnchors(bed);
   const variables = { ...defaults, ...given };
   const nodes = await bed.serveAll(variables, () => ({ openChain }));
   const [leader = expect.unreachable(), follower = leader] = nodes;

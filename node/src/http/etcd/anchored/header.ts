@@ -1,12 +1,11 @@
 /** Reads the header `Anchored`. A request that has it is either held or refused, and never served as usual. */
 import type { IncomingMessage } from "node:http";
+import { recoveriesMax } from "../../../framework/anchored.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";
 import { findHeader, type Headers } from "../../http2/hpack.ts";
 import { RequestError } from "../../message/problem.ts";
 
 export const anchoredHeader = "anchored";
-/** The contract counts its recoveries in one byte. */
-const valueMax = 255;
 const keyCalls: ReadonlySet<string> = new Set(
   ["Range", "Put", "DeleteRange", "Txn"].map((name) => `etcdserverpb.KV/${name}`),
 );
@@ -16,8 +15,8 @@ const wrongCall = "expected it only on a range, put, delete or transaction of et
 export function parseAnchored(text: string | undefined, path: string): number | EtcdError | null {
   if (text === undefined) return null;
   if (!keyCalls.has(path)) return new EtcdError("anchorInvalid", wrongCall);
-  if (/^(0|[1-9]\d*)$/.test(text) && Number(text) <= valueMax) return Number(text);
-  const expected = `expected one number from 0 to ${valueMax}: how many of the owner's recoveries the app accepts, usually 0`;
+  if (/^(0|[1-9]\d*)$/.test(text) && Number(text) <= recoveriesMax) return Number(text);
+  const expected = `expected one number from 0 to ${recoveriesMax}: how many of the owner's recoveries the app accepts, usually 0`;
   return new EtcdError("anchorInvalid", expected);
 }
 

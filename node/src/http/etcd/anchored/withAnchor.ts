@@ -32,7 +32,7 @@ const appMax = { calls: 256, bytes: 4 * mebibyte };
 const reserve = createWaitingRoom(appMax, { calls: 4 * appMax.calls, bytes: 4 * appMax.bytes });
 const roomText = `expected at most ${appMax.calls} waiting calls of an app with ${appMax.bytes / mebibyte} MiB, and four times that of all apps`;
 const timeoutText =
-  "its time has run out: repeat it, and if this lasts, check the chain and the leader with `dstack-cluster doctor`";
+  "its time has run out: if this lasts, check the chain and the leader with `dstack-cluster doctor`";
 
 /** The returned method has no relays, so no fast path can bypass the wait. */
 export function withAnchor(method: Method, options: AnchorOptions): Method {
@@ -64,9 +64,7 @@ async function runAndWait(
   const { caller, service, consumer, signal } = call;
   if (caller === null || !isWorkload(caller)) throw new EtcdError("anchorDenied");
   const [app = ""] = caller.toLowerCase().split("/");
-  const reservation = reserve(app, encodeView(method.request, request).length);
-  if (reservation === null)
-    throw new EtcdError("anchorExhausted", `${roomText}: send fewer at a time`);
+  const reservation = enterWaitingRoom(app, encodeView(method.request, request).length);
   onReserved();
   const responded = new Promise<void>((resolve) =>
     consumer ? consumer.onFinished(resolve) : resolve(),
@@ -95,6 +93,13 @@ async function runAndWait(
     // A cancelled call keeps its room until its own wait has ended too.
     for (const release of releases) void responded.then(release);
   }
+}
+
+/** @throws EtcdError anchorExhausted */
+export function enterWaitingRoom(app: string, bytes: number): Reservation {
+  const reservation = reserve(app, bytes);
+  if (reservation !== null) return reservation;
+  throw new EtcdError("anchorExhausted", `${roomText}: send fewer at a time`);
 }
 
 /** Runs the call in the log to which it is bound. It uses the ordinary budgets for responses only that long. */
@@ -162,7 +167,10 @@ function* holdResponse(
 }
 
 /** Ends the call at its deadline, whatever it waits for. */
-function untilEnded<Result>(call: Call, pending: Promise<Result>): Promise<Result> {
+export function untilEnded<Result>(
+  call: Pick<Call, "signal">,
+  pending: Promise<Result>,
+): Promise<Result> {
   return new Promise((resolve, reject) => {
     const signal = toAbortSignal(call.signal);
     const end = () => reject(new EtcdError("anchorUnconfirmed", timeoutText));
