@@ -152,7 +152,12 @@ test(
 
 test("the package has the examples of private state", async () => {
   const examples = join(folder, "node_modules/dstack-cluster/scripts/examples/privateState");
-  expect((await readdir(examples)).toSorted()).toEqual(["auction.ts", "bid.js", "bot.py"]);
+  expect((await readdir(examples)).toSorted()).toEqual([
+    "auction.ts",
+    "bid.js",
+    "bot.py",
+    "vault.ts",
+  ]);
 });
 
 /** A user's environment with that Node.js, and without the programs of the clone. */

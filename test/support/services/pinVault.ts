@@ -1,4 +1,4 @@
-/** Returns a secret for the right PIN, and locks it after three wrong ones. It compares before it writes. */
+/** Compares a PIN before it writes, to test that no private call is lost once it may have run. Hosts can roll it back. */
 import { service, table, z } from "../../../node/src/framework/service.ts";
 
 const entry = z.object({ pin: z.string(), secret: z.string() });

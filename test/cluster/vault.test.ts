@@ -1,0 +1,168 @@
+/** Root and the hosts of all members try to get a fourth guess at the example vault. The tests continue one history. */
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { createClient } from "../../node/client/index.ts";
+import { anyKey } from "../../scripts/clusterAccess/tls.ts";
+import { createTransport } from "../../scripts/clusterAccess/transport.ts";
+import { localVerifyOptions } from "../../scripts/commands/shared/verifyOptions.ts";
+import type * as example from "../../scripts/examples/privateState/vault.ts";
+import { verifyMembers } from "../../scripts/operations/connect/verified.ts";
+import { rpc } from "../support/anvil.ts";
+import { sharedFolder } from "../support/folders.ts";
+import { vaultPath } from "../support/vaultExample.ts";
+import { callAsRoot, patience, runAsRoot, waitForNewestVersion } from "./privateData/clients.ts";
+import { useHosts } from "./rollbacks/hosts.ts";
+
+const nodeEnvironment = { SERVICES: vaultPath, ANCHOR_EVERY_MS: "3600000", COLD_START: "all" };
+const { cluster, listEndpoints, signalAll, copyDisks, startFrom } = useHosts(nodeEnvironment);
+const { fetch: fetchMember } = createTransport({ pin: anyKey });
+const backupFile = join(sharedFolder(), "unused.backup");
+const params = { name: "door" };
+const testMs = 900_000;
+
+function connect(options: { readonly token?: string; readonly oblivious?: boolean } = {}) {
+  return createClient({
+    members: listEndpoints(),
+    fetch: fetchMember,
+    timeoutMs: patience.timeout,
+    ...options,
+  }).service<typeof example.default>();
+}
+
+const guess = (pin: string, vault = connect()) =>
+  vault.call("POST /vaults/:name/guesses", { params, body: { pin } });
+const redeem = (ticket: string) => connect().call("POST /tickets", { body: { ticket } });
+
+test(
+  "the right PIN opens the vault, also by an oblivious guess",
+  async () => {
+    await waitForNewestVersion(cluster);
+    const login = { name: "root", password: cluster.rootPassword };
+    const { token } = await callAsRoot<{ token: string }>(
+      cluster,
+      0,
+      "/v3/auth/authenticate",
+      login,
+    );
+    const body = { pin: "4711", secret: "swordfish" };
+    await connect({ token }).call("PUT /vaults/:name", { params, body });
+    await runCommand("backup", backupFile);
+    const { ticket } = await guess("4711", connect({ oblivious: true }));
+    expect(await redeem(ticket)).toEqual({ secret: "swordfish" });
+  },
+  testMs,
+);
+
+test(
+  "hosts that hold the anchor back can undo a guess, but get no ticket for it",
+  async () => {
+    await saveDisks("before");
+    await askChain("evm_setAutomine", false);
+    await askChain("evm_setIntervalMining", 0);
+    const pending = guess("4711", connect({ oblivious: true })).catch((error: unknown) => error);
+    await expect
+      .poll(() => askChain("txpool_status"), patience)
+      .not.toMatchObject({ pending: "0x0" });
+    await signalAll("SIGKILL");
+    await askChain("anvil_dropAllTransactions");
+    await askChain("evm_setAutomine", true);
+    expect(await pending).toMatchObject({ name: "UnansweredError", outcome: "indefinite" });
+    await serveFrom("before");
+  },
+  testMs,
+);
+
+test(
+  "hosts that put all disks back after each guess get three answers",
+  async () => {
+    const answers: unknown[] = [];
+    for (const pin of ["1111", "2222", "3333"]) {
+      await saveDisks(`before${pin}`);
+      const { ticket } = await guess(pin);
+      await saveDisks(`counted${pin}`);
+      answers.push(await redeem(ticket));
+      await signalAll("SIGKILL");
+      await startFrom(Array(3).fill(`before${pin}`));
+      await expect.poll(readHealth, patience).toMatch(/entries before the anchor/);
+      for (const url of listEndpoints()) {
+        const init = { method: "POST", body: JSON.stringify({ pin: "4711" }) };
+        await expect
+          .poll(
+            async () => (await fetchMember(`${url}/vaults/door/guesses`, init)).status,
+            patience,
+          )
+          .toBe(503);
+      }
+      await signalAll("SIGKILL");
+      // These are the oldest disks that the members accept. They undo only the answer.
+      await serveFrom(`counted${pin}`);
+      expect(await redeem(ticket)).toEqual({ secret: null });
+    }
+    expect(answers).toEqual(Array(3).fill({ secret: null }));
+    await expect(guess("4711")).rejects.toMatchObject({ code: "vault.locked" });
+  },
+  testMs,
+);
+
+test(
+  "root cannot unlock the vault by the store's API, a drop or a restore, even at members without the service",
+  async () => {
+    await expectRootRefused();
+    await signalAll("SIGKILL");
+    nodeEnvironment.SERVICES = "";
+    await restartAll();
+    await expectRootRefused();
+    await signalAll("SIGKILL");
+    nodeEnvironment.SERVICES = vaultPath;
+    await restartAll();
+    await expect(guess("4711")).rejects.toMatchObject({ code: "vault.locked" });
+  },
+  testMs,
+);
+
+async function expectRootRefused(): Promise<void> {
+  const key = btoa("dstack-cluster/.private/tables/vault/vaults/door");
+  for (const call of ["range", "put", "deleterange"])
+    await expect(callAsRoot(cluster, 0, `/v3/kv/${call}`, { key })).rejects.toThrow("denied");
+  // A wider range skips private keys.
+  const all = { key: btoa("dstack-cluster/"), range_end: btoa("dstack-cluster/0") };
+  await callAsRoot(cluster, 0, "/v3/kv/deleterange", all);
+  await expect(runCommand("shares", "services/vault", "--drop", "all", "--yes")).rejects.toThrow(
+    "permit",
+  );
+  await expect(runCommand("restore", backupFile)).rejects.toThrow(/empty|ALLOW_RESTORE/);
+}
+
+async function saveDisks(name: string): Promise<void> {
+  await signalAll("SIGSTOP");
+  await copyDisks(name);
+  await signalAll("SIGCONT");
+}
+
+async function serveFrom(name: string): Promise<void> {
+  await startFrom(Array(3).fill(name));
+  await cluster.waitUntilServing(patience.timeout);
+}
+
+async function restartAll(): Promise<void> {
+  await Promise.all(cluster.positions().map((position) => cluster.restart(position)));
+  await cluster.waitUntilServing(patience.timeout);
+}
+
+async function readHealth(): Promise<string> {
+  const read = (url: string) =>
+    fetchMember(`${url}/health`).then((response) => response.text(), String);
+  return (await Promise.all(listEndpoints().map(read))).join();
+}
+
+/** Commands know the members by their own ports, so they need the key of an endpoint behind the hosts' relays. */
+async function runCommand(...args: readonly string[]) {
+  const { dataDir } = cluster.layout;
+  const { trusted } = await verifyMembers({ ...localVerifyOptions(), dataDir });
+  const { endpoint, pin } = trusted.members[0] ?? expect.unreachable();
+  return await runAsRoot(cluster, ...args, "--url", endpoint, "--pin", pin);
+}
+
+function askChain(method: string, ...params: readonly unknown[]): Promise<unknown> {
+  return rpc(cluster.rpcUrl, method, params);
+}
