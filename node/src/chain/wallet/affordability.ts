@@ -6,6 +6,7 @@ import * as TxEnvelope from "ox/TxEnvelopeEip1559";
 import * as Value from "ox/Value";
 import {
   type Account,
+  NonceGapError,
   type SignedTransaction,
   WalletError,
 } from "../../runtime/hosting/sharedWallet.ts";
@@ -50,12 +51,7 @@ function sumEarlierCosts(
   let sum = 0n;
   for (let earlier = minedCount; earlier < nonce; earlier += 1) {
     const versions = byNonce.get(earlier);
-    if (versions === undefined) {
-      throw new WalletError(
-        "unmined",
-        `the wallet ${address} waits for its nonce ${earlier}, whose effect has ended: the RPC endpoint is behind, or the chain has lost that transaction`,
-      );
-    }
+    if (versions === undefined) throw new NonceGapError(address, earlier);
     // Any one of the versions may be mined.
     const [highest = 0n] = versions
       .map((version) => readMaxCost(version, dataFee))

@@ -124,17 +124,28 @@ function createWalletFactory(
       );
     },
     send: (signed) => sendConfirmed(options, delivery, signed),
+    async fillNonce(nonce) {
+      if (!(await isNextNonce(options, wallet, nonce))) return null;
+      const empty = { to: wallet.address };
+      const state = { ...(await readState(wallet, [])), minedCount: nonce };
+      const { gas, marketFees, feeMax } = await estimateCost(options, wallet, empty);
+      const fees = capFees(feeMax, marketFees);
+      const signed = signOutgoing(wallet, empty, { chainId, gas, nonce, fees });
+      await delivery.broadcast(requirePayable(state, signed).raw);
+      return signed.hash;
+    },
     hasSigned: ({ from, raw }) =>
       from === undefined ? isSignedBy(wallet, raw) : from === wallet.address,
-    async sendBalance(to, nonceMin) {
-      const { balance, minedCount: nonce } = await readAccount(options, wallet);
-      if (balance === 0n || nonce < nonceMin) return;
+    async sendBalance(to, recorded) {
+      const { balance, minedCount } = await readAccount(options, wallet);
+      if (balance === 0n || recorded.some(({ nonce }) => nonce >= minedCount)) return;
       const { gas, marketFees, feeMax } = await estimateCost(options, wallet, { to });
       const fees = capFees(feeMax, marketFees);
       const dataFee = await fetchDataFee(endpoints);
       // Twice the fee for gas, because a chain may add other fees too.
       const value = balance - 2n * gas * fees.maxFeePerGas - dataFee(0);
       if (value <= 0n) return;
+      const nonce = await confirmCount(options, wallet, 0);
       const signed = signOutgoing(
         wallet,
         { to, value: String(value) },
@@ -197,13 +208,9 @@ async function confirmCount(
   { address }: Wallet,
   recordedCount: number,
 ): Promise<number> {
-  async function readCount(endpoint: Endpoint, block: string): Promise<number> {
-    const response = await endpoint.call("eth_getTransactionCount", [address, block]);
-    const count = Number(parseResult(hexCount, response, "eth_getTransactionCount"));
-    // So the endpoints need not agree on how many of the recorded transactions are mined.
-    return Math.max(recordedCount, count);
-  }
-
+  // So the endpoints need not agree on how many of the recorded transactions are mined.
+  const readCount = async (endpoint: Endpoint, block: string) =>
+    Math.max(recordedCount, await fetchCount(endpoint, address, block));
   const [mined, sent] = await readWithQuorum(endpoints, quorum, {
     query: (endpoint) =>
       Promise.all([readCount(endpoint, "latest"), readCount(endpoint, "pending")]),
@@ -212,6 +219,23 @@ async function confirmCount(
   if (sent <= mined) return mined;
   const summary = `${address} waits for its transaction with nonce ${mined}, which this cluster has not sent`;
   throw new WalletError("unmined", summary);
+}
+
+function isNextNonce(
+  { endpoints, quorum }: SharedWalletOptions,
+  { address }: Wallet,
+  nonce: number,
+): Promise<boolean> {
+  return readWithQuorum(endpoints, quorum, {
+    query: async (endpoint) => (await fetchCount(endpoint, address, "pending")) === nonce,
+    toKey: String,
+    isPreferred: (isNext) => !isNext,
+  });
+}
+
+async function fetchCount(endpoint: Endpoint, address: string, block: string): Promise<number> {
+  const method = "eth_getTransactionCount";
+  return Number(parseResult(hexCount, await endpoint.call(method, [address, block]), method));
 }
 
 function requirePayable(state: WalletState, signed: SignedTransaction): SignedTransaction {

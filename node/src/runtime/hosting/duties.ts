@@ -31,13 +31,8 @@ import {
   groupFailures,
 } from "./failures.ts";
 import { bindSecrets, secretPath } from "./serviceSecrets.ts";
-import { type OpenSharedWallet, UnconfirmedError } from "./sharedWallet.ts";
-import {
-  createTransact,
-  type ServiceWallets,
-  type Transact,
-  type TransactOptions,
-} from "./transact.ts";
+import { type OpenSharedWallet, type ServiceWallets, UnconfirmedError } from "./sharedWallet.ts";
+import { createTransact, type Transact, type TransactOptions } from "./transact.ts";
 
 export type DutiesOptions = {
   readonly services: readonly AnyService[];

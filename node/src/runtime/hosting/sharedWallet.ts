@@ -40,6 +40,21 @@ export class UnconfirmedError extends WalletError {
   }
 }
 
+/** The chain lacks a transaction that no pending effect has, so the wallet's later ones cannot be mined. */
+export class NonceGapError extends WalletError {
+  readonly address: string;
+  readonly nonce: number;
+
+  constructor(address: string, nonce: number) {
+    super(
+      "unmined",
+      `the wallet ${address} waits for its nonce ${nonce}, whose effect has ended: if the chain has lost that transaction, an empty one soon takes its place`,
+    );
+    this.address = address;
+    this.nonce = nonce;
+  }
+}
+
 export type Account = {
   /** In wei. */
   readonly balance: bigint;
@@ -52,6 +67,14 @@ export type Account = {
  * @param rpcUrls endpoints of a chain other than the membership contract's
  */
 export type OpenSharedWallet = (key: string, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
+
+/** A service gets a new wallet when the cluster moves to a new KMS root. */
+export type ServiceWallets = {
+  readonly wallet: SharedWallet;
+  /** How many wallets the service has had before this one. */
+  readonly generation: number;
+  listFormer(): Promise<readonly SharedWallet[]>;
+};
 
 /** All signed versions of the transactions that the wallet has signed for pending effects. */
 type Recorded = readonly SignedTransaction[];
@@ -84,11 +107,17 @@ export type SharedWallet = {
    * @throws UnconfirmedError if one is mined in time, but not confirmed
    */
   send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
+  /**
+   * Sends an empty transaction, if a quorum of the endpoints has neither a mined nor a pending one with this nonce, but
+   * has all earlier ones.
+   * @returns its hash; null if it was not sent
+   */
+  fillNonce(nonce: number): Promise<string | null>;
   hasSigned(signed: SignedTransaction): boolean;
   /**
    * Sends the wallet's coins to another wallet, and waits until that is mined. It does nothing if the coins would not
    * pay for the transfer.
-   * @param nonceMin it also does nothing until all lower nonces are mined, because they need coins
+   * @param recorded it also does nothing until these are mined, because they need coins
    */
-  sendBalance(to: string, nonceMin: number): Promise<void>;
+  sendBalance(to: string, recorded: Recorded): Promise<void>;
 };

@@ -16,27 +16,21 @@ import {
 } from "../../framework/sentTransactions.ts";
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
-import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";
-import { type SharedWallet, type SignedTransaction, WalletError } from "./sharedWallet.ts";
+import { createGapFiller, type GapFillerOptions } from "./nonceGaps.ts";
+import {
+  NonceGapError,
+  type ServiceWallets,
+  type SharedWallet,
+  type SignedTransaction,
+  WalletError,
+} from "./sharedWallet.ts";
 
-export type TransactOptions = {
-  readonly replicated: () => Pick<Replicated, "read">;
+export type TransactOptions = GapFillerOptions & {
   /** Executes a request. Resolves with its result once it is committed. */
   readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
   /** @param rpcUrls endpoints of a chain other than the membership contract's */
   readonly openWallets: (service: string, rpcUrls?: readonly string[]) => Promise<ServiceWallets>;
-  /** Milliseconds since the Unix epoch. */
-  readonly wallMs: () => number;
-  readonly log: Pick<Log, "warn">;
-};
-
-/** A service gets a new wallet when the cluster moves to a new KMS root. */
-export type ServiceWallets = {
-  readonly wallet: SharedWallet;
-  /** How many wallets the service has had before this one. */
-  readonly generation: number;
-  listFormer(): Promise<readonly SharedWallet[]>;
 };
 
 /** Resolves to null if the transaction was given up. */
@@ -56,13 +50,28 @@ type Attempt = {
   readonly outgoing: Outgoing;
 };
 
-export function createTransact({
-  replicated,
-  executeRequest,
-  openWallets,
-  wallMs,
-  log,
-}: TransactOptions): Transact {
+export function createTransact(options: TransactOptions): Transact {
+  const send = createSend(options);
+  const fillGap = createGapFiller(options);
+  /** Many effects may wait behind one gap. They fill it one at a time, so that it is reported once. */
+  let filling: Promise<unknown> = Promise.resolve();
+
+  return async (service, effect, outgoing) => {
+    const wallets = await options.openWallets(service.name, outgoing.rpcUrls);
+    const key = { ...effect, chain: wallets.wallet.chain, generation: wallets.generation };
+    try {
+      return await send({ service, key, wallets, outgoing });
+    } catch (error) {
+      if (!(error instanceof NonceGapError)) throw error;
+      const filled = filling.then(() => fillGap(service.name, wallets, error));
+      filling = filled.catch(() => undefined);
+      await filled;
+      throw error;
+    }
+  };
+}
+
+function createSend({ replicated, executeRequest, wallMs, log }: TransactOptions) {
   /**
    * Transactions are signed one at a time, because the next nonce is known only once the previous transaction is
    * recorded.
@@ -70,22 +79,14 @@ export function createTransact({
   let queue: Promise<unknown> = Promise.resolve();
   const record = createRecorder(executeRequest);
 
-  function readNextNonce(
-    service: string,
-    { wallet, generation }: Omit<ServiceWallets, "listFormer">,
-  ) {
-    return replicated().read(({ system }, moment) =>
-      nextNonce(system, moment.system, { service, chain: wallet.chain, generation }),
-    );
-  }
-
   /** A failure does not stop the effect, because the new wallet may have coins of its own. */
   async function collectFormerCoins(service: string, wallets: ServiceWallets): Promise<void> {
-    const { wallet, generation } = wallets;
-    const nonceMin = readNextNonce(service, { wallet, generation: generation - 1 });
     try {
       for (const former of await wallets.listFormer())
-        await former.sendBalance(wallet.address, nonceMin);
+        await former.sendBalance(
+          wallets.wallet.address,
+          listRecorded(replicated(), service, former),
+        );
     } catch (error) {
       const fields = { service, reason: getErrorMessage(error) };
       log.warn(fields, "the coins of a service's former wallet could not be moved");
@@ -95,7 +96,9 @@ export function createTransact({
   /** After a recovery or a rollback, the chain may have transactions that the state lacks. */
   async function findFreeNonce(attempt: Attempt): Promise<number> {
     const { service, key, wallets } = attempt;
-    const recordedCount = readNextNonce(service.name, wallets);
+    const recordedCount = replicated().read(({ system }, moment) =>
+      nextNonce(system, moment.system, { ...key, service: service.name }),
+    );
     const minedCount = await wallets.wallet.confirmCount(recordedCount);
     if (minedCount > recordedCount)
       requireNotHeld(attempt, await record(service, key, [], minedCount));
@@ -159,17 +162,13 @@ export function createTransact({
     );
   }
 
-  return async (service, effect, outgoing) => {
-    const wallets = await openWallets(service.name, outgoing.rpcUrls);
-    const { wallet, generation } = wallets;
-    const key = { ...effect, chain: wallet.chain, generation };
-    const attempt = { service, key, wallets, outgoing };
+  return async (attempt: Attempt): Promise<Mined | null> => {
     const recorded = await takeNonce(attempt);
     if (recorded.signed.length === 0) return null;
     const signed = recorded.isGivenUp
       ? await addEmptyVersion(attempt, recorded.signed)
       : recorded.signed;
-    const mined = await wallet.send(signed);
+    const mined = await attempt.wallets.wallet.send(signed);
     if (mined === null) return raiseFee(attempt, signed);
     return signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash) ? null : mined;
   };

@@ -76,6 +76,18 @@ test("transactions that an endpoint accepted and lost are sent again, and fill t
   await Promise.all([first, announce(2)]);
 });
 
+test("the next transaction fills the gap that a reorganisation has left before a pending one", async () => {
+  const world = await startSingleNodeWorld();
+  const { announce } = await openMember(world);
+  await announce(1);
+  world.proxy.tamper(dropsTransactions);
+  const second = announce(2);
+  await expect.poll(() => countSentTransactions(world.proxy), patience).toBeGreaterThan(1);
+  await world.anvil.rpc("anvil_reorg", [1, []]);
+  world.proxy.tamper((_, forward) => forward());
+  expect(await Promise.all([second, announce(3)].map(toOutcomeCode))).toEqual(["mined", "mined"]);
+});
+
 test("an overdue transaction is replaced, with a bounded fee", async () => {
   const world = await startSingleNodeWorld();
   const { announce } = await openMember(world, { minedTimeoutMs: 1 });

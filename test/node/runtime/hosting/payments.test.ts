@@ -1,6 +1,6 @@
 /** A service's wallet on a real chain, with the real routes and state machine of one leader. */
 import { randomBytes } from "node:crypto";
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { readMedian } from "../../../../node/src/chain/endpoints/medianRead.ts";
 import {
   createRpcEndpoint,
@@ -14,8 +14,10 @@ import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus
 import { toRequest } from "../../../../node/src/framework/command.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { createDuties } from "../../../../node/src/runtime/hosting/duties.ts";
+import { createGapFiller } from "../../../../node/src/runtime/hosting/nonceGaps.ts";
+import { NonceGapError } from "../../../../node/src/runtime/hosting/sharedWallet.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
-import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
+import { type Bytes, prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../../node/src/store/keyspace.ts";
 import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
 import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
@@ -69,6 +71,7 @@ async function createLeader({
   minedTimeoutMs = 50,
 } = {}) {
   const wallet = createWallet(randomBytes(32));
+  const keys = [wallet];
   const to = `0x${randomBytes(20).toString("hex")}`;
   const fund = (wei: bigint) =>
     anvil.rpc("anvil_setBalance", [wallet.address, `0x${wei.toString(16)}`]);
@@ -99,8 +102,11 @@ async function createLeader({
       state = await readState();
       return outcome;
     },
-    secrets: { current: async () => ({ secret: "", generation: 0 }), former: async () => [] },
-    shareWallet: () => open(wallet, rpcUrls),
+    secrets: {
+      current: async () => ({ secret: String(keys.length - 1), generation: keys.length - 1 }),
+      former: async () => Object.keys(keys).slice(0, -1),
+    },
+    shareWallet: (key) => open(keys[Number(key)] ?? expect.unreachable(), rpcUrls),
     within: (_service, run) => run(),
     outside: (run) => run(),
     log: { warn: (_fields, message) => void warnings.push(message) },
@@ -126,6 +132,9 @@ async function createLeader({
     outcomes: () => send("GET", "/spend"),
     received: async () => BigInt(await anvil.rpc<string>("eth_getBalance", [to, "latest"])),
     follow: () => duties.sweep(null),
+    rotateWallet: () => keys.push(createWallet(randomBytes(32))),
+    readState,
+    listDropped: () => warnings.filter((warning) => warning.startsWith("the chain has dropped")),
     killLeader() {
       clock.term += 1;
     },
@@ -399,6 +408,145 @@ test("a payment that a reorganisation drops while it waits is sent again in the 
   expect(await leader.outcomes()).toEqual({ [id]: "paid" });
   expect(await leader.received()).toBe(7n);
   expect(leader.warnings).toEqual([]);
+});
+
+type Leader = Awaited<ReturnType<typeof createLeader>>;
+
+/** Pays these amounts, and lets their effects end. */
+async function payAll(leader: Leader, amounts: readonly bigint[]): Promise<void> {
+  await mine();
+  for (const wei of amounts) await leader.pay(wei);
+  await leader.attempt();
+  await mine();
+  await leader.attempt();
+  expect((await leader.report()).effects).toEqual([]);
+}
+
+const dropLastBlock = () => anvil.rpc("anvil_reorg", [1, []]);
+
+async function attemptAndMine(leader: Leader, rounds: number): Promise<void> {
+  for (let round = 0; round < rounds; round += 1) {
+    await leader.attempt();
+    await mine();
+  }
+}
+
+test("a gap of several nonces is filled after a wait, with one warning for each, also by a new leader", async () => {
+  const leader = await createLeader();
+  await payAll(leader, [1n, 2n, 4n]);
+  await dropLastBlock();
+  const [first, second] = [await leader.pay(8n), await leader.pay(16n)];
+  await leader.attempt();
+  await leader.attempt(29_999);
+  expect(leader.listDropped()).toEqual([]);
+  await leader.attempt();
+  leader.killLeader();
+  await leader.attempt();
+  await attemptAndMine(leader, 3);
+  expect(await leader.outcomes()).toMatchObject({ [first]: "paid", [second]: "paid" });
+  expect(await leader.received()).toBe(24n);
+  expect(leader.listDropped()).toHaveLength(3);
+});
+
+test("a gap is filled around the nonce of a pending effect, although the endpoints lack its transaction", async () => {
+  let withheld = "";
+  const withholding: Endpoint = {
+    name: "withholding",
+    call: async (method, params) => (params[0] === withheld ? null : rpc.call(method, params)),
+  };
+  const leader = await createLeader({ endpoints: [withholding] });
+  await payAll(leader, [1n]);
+  const id = await leader.pay(2n);
+  await leader.attempt();
+  withheld = JSON.parse(leader.listRecords()[`service/sent/${id}/1`] ?? "").at(-1).raw;
+  await anvil.rpc("anvil_dropAllTransactions");
+  await dropLastBlock();
+  await leader.attempt();
+  await leader.attempt();
+  expect(leader.listDropped()).toHaveLength(1);
+  withheld = "";
+  await attemptAndMine(leader, 3);
+  expect(await leader.outcomes()).toMatchObject({ [id]: "paid" });
+  expect(await leader.received()).toBe(2n);
+});
+
+test("a dropped transaction that is pending again is not replaced, even if one endpoint denies it", async () => {
+  const liar = alter("eth_getTransactionCount", () => "0x0");
+  const leader = await createLeader({ endpoints: [liar, slow, slow], quorum: 2 });
+  await payAll(leader, [1n]);
+  const block = await anvil.rpc<{ transactions: string[] }>("eth_getBlockByNumber", [
+    "latest",
+    false,
+  ]);
+  const raw = await anvil.rpc("eth_getRawTransactionByHash", block.transactions);
+  await dropLastBlock();
+  await anvil.rpc("eth_sendRawTransaction", [raw]);
+  await leader.pay(2n);
+  await leader.attempt();
+  await leader.attempt();
+  await attemptAndMine(leader, 3);
+  expect(await leader.received()).toBe(3n);
+  expect(leader.warnings).toEqual(
+    leader.warnings.map(() => "an effect failed, and will be retried"),
+  );
+});
+
+test("no gap is filled during a restore, which may not have written a nonce's effect yet", async () => {
+  const leader = await createLeader();
+  await payAll(leader, [1n]);
+  await dropLastBlock();
+  const [[store, moment], wallet] = [await leader.readState(), await leader.openWallet()];
+  let progress: string | null = "{}";
+  let wallMs = 0;
+  const warn = vi.fn();
+  const fillGap = createGapFiller({
+    replicated: () => ({ read: (read) => read(store, moment, () => progress as Bytes | null) }),
+    wallMs: () => wallMs,
+    log: { warn },
+  });
+  const wallets = { wallet, generation: 0, listFormer: async () => [] };
+  const fill = () => fillGap("spender", wallets, new NonceGapError(wallet.address, 0));
+  await fill();
+  wallMs += 60_000;
+  await fill();
+  expect(warn).not.toHaveBeenCalled();
+  progress = null;
+  await fill();
+  expect(warn).toHaveBeenCalledOnce();
+});
+
+test("a gap in an empty wallet asks for funds, and is filled once they arrive", async () => {
+  const leader = await createLeader();
+  await payAll(leader, [1n]);
+  await dropLastBlock();
+  await leader.fund(0n);
+  await leader.pay(2n);
+  await attemptAndMine(leader, 2);
+  expect((await leader.report()).effects[0]?.lastError).toContain("add funds");
+  await leader.fund(tenthOfEther);
+  await attemptAndMine(leader, 2);
+  expect(await leader.received()).toBe(2n);
+});
+
+test("a gap in a former wallet holds up neither its pending payment nor its coins", async () => {
+  const leader = await createLeader();
+  await payAll(leader, [1n]);
+  await leader.pay(2n);
+  await leader.attempt();
+  await anvil.rpc("anvil_dropAllTransactions");
+  await dropLastBlock();
+  leader.rotateWallet();
+  await attemptAndMine(leader, 3);
+  expect(await leader.received()).toBe(2n);
+  expect(leader.listDropped()).toHaveLength(1);
+
+  const other = await createLeader();
+  await payAll(other, [1n]);
+  await dropLastBlock();
+  other.rotateWallet();
+  await other.pay(4n);
+  await attemptAndMine(other, 2);
+  expect(await other.received()).toBe(4n);
 });
 
 test("an effect is given up only by those whom its declaration names", async () => {

@@ -27,6 +27,7 @@ test("a transaction that the former wallet signed is replaced only by that walle
       raiseFee: vi.fn(async () => signed),
       signEmpty: () => expect.unreachable(),
       confirmCount: () => expect.unreachable(),
+      fillNonce: () => expect.unreachable(),
       send: async () => null,
       hasSigned: ({ raw }) => isSignedBy(key, raw),
       sendBalance: () => expect.unreachable(),

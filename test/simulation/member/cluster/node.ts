@@ -75,6 +75,7 @@ const unreachableWallet: SharedWallet = {
   signEmpty: notModelled,
   confirmCount: notModelled,
   send: notModelled,
+  fillNonce: notModelled,
   hasSigned: () => false,
   sendBalance: notModelled,
 };
