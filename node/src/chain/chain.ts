@@ -33,6 +33,7 @@ import { createRecentReads, type RecentReads } from "./contract/recentReads.ts";
 import { createTokenNameFinder } from "./contract/tokenNames.ts";
 import { createViews, type Views } from "./contract/views.ts";
 import { withChainIdCheck } from "./endpoints/chainIdCheck.ts";
+import { withCheckedHistory } from "./endpoints/checkedHistory.ts";
 import { withCombinedViews } from "./endpoints/combinedViews.ts";
 import { createDisagreementLog } from "./endpoints/disagreements.ts";
 import { type Endpoints, failover } from "./endpoints/failover.ts";
@@ -82,7 +83,7 @@ export type ClusterChain = Chain &
   PermitReader & {
     /** The contract's `VERSION` (contract/version.ts). */
     readonly contractVersion: number;
-    /** Calls any endpoint that responds, and trusts its response. */
+    /** Calls any endpoint that responds, and trusts its response, except for logs and numbered blocks. */
     readonly call: Endpoints["call"];
     /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
     readonly callContract: CallContract;
@@ -200,14 +201,14 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     readRegistrationStatus: createStatusReader(identification, wallet.address),
     ...createContractCalls(pauseFailingCalls(send, views, funds), keyProof),
     ...createPermitReader(failover(plainEndpoints), callContract, contract),
-    publishGrant: createGrantPublisher({ ...identification, send }),
+    publishGrant: createGrantPublisher({ ...identification, confirmations, send }),
     canPayForColdStart: funds.canPayForColdStart,
     canPayForApps: funds.canPayForApps,
     anchorsOneLog: createOneLogCheck(endpoints, rpcQuorum, contract),
     refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,
     funds,
-    call: failover(plainEndpoints).call,
+    call: withCheckedHistory(plainEndpoints, rpcQuorum),
     callContract,
     readVersionStatus: createVersionStatusReader({ ...identification, newestBlockNumber }),
     openSharedWallet: createSharedWallets(

@@ -95,3 +95,18 @@ test("an RPC endpoint that still shows the previous mandate does not count towar
   await expect.poll(disagreements, { interval: 10 }).toBe(1);
   expect((await chain.read()).view).toMatchObject({ mandate: 2, confirmed: false });
 });
+
+test("a grant of the role private counts as recorded only with its confirmations, and is recorded again after a reorganisation", async () => {
+  const world = await startWorldInMandate1();
+  await mine(world, 3);
+  const { chain } = await openRecordedChain(world);
+  const publish = () => chain.publishGrant(`${"a1".repeat(20)}/${"c2".repeat(32)}`);
+  await expect(publish()).rejects.toThrow("with CONFIRMATIONS blocks yet");
+  await world.anvil.rpc("anvil_reorg", [1, []]);
+  await expect(publish()).rejects.toThrow("with CONFIRMATIONS blocks yet");
+  await mine(world);
+  await expect(publish()).rejects.toThrow("with CONFIRMATIONS blocks yet");
+  await mine(world);
+  await publish();
+  expect(chain.funds.recentTransactions()).toHaveLength(2);
+});

@@ -3,6 +3,7 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createCheckpointSigner } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import { newestBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
+import { fetchBookVersion } from "../../../node/src/services/jobs/bookVersion.ts";
 import { falsifyResult } from "../../../scripts/local/network/lies.ts";
 import { openContract } from "../../../scripts/operations/verify/contract.ts";
 import { catchFault } from "../../support/faults.ts";
@@ -57,6 +58,82 @@ test("with an RPC quorum of one, a node starts, reads and writes through any wor
   const { chain } = await open(1, 2_000);
   expect((await chain.read()).view.mandate).toBe(1);
   await chain.announceBoot(testBootKey(0), `0x${"9a".repeat(32)}`);
+});
+
+const changesResult =
+  (method: string, change: (result: object[]) => unknown): Tamper =>
+  async (call, forward) => {
+    const response = JSON.parse(await forward());
+    const result = call.method === method ? change(response.result) : response.result;
+    return JSON.stringify({ ...response, result });
+  };
+
+describe("the logs and blocks that services read", () => {
+  const allBlocks = () => [{ address: world.membership.contract, fromBlock: "0x0" }];
+
+  test.each<[string, (logs: object[]) => unknown]>([
+    ["adds", (logs) => [...logs, { ...logs[0], logIndex: "0x99" }]],
+    ["changes", (logs) => logs.map((log) => ({ ...log, data: "0x01" }))],
+    ["hides", () => []],
+    ["returns null for", () => null],
+  ])("are refused if one endpoint %s logs, and then come from the next", async (_, change) => {
+    const truth = await world.anvil.rpc("eth_getLogs", allBlocks());
+    tamper(0, changesResult("eth_getLogs", change));
+    for (const takeItem of [undefined, () => true]) {
+      const { chain } = await open(2);
+      await expect(chain.call("eth_getLogs", allBlocks(), takeItem)).rejects.toThrow(
+        /differ in eth_getLogs/,
+      );
+      expect(await chain.call("eth_getLogs", allBlocks())).toEqual(truth);
+    }
+  });
+
+  test("are refused if one endpoint changes a block's time", async () => {
+    const { chain } = await open(2);
+    tamper(
+      0,
+      changesResult("eth_getBlockByNumber", (block) => ({ ...block, timestamp: "0x1" })),
+    );
+    await expect(chain.call("eth_getBlockByNumber", ["0x1", false])).rejects.toThrow(/differ/);
+  });
+
+  test("let no single endpoint make a job book look like one without a version", async () => {
+    const { chain } = await open(2);
+    const { contract } = world.membership;
+    const version = await fetchBookVersion(chain.call, contract);
+    const revert = JSON.stringify({ error: { code: 3, message: "execution reverted" } });
+    const reverts: Tamper = async ({ method }, forward) =>
+      method === "eth_call" ? revert : await forward();
+    tamper(0, reverts);
+    await expect(fetchBookVersion(chain.call, contract)).rejects.toThrow(/differ in eth_call/);
+    expect(await fetchBookVersion(chain.call, contract)).toBe(version);
+    tamper(1, reverts);
+    await expect(chain.call("eth_call", [{ to: contract }, "0x1"])).rejects.toMatchObject({
+      kind: "answer",
+    });
+  });
+
+  test("count despite a provider's own fields, a failed endpoint and a stream that ends early", async () => {
+    const { chain } = await open(2);
+    tamper(1, isUnreachable);
+    tamper(
+      2,
+      changesResult("eth_getLogs", (logs) => logs.map((log) => ({ ...log, own: 1 }))),
+    );
+    const taken: unknown[] = [];
+    await chain.call("eth_getLogs", allBlocks(), (log) => taken.push(log) < 2);
+    expect(taken).toHaveLength(2);
+  });
+
+  test("are too large if only one endpoint serves that range", async () => {
+    const { chain } = await open(2);
+    const error = { code: -32_000, message: "the block range is too wide" };
+    for (const position of [1, 2])
+      tamper(position, async () => JSON.stringify({ jsonrpc: "2.0", id: 1, error }));
+    expect(await catchFault(chain.call("eth_getLogs", allBlocks()))).toMatchObject({
+      code: "chain.tooLarge",
+    });
+  });
 });
 
 test("an endpoint that lacks a block does not hide it by responding first", async () => {

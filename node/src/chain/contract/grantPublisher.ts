@@ -6,12 +6,14 @@ import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import type { ContractCall } from "../wallet/transactions.ts";
+import { readNewestBlock, toBlockTag } from "./contractReader.ts";
 import { contractRevision, listsRevision } from "./version.ts";
 import { createViewCalls } from "./viewCalls.ts";
 
 type GrantPublisherOptions = {
   readonly endpoints: readonly Endpoint[];
   readonly quorum: number;
+  readonly confirmations: number;
   readonly contract: string;
   readonly send: (call: ContractCall) => Promise<void>;
 };
@@ -20,7 +22,7 @@ const isRecordedFunction = AbiFunction.fromAbi(membershipAbi, "isGrantRecorded")
 const recordFunction = AbiFunction.fromAbi(membershipAbi, "recordPrivateGrant");
 
 export function createGrantPublisher(options: GrantPublisherOptions): Chain["publishGrant"] {
-  const { endpoints, quorum, contract, send } = options;
+  const { endpoints, quorum, confirmations, contract, send } = options;
   const read = <T>(query: (endpoint: Endpoint) => Promise<T>) =>
     readWithQuorum(endpoints, quorum, { query, toKey: String });
   let revision: number | undefined;
@@ -31,16 +33,24 @@ export function createGrantPublisher(options: GrantPublisherOptions): Chain["pub
     const [appId, composeHash] = user.split("/");
     const grant = [`0x${appId}`, `0x${composeHash}`] as const;
 
-    async function isRecorded(endpoint: Endpoint): Promise<boolean> {
+    async function isRecorded(endpoint: Endpoint, block = "latest"): Promise<boolean> {
       const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
-      const data = await callAt(isRecordedFunction, grant, "latest");
+      const data = await callAt(isRecordedFunction, grant, block);
       return decodeOrThrow(() => AbiFunction.decodeResult(isRecordedFunction, data));
     }
 
-    if (await read(isRecorded)) return;
-    await send({ name: "recordPrivateGrant", data: AbiFunction.encodeData(recordFunction, grant) });
-    // The receipt comes from a single endpoint, which could have made it up.
+    async function isConfirmed(endpoint: Endpoint): Promise<boolean> {
+      const { number } = await readNewestBlock(endpoint);
+      return await isRecorded(endpoint, toBlockTag(number - BigInt(confirmations - 1)));
+    }
+
     if (!(await read(isRecorded)))
-      throw unreachable("too few endpoints show the recorded grant yet");
+      await send({
+        name: "recordPrivateGrant",
+        data: AbiFunction.encodeData(recordFunction, grant),
+      });
+    // One endpoint could have made up the receipt. And the app keeps what it has read, even if the record is dropped.
+    if (!(await read(isConfirmed)))
+      throw unreachable("too few endpoints show the recorded grant with CONFIRMATIONS blocks yet");
   };
 }

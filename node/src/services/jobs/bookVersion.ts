@@ -55,8 +55,13 @@ export async function reportBookVersions(
 
 /** @throws Error if the endpoint fails, or does not have the contract yet */
 export async function fetchBookVersion(rpc: MemberContext["rpc"], book: string): Promise<number> {
+  // Only a call at a numbered block needs the quorum of the endpoints.
+  const block = z
+    .string()
+    .startsWith("0x")
+    .parse(await rpc("eth_blockNumber", []));
   try {
-    const result = await rpc("eth_call", [{ to: book, data: versionCall }, "latest"]);
+    const result = await rpc("eth_call", [{ to: book, data: versionCall }, block]);
     return Number(versionResult.parse(result));
   } catch (error) {
     // This kind of `RpcRefusal` comes from the contract, and not from the endpoint.

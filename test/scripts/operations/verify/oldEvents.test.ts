@@ -119,6 +119,7 @@ test("a grant is not sent to a contract of 0.4.0, and a receipt alone does not m
   const options = {
     endpoints: [await openLimited()],
     quorum: 1,
+    confirmations: 1,
     send: vi.fn(async () => undefined),
   };
   const user = `${"a1".repeat(20)}/${hidden.slice(2)}`;
