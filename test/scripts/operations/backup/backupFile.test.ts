@@ -1,17 +1,31 @@
 import { hash } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
+import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { encodeFrame, frameKinds, magic } from "../../../../node/src/runtime/backup/format.ts";
+import {
+  encodeFrame,
+  frameBytesMax,
+  frameKinds,
+  magic,
+} from "../../../../node/src/runtime/backup/format.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
+import { reader, writer, writtenSoFar } from "../../../../node/src/store/codec.ts";
+import { readRecord, writeRecord } from "../../../../node/src/store/snapshot.ts";
+import type { Version } from "../../../../node/src/store/version.ts";
 import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
+import { requireNoPrivateState } from "../../../../scripts/operations/backup/privateState.ts";
 import { checkSigners } from "../../../../scripts/operations/backup/signers.ts";
 import { toSavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
+import { RefusalError } from "../../../../scripts/operations/store/etcd.ts";
 import { base64 } from "../../../node/http/etcd/client.ts";
 import { createBackupCluster, toFile } from "../../../support/backupCluster.ts";
+import { createPrivateCluster, plantMarks } from "../../../support/privateState.ts";
 import { addressForSlot, cluster, genesis } from "../../../support/signedCheckpoints.ts";
+
+const released = join(import.meta.dirname, "../../../node/released/backup-1");
 
 async function makeBackup(recipients: readonly string[] = []): Promise<Buffer> {
   const old = createBackupCluster({ recipients });
@@ -57,33 +71,105 @@ describe.each(["a plain", "an encrypted"])("%s backup", (kind) => {
   });
 });
 
-describe("a backup that was changed, and has a matching checksum", () => {
-  type Frames = [kind: (typeof frameKinds)[number], content: string][];
+type Frames = [kind: (typeof frameKinds)[number], content: string][];
 
-  function rewrite(bytes: Buffer, change: (frames: Frames) => Frames): Buffer {
-    const frames: Frames = [];
-    for (let offset = magic.length; offset < bytes.length; ) {
-      const end = offset + 5 + bytes.readUInt32BE(offset + 1);
-      frames.push([
-        frameKinds[bytes.readUInt8(offset)] ?? "end",
-        bytes.toString("latin1", offset + 5, end),
-      ]);
-      offset = end;
-    }
-    const encoded = change(frames.slice(0, -1)).map(([kind, content]) =>
-      encodeFrame(frameKinds, kind, Buffer.from(content, "latin1")),
-    );
-    const content = Buffer.concat([Buffer.from(magic), ...encoded]);
-    return Buffer.concat([
-      content,
-      encodeFrame(frameKinds, "end", hash("sha256", content, "buffer")),
+function rewrite(bytes: Buffer, change: (frames: Frames) => Frames): Buffer {
+  const frames: Frames = [];
+  for (let offset = magic.length; offset < bytes.length; ) {
+    const end = offset + 5 + bytes.readUInt32BE(offset + 1);
+    frames.push([
+      frameKinds[bytes.readUInt8(offset)] ?? "end",
+      bytes.toString("latin1", offset + 5, end),
     ]);
+    offset = end;
   }
+  const encoded = change(frames.slice(0, -1)).map(([kind, content]) =>
+    encodeFrame(frameKinds, kind, Buffer.from(content, "latin1")),
+  );
+  const content = Buffer.concat([bytes.subarray(0, magic.length), ...encoded]);
+  return Buffer.concat([
+    content,
+    encodeFrame(frameKinds, "end", hash("sha256", content, "buffer")),
+  ]);
+}
 
-  const replace = (from: string, to: string) => (frames: Frames) =>
-    frames.map(([kind, content]): Frames[number] => [kind, content.replace(from, to)]);
+const replace = (from: string, to: string) => (frames: Frames) =>
+  frames.map(([kind, content]): Frames[number] => [kind, content.replace(from, to)]);
 
+/** Changes each record of the frames of one kind, and gives these frames the other kind. */
+function editRecords(
+  from: Frames[number][0],
+  edit: (record: Version) => Partial<Version>,
+  to = from,
+) {
+  return (frames: Frames) =>
+    frames.map(([kind, content]): Frames[number] => {
+      if (kind !== from) return [kind, content];
+      const input = reader(Buffer.from(content, "latin1"));
+      const output = writer();
+      while (input.offset < content.length) {
+        const record = readRecord(input);
+        writeRecord(output, { ...record, ...edit(record) });
+      }
+      return [to, Buffer.from(writtenSoFar(output)).toString("latin1")];
+    });
+}
+
+/** The state keeps its hash. */
+const hideValue = ({ salt, value }: Version) => ({
+  value: toBytes(hash("sha256", Buffer.from(salt + value, "latin1"), "binary")),
+});
+const without =
+  (...kinds: readonly string[]) =>
+  (frames: Frames) =>
+    frames.filter(([kind]) => !kinds.includes(kind));
+const append =
+  (...more: Frames) =>
+  (frames: Frames) => [...frames, ...more];
+
+describe("a backup that was changed, and has a matching checksum", () => {
   test.each<[string, (frames: Frames) => Frames, string]>([
+    [
+      "a digit of a value in its salt",
+      editRecords("data", ({ salt, value }) => ({
+        salt: toBytes(`${salt}${value?.slice(0, 1)}`),
+        value: toBytes(`${value?.slice(1)}`),
+      })),
+      "a record is invalid",
+    ],
+    ["a deletion", editRecords("data", () => ({ value: null })), "a record is invalid"],
+    ["version 0", editRecords("data", () => ({ version: 0 })), "a record is invalid"],
+    ["a short lease", editRecords("data", () => ({ lease: toBytes("7") })), "a record is invalid"],
+    [
+      "lease 0",
+      editRecords("data", () => ({ lease: toBytes("\0".repeat(8)) })),
+      "a record is invalid",
+    ],
+    [
+      "only the hashes of its roles",
+      editRecords("system", hideValue, "withheld"),
+      "a record is invalid",
+    ],
+    [
+      "its roles among the sealed records",
+      editRecords("system", hideValue, "hidden"),
+      "a record is invalid",
+    ],
+    [
+      "a lost value that is not a hash",
+      editRecords("data", () => ({}), "lost"),
+      "a record is invalid",
+    ],
+    ["no header", without("header"), "it has no header"],
+    ["a part without a file", append(["part", "x"]), "a frame is invalid"],
+    ["half a leaf", append(["leaves", "x".repeat(32)]), "a frame is invalid"],
+    ["a sealed frame without records", append(["sealed", "\0\0\0\0x"]), "a frame is invalid"],
+    [
+      "a frame of over 8 MiB",
+      append(["data", "x".repeat(frameBytesMax + 1)]),
+      "a frame is invalid",
+    ],
+    ["a frame of a later release", append(["later" as "data", ""]), "a frame is invalid"],
     ["another value", replace("\x03100", "\x03900"), "not those that the members signed"],
     [
       "another revision",
@@ -118,6 +204,29 @@ describe("a backup that was changed, and has a matching checksum", () => {
     const bytes = await makeBackup();
     expect(rewrite(bytes, (frames) => frames)).toEqual(bytes);
     await expect(open(rewrite(bytes, change))).rejects.toThrow(problem);
+  });
+
+  test("is refused if it lacks its sealed records", async () => {
+    const old = createPrivateCluster();
+    await plantMarks(old);
+    const bytes = rewrite(await old.readBackup(), without("sealed"));
+    await expect(open(bytes)).rejects.toThrow("its private state is incomplete");
+  });
+
+  test("is refused if an uploaded file has other content, and names a file that it lacks", async () => {
+    const decrypter = new Decrypter();
+    const key = await readFile(join(released, "identity.txt"), "utf8");
+    decrypter.addIdentity(/AGE-SECRET-KEY-\w+/.exec(key)?.[0] ?? "");
+    const bytes = Buffer.from(
+      await decrypter.decrypt(await readFile(join(released, "backup.age"))),
+    );
+    await expect(open(rewrite(bytes, append(["part", "x"])))).rejects.toThrow(
+      "is not the one that the state lists",
+    );
+    expect(await open(rewrite(bytes, without("file", "part")))).toMatchObject({
+      missingFiles: [expect.any(String)],
+      notes: [expect.stringContaining("lacks uploaded files")],
+    });
   });
 });
 
@@ -155,8 +264,7 @@ test.each([
 });
 
 test("a backup of format 1 that a real cluster wrote still opens", async () => {
-  const folder = join(import.meta.dirname, "../../../node/released/backup-1");
-  const options = { file: join(folder, "backup.age"), identity: join(folder, "identity.txt") };
+  const options = { file: join(released, "backup.age"), identity: join(released, "identity.txt") };
   const counts = await withSource(options, async (source) => source.counts);
   expect(counts).toMatchObject({ leases: 1, users: 2, roles: 1, files: 1 });
   const next = createBackupCluster();
@@ -166,3 +274,18 @@ test("a backup of format 1 that a real cluster wrote still opens", async () => {
   );
   await next.ask("auth/authenticate", { name: "ada", password: "ada" });
 });
+
+test.for([
+  { response: { owners: [{ owner: "a", keys: 0 }] }, problem: null },
+  { response: new RefusalError("an earlier release", "request.unknownPath"), problem: null },
+  { response: { owners: [{ owner: "a", keys: 1 }] }, problem: "has private state (a)" },
+  { response: new RefusalError("no leader", "node.unavailable"), problem: "no leader" },
+])(
+  "a move goes on only if the old cluster reports no private keys: $problem",
+  async ({ response, problem }) => {
+    const call = async () => (response instanceof Error ? Promise.reject(response) : response);
+    const checking = requireNoPrivateState({ call });
+    if (problem === null) await expect(checking).resolves.toBeUndefined();
+    else await expect(checking).rejects.toThrow(problem);
+  },
+);

@@ -1,4 +1,5 @@
 /** Restores the file that `etcdctl snapshot save` gets from this cluster. */
+
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { Encrypter, generateIdentity, identityToRecipient } from "age-encryption";
@@ -7,6 +8,8 @@ import { createInternalRecord } from "../../../../node/src/stateMachine/etcd/sna
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeListing, type Listing } from "../../../../node/src/store/snapshot.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
+import type { Version } from "../../../../node/src/store/version.ts";
+import { readBatches } from "../../../../scripts/operations/backup/batches.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import { type BackupCluster, createBackupCluster, toFile } from "../../../support/backupCluster.ts";
 
@@ -140,4 +143,47 @@ test("a value of up to 5 MiB is restored, and a larger one is named before anyth
   await expect(restore(cluster, 5 * 1_048_576 + 1)).rejects.toThrow('the key "huge" is too large');
   expect(cluster.log).toHaveLength(1);
   expect(await restore(cluster, 5 * 1_048_576)).toMatchObject({ isFinished: true });
+});
+
+function saveRecords(changes: readonly Partial<Version>[]): Promise<string> {
+  const records = changes.map((change, index) => ({
+    ...createInternalRecord(toBytes(`key${index}`), toBytes("value")),
+    ...change,
+  }));
+  const at = { data: 9, system: 1, compacted: 0 };
+  return toFile(encodeSnapshot({ at, lists: [[], records, []], bytes: 0 }));
+}
+
+test("a snapshot with a matching checksum is refused for a record that no store can have", async () => {
+  for (const change of [
+    { key: toBytes("") },
+    { createRevision: 0 },
+    { createRevision: 2 },
+    { modRevision: 10 },
+    { version: 0 },
+    { lease: toBytes("7") },
+    { lease: toBytes("\0".repeat(8)) },
+  ])
+    await expect(readNotes(await saveRecords([change]))).rejects.toThrow(/revision \d+ is invalid/);
+  const key = toBytes("k".repeat(1_600_000));
+  await expect(readNotes(await saveRecords([{ key }]))).rejects.toThrow("is too large");
+});
+
+test.for([
+  { what: "a replay after 1 MiB", isStaged: false, revisions: [1, 2, 3], counts: [1, 1, 1] },
+  {
+    what: "a replay only with its revision",
+    isStaged: false,
+    revisions: [1, 1, 2],
+    counts: [2, 1],
+  },
+  { what: "staged values after 6 MiB", isStaged: true, revisions: [1, 2, 3, 4], counts: [3, 1] },
+])("a batch ends for $what", async ({ isStaged, revisions, counts }) => {
+  const value = toBytes("x".repeat(1_800_000));
+  const file = await saveRecords(revisions.map((modRevision) => ({ modRevision, value })));
+  const found: number[] = [];
+  await withSource({ file }, async (source) => {
+    for await (const { count } of readBatches(source, isStaged, 0)) found.push(count);
+  });
+  expect(found).toEqual(counts);
 });

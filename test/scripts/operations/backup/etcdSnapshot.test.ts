@@ -156,6 +156,16 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     expect(errors.filter((error) => !(error instanceof DamageError))).toEqual([]);
   });
 
+  test.for([
+    ["authRoles", "authRolez", 'lacks etcd\'s bucket "authRoles"'],
+    ["authRoles", "zuthRoles", /the page at byte \d+ is invalid/],
+    ["\0\x03_", "\0\x03-", "a revision is invalid"],
+  ] as const)("without a checksum, %j as %j is refused", async ([from, to, problem]) => {
+    const text = (await saveSnapshot()).toString("latin1").slice(0, -32);
+    const damaged = Buffer.from(text.replaceAll(from, to), "latin1");
+    await expect(readEtcdSnapshot(inMemory(damaged))).rejects.toThrow(problem);
+  });
+
   test("a branch page that is its own child is refused", async () => {
     const content = (await saveSnapshot()).subarray(0, -32);
     for (let page = 0; page < content.length; page += pageBytes) {
