@@ -34,6 +34,7 @@ test.each([
   ["https://{key}.example", "one", "entry 1 has misplaced braces"],
   ["https://a.example/{key}", "", "one for each {key} in --rpc, 1, got 0"],
   ["https://a.example/{key}", "../x", "expected keys of letters"],
+  ["--cert a.pem", "", "expected --cert and --key together"],
   ["--namespace", "", "expected --attest with it"],
   ["--metrics --attest", "", "cannot be used with"],
   ["--metrics --own 8080", "", "cannot be used with --metrics"],
@@ -41,4 +42,13 @@ test.each([
   ["--strict --standby 0x5b", "", "Expected a cluster's recipient"],
 ])("connect %s with the keys '%s' is refused", (line, keys, problem) => {
   expect(() => parse(line, keys)).toThrow(problem);
+});
+
+test("--strict, --attest and --cert reach the tunnel only if they are given", () => {
+  expect(parse("https://a.example")).toMatchObject({ audit: null, attest: null, identity: null });
+  expect(parse("--strict --attest --agent a.sock")).toMatchObject({
+    audit: {},
+    attest: { agent: "a.sock" },
+  });
+  expect(parse("--cert a.pem --key b.pem").identity).toEqual({ cert: "a.pem", key: "b.pem" });
 });

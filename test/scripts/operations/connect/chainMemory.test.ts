@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import { createChainMemory } from "../../../../scripts/operations/connect/chainMemory.ts";
 import { onChain } from "../../commands/verify/samples.ts";
@@ -32,4 +32,25 @@ test("a block is read again only if a proof names another hash for it", async ()
   for (const expected of [hash, hash, "0x01"])
     await memory.wrap(contract).blockAt(number, expected);
   expect(contract.blockAt).toHaveBeenCalledTimes(2);
+});
+
+test("an admission whose early read has failed is read again", async () => {
+  const chain = createContract(true);
+  const contract = createChainMemory().wrap(chain);
+  await contract.readAdmission(machine);
+  chain.readAdmission.mockRejectedValueOnce(new Error("status 503"));
+  await contract.read();
+  expect(await contract.readAdmission(machine)).toEqual({ composeHashAllowed: true });
+});
+
+test("all endpoints are asked at once after a slow read, but not after a quick one", async () => {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const memory = createChainMemory();
+  for (const tookMs of [999, 1_000]) {
+    const reading = memory.wrap(createContract(true)).read();
+    vi.advanceTimersByTime(tookMs);
+    await reading;
+    expect(memory.getTurn?.() === undefined).toBe(tookMs === 1_000);
+  }
 });

@@ -1,6 +1,6 @@
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { wrongContract } from "../../../../node/src/chain/contract/version.ts";
-import { unreachable } from "../../../../node/src/chain/errors.ts";
+import { ChainError, unreachable } from "../../../../node/src/chain/errors.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import { createLastView } from "../../../../scripts/operations/connect/lastView.ts";
 import type { ClusterOnChain } from "../../../../scripts/operations/verify/contract.ts";
@@ -76,4 +76,10 @@ test("the last view does not hide that the contract is gone", async () => {
   const { chain, contract } = await readOnce();
   chain.failure = wrongContract("0x5f", "there is no code");
   await expect(contract.read()).rejects.toThrow("there is no code");
+});
+
+test("the last view also serves while the endpoints disagree", async () => {
+  const { chain, contract } = await readOnce();
+  chain.failure = new ChainError({ code: "chain.disputed", reason: "" }, "no quorum agrees");
+  expect(await contract.read()).toEqual({ chainId: 1, isLastView: true });
 });

@@ -1,11 +1,14 @@
 /** `connect` through long outages. Quotes, collateral and all checks are real, and the chain and the network are not. */
+
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { GracePeriods } from "../../../../node/src/runtime/attestation.ts";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
+import { printError } from "../../../../scripts/lib/terminal.ts";
 import { verifyMembers } from "../../../../scripts/operations/connect/verified.ts";
+import { createVerifier } from "../../../../scripts/operations/connect/verifier.ts";
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
 import {
   type MemberResponses,
@@ -208,4 +211,43 @@ test("a revoked certificate ends trust without a quote or the chain, and older c
   pccs.state.faults = ["unavailable"];
   network.hasQuote = true;
   expect(await isTrustedAfter(0)).toBe(false);
+});
+
+test("without --pccs, the members' collateral needs no refresh until it expires", async () => {
+  const { options, response } = await createWorld();
+  const { pccs: _, ...withoutPccs } = options;
+  const { reverify, listDeadlines } = await verifyMembers(withoutPccs);
+  expect(listDeadlines()).toEqual([]);
+  vi.setSystemTime(Date.parse(JSON.parse(response.collateral.tcbInfo).nextUpdate) + hourMs);
+  expect((await reverify([])).members).toHaveLength(1);
+  expect(listDeadlines()).toMatchObject([{ cause: "collateral" }]);
+});
+
+test("a PCCS that serves only expired collateral starts the grace period too", async () => {
+  const { connect, response } = await createWorld();
+  vi.setSystemTime(Date.parse(JSON.parse(response.collateral.tcbInfo).nextUpdate) + hourMs);
+  await connect.reverify([]);
+  expect(connect.listDeadlines()).toMatchObject([{ cause: "collateral" }]);
+});
+
+test("--max-age also ends the trust in a member that has passed before", async () => {
+  const { chain, options } = await createWorld();
+  const { reverify } = await verifyMembers({ ...options, maxAgeMs: 600_000 });
+  chain.extend(1_000);
+  vi.setSystemTime(Date.now() + 73 * hourMs);
+  expect((await reverify([], () => false)).members).toEqual([]);
+});
+
+test("an unexpected error in a member's checks leaves that member unjudged", async () => {
+  const { chain, options } = await createWorld();
+  vi.spyOn(chain, "blockAt").mockRejectedValue(new RangeError("not a block number"));
+  const report = await examineCluster(options, { isSufficient: () => true });
+  expect(reportToJson(report)).toMatchObject({
+    members: [{ passes: false, judgement: "unjudged" }],
+  });
+});
+
+test("connect warns of an RPC endpoint whose responses can be forged", () => {
+  createVerifier({ ...localVerifyOptions(), rpc: ["http://a.example"] });
+  expect(printError).toHaveBeenLastCalledWith(expect.stringContaining("entry 1 is plain http"));
 });

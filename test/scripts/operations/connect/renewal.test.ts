@@ -1,6 +1,8 @@
 /** A connection through the tunnel outlives a renewed certificate, but not a revoked one. */
+
 import { generateKeyPairSync } from "node:crypto";
 import { connect as connectHttp2 } from "node:http2";
+import { createServer } from "node:https";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import {
@@ -14,13 +16,14 @@ import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { postPinned } from "../../../../scripts/clusterAccess/request.ts";
 import { connectTls } from "../../../../scripts/clusterAccess/tls.ts";
 import { type Identity, parseIdentity } from "../../../../scripts/operations/connect/identity.ts";
+import { createRenewal } from "../../../../scripts/operations/connect/renewal.ts";
 import { openTunnel } from "../../../../scripts/operations/connect/tunnel.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { client } from "../../../node/http/etcd/client.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { createAuthority } from "../../../support/authority.ts";
 import { loneStore } from "../../../support/loneStore.ts";
-import { portOf } from "../../../support/servers.ts";
+import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const [ada, bob] = ["a1", "b2"].map((byte) => `${byte.repeat(20)}/${"c0".repeat(32)}`) as [
   string,
@@ -128,4 +131,28 @@ test("a member moves only the caller's own connections, and none that is revoked
   await revoke();
   expect(await move(await issue(ada))).toEqual({ connections: [] });
   await expect.poll(() => socket.destroyed).toBe(true);
+});
+
+test("a renewal is offered again after a failure, but not to a member that lacks the route", async () => {
+  const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
+  const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+  const statuses = [503, 403, 404, 500];
+  const server = createServer({ cert, key: pem }, (_, response) =>
+    response.writeHead(statuses.shift() ?? 500).end("{}"),
+  );
+  const member = {
+    endpoint: `https://${host}:${await listenLocally(server)}`,
+    pin: formatPin(tlsKey),
+  };
+  const socket = await connectTls(new URL(member.endpoint), {
+    pin: member.pin,
+    protocol: "http/1.1",
+  });
+  onTestFinished(() => void socket.destroy());
+  const identity = parseIdentity(cert, pem);
+  const renewal = createRenewal();
+  renewal.track(socket, member, identity);
+  for (const _ of [1, 2, 3, 4])
+    await renewal.moveTo({ ...identity, expiresAtMs: identity.expiresAtMs + 1 });
+  expect(statuses).toEqual([500]);
 });

@@ -13,6 +13,7 @@ import { certifyClientAuthority } from "../../../../node/src/transport/certifica
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { connectTls } from "../../../../scripts/clusterAccess/tls.ts";
 import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
+import { UsageError } from "../../../../scripts/lib/command.ts";
 import {
   openSidecar,
   type SidecarOptions,
@@ -87,7 +88,7 @@ function startSidecar(
         contract,
         trusted: trust(),
         reverify,
-        findOutage: () => null,
+        findOutage: () => "no member can be verified",
         listDeadlines: () => [{ cause: "chain", leftMs: () => 90_000 }],
       };
     },
@@ -143,6 +144,41 @@ test.each([
   expect(await Promise.race([opened, "waiting"])).toBe("waiting");
   roles.push("root");
   expect(await put()).toBe("stored");
+});
+
+test("the first sign-in does not wait for ever for a healthy member that lacks the grant", async () => {
+  const [early, late] = [await startMember(), await startMember([])];
+  const { opened } = startSidecar([early.member, late.member], { agreementMs: 0 });
+  expect((await opened).user).toBe(user);
+});
+
+test("a member that is lost before the first sign-in is replaced by a new verification", async () => {
+  const [lost, successor] = [await startMember([]), await startMember()];
+  const members = [lost.member];
+  const { put, log, reverify } = startSidecar(members);
+  await expect.poll(log, patience).toContain("--role");
+  expect(reverify).not.toHaveBeenCalled();
+  members.pop();
+  await lost.server.close();
+  await expect.poll(() => reverify.mock.calls.length, patience).toBeGreaterThan(0);
+  members.push(successor.member);
+  expect(await put()).toBe("stored");
+});
+
+test("the app gets the reason why no member is trusted any more", async () => {
+  const { member, server } = await startMember();
+  const members = [member];
+  const { put } = startSidecar(members);
+  expect(await put()).toBe("stored");
+  members.pop();
+  await server.close();
+  expect(await put()).toContain("no member can be verified");
+});
+
+test("a wrong option ends the sidecar, because waiting would not help", async () => {
+  const verify = () => Promise.reject(new UsageError("expected --contract"));
+  const options = { port: 0, agent: undefined, formatOwnerOptions: String, report: vi.fn() };
+  await expect(openSidecar({ ...options, verify })).rejects.toThrow("expected --contract");
 });
 
 test("a member whose key is not the verified one gets no quote", async () => {

@@ -1,11 +1,12 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
+import { printError } from "../../../../scripts/lib/terminal.ts";
 import { createStrictCheck } from "../../../../scripts/operations/connect/strict.ts";
 import type { ConnectReport } from "../../../../scripts/operations/connect/verifier.ts";
 import { examineFiles } from "../../../../scripts/operations/verify/audit/audit.ts";
 import type { ContractFacts } from "../../../../scripts/operations/verify/audit/facts.ts";
 import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
-import { type Changes, createFacts } from "../verify/audit/facts.ts";
+import { type Changes, createFacts, currentRoot } from "../verify/audit/facts.ts";
 
 vi.mock("../../../../scripts/operations/verify/audit/audit.ts", () => ({
   buildContractQuery: () => ({}),
@@ -14,11 +15,13 @@ vi.mock("../../../../scripts/operations/verify/audit/audit.ts", () => ({
 vi.mock("../../../../scripts/operations/verify/audit/readContractFacts.ts", () => ({
   readContractFacts: vi.fn(),
 }));
-vi.mock("../../../../scripts/operations/verify/auditCluster.ts", () => ({
-  toMeasured: (member: unknown) => member,
+vi.mock("../../../../scripts/operations/verify/auditCluster.ts", async (importOriginal) => ({
+  ...(await importOriginal<object>()),
+  toMeasured: (member: object) => ({ ...member }),
 }));
+vi.mock("../../../../scripts/lib/terminal.ts");
 
-function createAudit(changes: Changes = {}) {
+function createAudit(changes: Changes = {}, root = "root.pem") {
   const facts = createFacts(changes);
   vi.mocked(examineFiles).mockResolvedValue(facts.files);
   vi.mocked(readContractFacts).mockResolvedValue(facts.contract as ContractFacts);
@@ -26,10 +29,14 @@ function createAudit(changes: Changes = {}) {
   const report = {
     chainGraceMs: 3_600_000,
     target: { endpoints: [] },
-    verdict: { members, cluster: { block: { number: 1n } } },
+    verdict: { members, cluster: { block: { number: 1n }, isLastView: false } },
   };
-  const check = createStrictCheck({ ...localVerifyOptions(), root: "root.pem" }, { record: "" });
-  return { members, check: () => check(report as unknown as ConnectReport) };
+  const check = createStrictCheck({ ...localVerifyOptions(), root }, { record: "" });
+  return {
+    ...report.verdict,
+    contract: facts.contract as ContractFacts,
+    check: () => check(report as unknown as ConnectReport),
+  };
 }
 
 async function findRefusal(changes: Changes): Promise<string | null> {
@@ -80,4 +87,52 @@ test("--strict keeps the contract's facts only for the grace period", async () =
   expect(await check()).toEqual({ refusal: null, isCurrent: false, unjudged: [] });
   vi.advanceTimersByTime(700_000);
   expect((await check()).outage).toContain("CHAIN_GRACE_MS");
+});
+
+test("--strict refuses simulated quotes, and a file that does not arrive at the first contact", async () => {
+  expect((await createAudit({}, "dev").check()).refusal).toContain("quotes are simulated");
+  const content = { unknown: "no response", isUnreachable: true };
+  const { check } = createAudit({ files: [{ composeHash: "0xc1", members: [], content }] });
+  for (const _ of [1, 2]) expect((await check()).refusal).toContain("no response");
+});
+
+test("--strict judges a failing member by its last valid quote, so an outage neither hides nor causes a weakness", async () => {
+  const weak = createAudit({ lastMember: { osImageHash: "0x0b" } });
+  await weak.check();
+  Object.assign(weak.members[2] ?? {}, { passes: false });
+  expect((await weak.check()).refusal).toContain("the image of node3");
+
+  const { members, check } = createAudit();
+  await check();
+  Object.assign(members[2] ?? {}, { passes: false, osImageHash: "0x0b" });
+  expect((await check()).refusal).toBeNull();
+});
+
+test.for([
+  { standing: "announced", isRefusedLater: false },
+  { standing: "foreign", isRefusedLater: true },
+] as const)(
+  "--strict refuses a further KMS root that is $standing at the start, and later: $isRefusedLater",
+  async ({ standing, isRefusedLater }) => {
+    const kmsRoots = [currentRoot, { address: "0xa2", standing } as const];
+    expect(await findRefusal({ contract: { kmsRoots } })).toContain("0xa2");
+    const { members, contract, check } = createAudit();
+    await check();
+    vi.mocked(readContractFacts).mockResolvedValue({ ...contract, kmsRoots });
+    members.pop();
+    expect((await check()).refusal !== null).toBe(isRefusedLater);
+  },
+);
+
+test("--strict warns once if it cannot see all compose hashes, and reads nothing while the chain is lost", async () => {
+  const { members, cluster, check } = createAudit({ contract: { hasAllComposeHashes: false } });
+  vi.clearAllMocks();
+  for (const isLastView of [false, false, true]) {
+    cluster.isLastView = isLastView;
+    expect(await check()).toMatchObject({ refusal: null, isCurrent: !isLastView });
+    members.length = Math.max(1, members.length - 1);
+  }
+  expect(readContractFacts).toHaveBeenCalledTimes(2);
+  const warnings = vi.mocked(printError).mock.calls.filter(([text]) => text.includes("may miss"));
+  expect(warnings).toHaveLength(1);
 });

@@ -328,3 +328,35 @@ test("a request whose client gives up while the tunnel looks for a member reache
   await expect.poll(() => response).toMatch(/head .*body$/);
   expect(member.heard()).toBe(response.split("http/1.1").length - 1);
 });
+
+test.for([
+  { reason: null, response: "HTTP/1.1 200 OK" },
+  { reason: "no leader", response: "a http/1.1 GET /readyz" },
+])(
+  "the tunnel answers the image's health check itself only if a member is healthy: $reason",
+  async ({ reason, response }) => {
+    const trusted = { members: [await startMember("a")], reverifyAfterMs };
+    const health = { everyMs: reverifyAfterMs, report: () => undefined };
+    const memberHealth = { ...createMemberHealth(), check: async () => reason };
+    const server = await openTunnel(0, trusted, neverCalled, undefined, health, { memberHealth });
+    onTestFinished(() => void server.close());
+    const client = connect(portOf(server), host);
+    onTestFinished(() => void client.destroy());
+    client.write("GET /readyz?reported HTTP/1.1");
+    expect(await readResponse(client)).toContain(response);
+    await expect(openTunnel(portOf(server), trusted, neverCalled)).rejects.toThrow(
+      "expected another --port",
+    );
+  },
+);
+
+test("members whose membership a recovery has ended get no connection", async () => {
+  const a = await startMember("a");
+  const send = await open([], async () => ({
+    members: [a],
+    reverifyAfterMs,
+    ended: AbortSignal.abort(),
+  }));
+  await once(send("secret"), "close");
+  expect(a.heard()).toBe(0);
+});

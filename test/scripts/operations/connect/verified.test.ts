@@ -1,12 +1,31 @@
 /** Which members `connect` trusts while some of them fail verification. */
-import { expect, test, vi } from "vitest";
+
+import { createServer } from "node:https";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { wrongContract } from "../../../../node/src/chain/contract/version.ts";
+import { noHash } from "../../../../node/src/consensus/state/ids.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
-import { verifyMembers } from "../../../../scripts/operations/connect/verified.ts";
+import { UsageError } from "../../../../scripts/lib/command.ts";
+import { serveMetrics } from "../../../../scripts/operations/connect/metrics.ts";
+import type { StrictCheck } from "../../../../scripts/operations/connect/strict.ts";
+import {
+  createMemberVerifier,
+  retryMs,
+  verifyMembers,
+} from "../../../../scripts/operations/connect/verified.ts";
+import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { missingEvidenceFindings } from "../../../../scripts/operations/verify/evidence.ts";
 import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
-import { asUnjudged, failed } from "../../../../scripts/operations/verify/finding.ts";
+import {
+  asUnjudged,
+  type Finding,
+  failed,
+  ok,
+} from "../../../../scripts/operations/verify/finding.ts";
 import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
-import { createRecovery, onChain, records } from "../../commands/verify/samples.ts";
+import { listenLocally, portOf, serveHttp } from "../../../support/servers.ts";
+import { createRecovery, onChain, records, statusResponse } from "../../commands/verify/samples.ts";
 
 vi.mock("../../../../scripts/operations/verify/examine.ts");
 vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
@@ -26,13 +45,12 @@ vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ address: onChain.contract, read }),
 }));
 vi.mock("../../../../scripts/operations/connect/strict.ts", () => ({
-  // The real audit finds a weakness if no member runs the allowed compose hash.
-  createStrictCheck:
-    () =>
-    async ({ verdict }: { verdict: Verdict }) => ({
-      refusal: verdict.passing === 0 ? "no member runs it" : null,
-      isCurrent: true,
-    }),
+  createStrictCheck: () => checkStrictly,
+}));
+// The real audit finds a weakness if no member runs the allowed compose hash.
+const checkStrictly = vi.fn<StrictCheck>(async ({ verdict }) => ({
+  refusal: verdict.passing === 0 ? "no member runs it" : null,
+  isCurrent: true,
 }));
 const read = vi.fn(async () => onChain);
 
@@ -195,4 +213,122 @@ test("with --strict too, members that wait for their restore are watched, and ve
     untrusted: records.map(({ endpoint }) => endpoint),
     reverifyAfterMs: 5_000,
   });
+});
+
+const strictOptions = { ...options, audit: { record: "" } };
+
+test("connect does not start without an attested key, or with a weakness under --strict", async () => {
+  const verdict = createVerdict("a", "b", "c");
+  const members = verdict.members.map((member) => ({ ...member, pin: null }));
+  vi.mocked(examine)
+    .mockResolvedValueOnce({ ...verdict, members })
+    .mockResolvedValue(verdict);
+  await expect(verifyMembers(options)).rejects.toThrow("no member has an attested TLS key");
+  checkStrictly.mockResolvedValueOnce({ refusal: "a weakness", isCurrent: true });
+  await expect(verifyMembers(strictOptions)).rejects.toThrow("a weakness");
+});
+
+test("a sidecar and --metrics end if only a node names the contract", async () => {
+  vi.mocked(examine).mockResolvedValue(createVerdict("a", "b", "c"));
+  const target = await serveHttp((_, response) => response.end(JSON.stringify(statusResponse(0))));
+  const { contract: _, ...unpinned } = { ...options, target };
+  await expect(createMemberVerifier(unpinned, { needsPinnedContract: true })()).rejects.toThrow(
+    UsageError,
+  );
+  await expect(serveMetrics(0, unpinned)).rejects.toThrow("a node cannot say which cluster");
+});
+
+test.for([
+  { audit: { refusal: "a weakness" }, pins: [], outage: null },
+  {
+    audit: { outage: "its facts are old" },
+    pins: [],
+    outage: "connect forwards nothing, because its facts are old",
+  },
+  { audit: { unjudged: [records[0]?.endpoint ?? ""] }, pins: ["b", "c"], outage: null },
+  { audit: { isCurrent: false }, pins: ["a", "b", "c"], outage: null },
+])(
+  "after the audit $audit, --strict trusts $pins, and verifies again soon",
+  async ({ audit, pins, outage }) => {
+    vi.mocked(examine).mockResolvedValue(createVerdict("a", "b", "c"));
+    const { trusted, reverify, findOutage } = await verifyMembers(strictOptions);
+    checkStrictly.mockResolvedValueOnce({ refusal: null, isCurrent: true, ...audit });
+    const next = await reverify(trusted.members);
+    expect([next.members.map(({ pin }) => pin), findOutage()]).toEqual([pins, outage]);
+    expect(next.reverifyAfterMs).toBeLessThan(2 * retryMs);
+    expect(await reverify(next.members)).toEqual(trusted);
+  },
+);
+
+test("members are not trusted if a slow read finds a recovery while they are verified", async () => {
+  vi.mocked(examine).mockResolvedValue(createVerdict("a", "b", "c"));
+  const { trusted, reverify } = await verifyMembers(strictOptions);
+  checkStrictly.mockImplementationOnce(async () => {
+    read.mockResolvedValueOnce(recovered);
+    await reverify([]);
+    return { refusal: null, isCurrent: true };
+  });
+  expect((await reverify(trusted.members)).members).toEqual([]);
+});
+
+test("a fork ends the trust in all members, even in those that pass", async () => {
+  const verdict = createVerdict("a", "b", "c");
+  const logs = { ...verdict.logs, forks: [{ beginning: noHash, index: 1, words: [] }] };
+  vi.mocked(examine)
+    .mockResolvedValueOnce(verdict)
+    .mockResolvedValue({ ...verdict, logs });
+  const { trusted, reverify } = await verifyMembers(options);
+  expect((await reverify(trusted.members)).members).toEqual([]);
+});
+
+test("a verification that fails within the grace period does not drop the members", async () => {
+  vi.mocked(examine).mockResolvedValue(createVerdict("a", "b", "c"));
+  const { trusted, reverify, findOutage, listDeadlines } = await verifyMembers(options);
+  read.mockRejectedValueOnce(wrongContract(onChain.contract, "there is no code"));
+  await expect(reverify(trusted.members)).rejects.toThrow("there is no code");
+  expect([findOutage(), listDeadlines()]).toMatchObject([null, [{ cause: "chain" }]]);
+});
+
+test("--metrics scrapes a member with its verified key, also while it cannot be judged, but not once it is refused", async () => {
+  const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("127.0.0.1");
+  const key = privateKey.export({ type: "pkcs8", format: "pem" });
+  const member = createServer({ cert, key }, (_, response) => response.end("up 1\n"));
+  const endpoint = `https://127.0.0.1:${await listenLocally(member)}`;
+  // The second member has another key than the verified one, so each of its scrapes starts a verification.
+  const restarted = [ok("channel", "TLS key", formatPin("00".repeat(32)))];
+  function setFindings(first: readonly Finding[]): void {
+    const verdict = createVerdict("a", "b", "c");
+    const members = verdict.members.map((each, at) => ({
+      ...each,
+      endpoint,
+      findings: at === 0 ? first : restarted,
+    }));
+    vi.mocked(examine).mockResolvedValue({ ...verdict, members });
+  }
+  setFindings([ok("channel", "TLS key", formatPin(tlsKey))]);
+  const server = await serveMetrics(0, options);
+  onTestFinished(() => void server.close());
+  const fetchText = async (path: string) =>
+    (await fetch(`http://127.0.0.1:${portOf(server)}${path}`)).text();
+  const scrape = (position: number) => fetchText(`/members/${records[position]?.id}/metrics`);
+  async function scrapeAfterVerification(): Promise<string> {
+    const count = vi.mocked(examine).mock.calls.length;
+    // A second one begins only after the first has ended.
+    await expect
+      .poll(() => scrape(1).then(() => vi.mocked(examine).mock.calls.length))
+      .toBeGreaterThan(count + 1);
+    return await scrape(0);
+  }
+  expect(await scrape(0)).toBe("up 1\n");
+  expect(await scrape(1)).not.toContain("up 1");
+  setFindings(missingEvidenceFindings("503"));
+  expect(await scrapeAfterVerification()).toBe("up 1\n");
+  setFindings([failed("measurements", "compose hash", { expected: "a", actual: "b" })]);
+  expect(await scrapeAfterVerification()).toContain("it has not passed verification");
+
+  read.mockRejectedValue(wrongContract(onChain.contract, "there is no code"));
+  onTestFinished(() => void read.mockReset());
+  await expect.poll(() => scrape(1).then(() => fetchText("/metrics"))).toContain('cause="chain"');
+  expect(JSON.parse(await fetchText("/targets"))).toHaveLength(3);
+  expect(await fetchText("/readyz")).toBe("ok\n");
 });
