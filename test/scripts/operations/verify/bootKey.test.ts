@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { type BootKey, bootKey, noHash } from "../../../../node/src/consensus/state/ids.ts";
+import {
+  type BootKey,
+  bootKey,
+  noHash,
+  suspendedBoot,
+} from "../../../../node/src/consensus/state/ids.ts";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import { createCertificates } from "../../../../node/src/runtime/proofs/certificates.ts";
 import type { Receipt } from "../../../../node/src/runtime/proofs/receipt.ts";
@@ -28,7 +33,12 @@ import {
 
 const rejoined = bootKey("77".repeat(32));
 const rejoin = { kind: "rejoin", member: addressForSlot(5), bootKey: rejoined } as const;
-const entries = createEntries(2_500, { 1300: rejoin });
+const entries = createEntries(2_500, {
+  1200: rejoin,
+  1300: rejoin,
+  1400: { ...rejoin, member: addressForSlot(1) },
+  1500: { ...rejoin, bootKey: bootKey("88".repeat(32)) },
+});
 const member = records[2] as MemberRecord;
 
 async function createReceipt(index: number, signers: readonly number[] = [0, 1]): Promise<Receipt> {
@@ -140,6 +150,7 @@ test("a boot key without a valid receipt is reported as unproven, even if the me
     [null, /^not proven: gone; 3 of 3 responding members/],
     [forged, /^not proven: the receipt of entry 1300 fails at Merkle path; /],
     [await createReceipt(1_299), /^not proven: entry 1300 names another boot; /],
+    [await createReceipt(1_200), /^not proven: entry 1300 names another boot; /],
   ];
   for (const [servedReceipt, reason] of cases) {
     const { result, actual } = await find(rejoined, { node: nodeWith(servedReceipt).node });
@@ -158,4 +169,29 @@ test("a boot key whose log entry was compacted cannot be proven", async () => {
 test("a member that the last cold start did not list has no boot key in the contract", async () => {
   const unnamed = { ...member, bootKey: bootKey("00".repeat(32)) };
   expect(await find(rejoined, { of: unnamed })).toMatchObject({ result: "ok" });
+});
+
+test.for([1_400, 1_500])("a log that lies about entry %i proves no boot key", async (index) => {
+  const { kind, ...content } = rejoin;
+  const log = async () => toResponse({ entries: [{ index, kind, content }], firstIndex: 1 });
+  const node = { ...nodeWith(await createReceipt(index)).node, log };
+  expect(await find(rejoined, { node })).toMatchObject({ result: "skipped" });
+});
+
+test("a member whose log cannot be read still passes, with an unproven boot key", async () => {
+  const log = async () => ({ kind: "none", reason: "status 403" }) as const;
+  const { actual } = await find(rejoined, { node: { ...nodeWith(receipt).node, log } });
+  expect(actual).toMatch(/^not proven: status 403; /);
+});
+
+test("a suspended member is reported as such, and rows of pending nodes confirm no key", async () => {
+  const suspended = await find(rejoined, { rosters: unanimousRosters(suspendedBoot) });
+  expect(suspended).toMatchObject({
+    result: "failed",
+    actual: expect.stringContaining("suspended"),
+  });
+  const rosters = unanimousRosters(rejoined).map((rows) =>
+    rows.map((row) => ({ ...row, role: "pending" })),
+  );
+  expect(await find(rejoined, { rosters })).toMatchObject({ result: "failed" });
 });

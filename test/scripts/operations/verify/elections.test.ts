@@ -82,3 +82,12 @@ test.each([0, 5])(
     });
   },
 );
+
+test("a valid certificate does not hide an invalid one before it", async () => {
+  const elections = [await signElection(2, 1, 0, [0]), await signElection(3, 0, 5)];
+  expect(await verifyElections(elections, onChain)).toEqual({
+    kind: "invalid",
+    reason: expect.stringContaining("mandate 2 has 1 of the 2 valid votes"),
+  });
+  expect(await verifyElections([], onChain)).toBeNull();
+});

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import type { Attestation } from "../../../../node/src/runtime/nodeApi.ts";
@@ -15,7 +16,7 @@ import type {
   AttestationPolicy,
   PresentedEvidence,
 } from "../../../../scripts/operations/verify/evidenceTypes.ts";
-import { groups } from "../../../../scripts/operations/verify/finding.ts";
+import { groups, judge as judgeFindings } from "../../../../scripts/operations/verify/finding.ts";
 import { attestationSchema } from "../../../../scripts/operations/verify/node.ts";
 import { createTestProver } from "../../../node/tee/support.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
@@ -160,6 +161,17 @@ test.each(policyCases)("verification fails and names the check for %s", async (_
   const also = name === "roster: report data" ? ["roster: wallet signature"] : [];
   expect(failures).toEqual([name, ...also]);
 });
+
+test.for(["readAdmission", "blockAt"])(
+  "a chain that fails at %s leaves a member unjudged, and hides no evidence against it",
+  async (read) => {
+    const change = { [read]: () => Promise.reject(unreachable("status 503")) };
+    expect(judgeFindings((await judge({}, change)).findings)).toBe("unjudged");
+    expect(judgeFindings((await judge({ nonce: "00".repeat(32) }, change)).findings)).toBe(
+      "refused",
+    );
+  },
+);
 
 test("a compose hash that the caller lists passes the check", async () => {
   const { composeHash } = simulator;

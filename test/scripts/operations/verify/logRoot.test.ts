@@ -232,3 +232,10 @@ test("only checkpoints signed by the member's own wallet count", async () => {
   expect(words).toEqual([{ wallet: addressForSlot(0), ...signed[0] }]);
   expect(foreign).toEqual([`index 9, signed by ${addressForSlot(1)}`, "index 9, signed by nobody"]);
 });
+
+test("members are behind if the contract's anchor is newer than all their checkpoints", () => {
+  const words = [0, 1, 2].map((slot) => signedCheckpoint(slot, 9));
+  expect(compare(words, { anchor: anchorAt(12) }).laggards).toHaveLength(3);
+  const ahead = [...words, signedCheckpoint(0, 12)];
+  expect(compare(ahead, { anchor: anchorAt(9) }).laggards).toHaveLength(2);
+});

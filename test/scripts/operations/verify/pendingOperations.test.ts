@@ -1,4 +1,5 @@
 /** The list of a real timelock's pending operations, and `verify --min-delay`, through endpoints with real plans' limits. */
+
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
@@ -11,6 +12,7 @@ import {
   type Endpoint,
   RpcRefusal,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { main as verifyCommand } from "../../../../scripts/commands/verify/main.ts";
 import { currentBuild, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
@@ -22,9 +24,13 @@ import { timelockCreation } from "../../../../scripts/contracts/plainTimelock.ts
 import { timelockControllerAbi as timelockAbi } from "../../../../scripts/contracts/timelockController.ts";
 import { listStorage } from "../../../../scripts/lib/listStorage.ts";
 import { checkTimelock } from "../../../../scripts/operations/doctor/timelock.ts";
+import { readController } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
 import { checkMinDelay } from "../../../../scripts/operations/verify/timelock/checkMinDelay.ts";
 import { formatPending } from "../../../../scripts/operations/verify/timelock/describePending.ts";
-import { listPending } from "../../../../scripts/operations/verify/timelock/listPending.ts";
+import {
+  listPending,
+  toUnreadOperations,
+} from "../../../../scripts/operations/verify/timelock/listPending.ts";
 import {
   computeBatchId,
   computeSlotHash,
@@ -295,6 +301,65 @@ test("a pending owner must be a known timelock too, such as any release's govern
     expect(await findFailures(rpc, hash)).toEqual([]);
   }
   expect(formatPending(await list(rpc)).join()).toMatch(/has expired.*the proposal guardian/);
+});
+
+test.for([
+  { what: "an account that delegates to a timelock", kind: "account" },
+  { what: "a contract without a delay", kind: "contract" },
+])("$what does not count as a timelock", async ({ kind }) => {
+  const { timelock } = await deployOwned();
+  const address = Hex.padLeft("0xde1e", 20);
+  const reverts = "0x5f5ffd";
+  await anvil.rpc("anvil_setCode", [
+    address,
+    kind === "account" ? Hex.concat("0xef0100", timelock) : reverts,
+  ]);
+  expect(await readController(rpc, address)).toEqual({ kind, address });
+});
+
+test("an operation that imitates the timelock's creation does not end the search for events", async () => {
+  const { contract, timelock, schedule, findFailures } = await deployOwned();
+  const setDelay = (seconds: number) =>
+    AbiFunction.encodeData(timelockAbi, "updateDelay", [BigInt(seconds)]);
+  const grantRole = AbiFunction.encodeData(timelockAbi, "grantRole", [hash, multisig]);
+  const calls = [setDelay(0), setDelay(delaySeconds), grantRole].map((data) => ({
+    to: timelock,
+    data,
+    value: 0n,
+  }));
+  await schedule([[contract, allowCode]]);
+  await schedule(calls.map(({ to, data }) => [to, data]));
+  await passDays(3);
+  await send(
+    multisig,
+    timelock,
+    AbiFunction.encodeData(timelockAbi, "executeBatch", toBatch(calls, hash)),
+  );
+  expect(await findFailures(openPlan({ logBlocksMax: 100, lacksProofs: true }))).toEqual([
+    incomplete,
+  ]);
+});
+
+test("an endpoint cannot postpone an operation, and a search that fails at all endpoints is reported", async () => {
+  const { contract, schedule, list } = await deployOwned();
+  await schedule([[contract, allowCode]]);
+  const { operations } = await list(rpc);
+  const selector = AbiFunction.getSelector(AbiFunction.fromAbi(timelockAbi, "getTimestamp"));
+  const plan = openPlan({ lacksProofs: true });
+  const postpone: Endpoint["call"] = async (method, params) =>
+    Object(params[0]).data?.startsWith(selector)
+      ? Hex.padLeft("0xffffffff")
+      : plan.call(method, params);
+  expect((await list({ ...plan, call: postpone }, rpc)).operations).toEqual(operations);
+  expect((await list(rpc, { ...plan, call: postpone })).operations).toEqual(operations);
+
+  const fail: Endpoint["call"] = (method, params) =>
+    method === "eth_getBlockByNumber"
+      ? Promise.reject(unreachable("status 503"))
+      : rpc.call(method, params);
+  const unread = await list({ ...rpc, call: fail }).catch(toUnreadOperations);
+  expect(formatPending(unread).join()).toContain("status 503");
+  expect(checkMinDelay(unread, { seconds: 1, acknowledged: [] }).failures).toEqual([incomplete]);
 });
 
 test("storage of any size is listed exactly, and not at all if an endpoint withholds a node", async () => {

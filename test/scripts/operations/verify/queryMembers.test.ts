@@ -90,3 +90,22 @@ test("a silent member gets only silenceMsMax once a quorum has responded", async
     { kind: "answer" },
   ]);
 });
+
+test("a member that registers no http URL, or refuses every nonce, only lacks its own quote", async () => {
+  let requestCount = 0;
+  const refusing = await serveHttp((_, response) => {
+    requestCount += 1;
+    response.writeHead(400).end();
+  });
+  const urls = ["no URL", "data:,", refusing];
+  const members = records.map((one, at) => ({ ...one, endpoint: urls[at] ?? "" }));
+  const options = { nodeUrl: null, timeoutMs: patienceMs };
+  const { listedMembers } = await queryMembers({ ...onChain, members }, options);
+  const invalid = { reason: "its URL is not an http URL" };
+  expect(listedMembers.map(({ attestation }) => attestation)).toMatchObject([
+    invalid,
+    invalid,
+    { status: 400 },
+  ]);
+  expect(requestCount).toBe(4);
+});

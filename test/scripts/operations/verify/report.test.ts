@@ -336,3 +336,22 @@ test("a member that only --compose-hash refuses is reported with its hash", () =
   const problem = "runs the compose hash cd, which no --compose-hash names";
   expect(formatRefusal(createReport({ members }))).toContain(problem);
 });
+
+const audit = {
+  facts: null,
+  summary: [],
+  warnings: [{ topic: "owner", found: "a", remedy: "b" }],
+} as const;
+const minDelay = { seconds: 1, acknowledged: [], failures: [] };
+
+test.each<readonly [string, Partial<Report>, boolean]>([
+  ["a warning", { audit }, true],
+  ["a warning under --strict", { audit, isStrict: true }, false],
+  ["no warning under --strict", { audit: { ...audit, warnings: [] }, isStrict: true }, true],
+  ["a delay that is long enough", { minDelay }, true],
+  ["a failure of --min-delay", { minDelay: { ...minDelay, failures: ["too short"] } }, false],
+])("a sound cluster with %s", (_, change, isVerified) => {
+  const report = { ...createReport(), ...change };
+  expect(isAccepted(report)).toBe(isVerified);
+  expect(formatReport(report).split("\n").at(-1)?.startsWith("Verified")).toBe(isVerified);
+});

@@ -8,6 +8,7 @@ import type {
 import { checkRoster, type NodeResponses } from "../../../../scripts/operations/verify/roster.ts";
 import { addressForSlot } from "../../../support/signedCheckpoints.ts";
 import {
+  createRecovery,
   membersResponse,
   onChain,
   records,
@@ -45,6 +46,7 @@ const wrongStatus: readonly (readonly [string, Partial<StatusResponse>])[] = [
   ["cluster", { chain: { id: 1, contract: onChain.contract, block: 9 } }],
   ["cluster", { chain: { id: onChain.chainId, contract: stranger, block: 9 } }],
   ["mandate", { mandate: 3 }],
+  ["recovery", { recovery: { number: 1, isComplete: true } }],
   ["leader", { leader: { slot: 0, wallet: addressForSlot(0), endpoint: "http://10.0.0.1:8080" } }],
   ["leader", { leader: null }],
 ];
@@ -131,4 +133,21 @@ test("checks that need a missing response fail or are skipped", () => {
     "members: failed",
   ]);
   expect(findings.at(-1)?.actual).toBe("no answer in 10 ms");
+});
+
+test.for([
+  { recovery: { number: 2, isComplete: true }, result: "ok" },
+  { recovery: { number: 2, isComplete: false }, result: "failed" },
+  { recovery: { number: 1, isComplete: true }, result: "failed" },
+  { recovery: undefined, result: "failed" },
+])("after recovery 2, a member that reports $recovery is $result", ({ recovery, result }) => {
+  const responses = { status: toResponse(statusResponse(0, { recovery })), members: none };
+  const findings = checkRoster(record, responses, { ...onChain, recovery: createRecovery(2) });
+  expect(findings.find(({ check }) => check === "recovery")?.result).toBe(result);
+});
+
+test("at a first contact, a member cannot escape the comparison by reporting a later block", () => {
+  const chain = { ...statusResponse(0).chain, block: 1_000 };
+  const status = toResponse(statusResponse(0, { mandate: 3, chain }));
+  expect(listFailures({ status })).toMatchObject([{ check: "mandate" }]);
 });

@@ -1,9 +1,11 @@
 /** `verify` finds the declarations that wait in a real timelock. */
+
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import { expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
 import { timelockCreation } from "../../../../scripts/contracts/plainTimelock.ts";
 import { timelockControllerAbi } from "../../../../scripts/contracts/timelockController.ts";
@@ -65,6 +67,14 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
   expect(formatRecoveries(found).join("\n")).toMatch(
     /^Recovery 1 waits in the timelock.*the backup of 1970-01-01T00:00:01.000Z \(revision 17\)/s,
   );
+
+  const pending = await listPending([rpc], { contract });
+  const down = { name: "down", call: () => Promise.reject(unreachable("status 503")) };
+  expect((await listRecoveries([down], cluster, pending)).scheduled).toEqual(found.scheduled);
+  const operations = pending.operations.map((each) => ({ ...each, calls: null }));
+  expect(await listRecoveries([rpc], cluster, { ...pending, operations })).toMatchObject({
+    hasAllScheduled: false,
+  });
 
   const operation = found.scheduled[0]?.operation as Hex.Hex;
   await send(AbiFunction.encodeData(timelockControllerAbi, "cancel", [operation]));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { failed, ok } from "../../../../scripts/operations/verify/finding.ts";
+import { failed, ok, skipped } from "../../../../scripts/operations/verify/finding.ts";
 import { findSurvivorPin } from "../../../../scripts/operations/verify/survivors.ts";
 
 test.each([
@@ -9,4 +9,9 @@ test.each([
   const failures = checks.map((check) => failed("roster", check, { expected: "a", actual: "b" }));
   const findings = [ok("channel", "TLS key", "sha256//key"), ...failures];
   expect(findSurvivorPin({ findings })).toBe(pin);
+});
+
+test("a member whose TLS does not end in its enclave has no pin", () => {
+  const findings = [ok("freshness", "nonce", "5a"), skipped("channel", "TLS key", "plain HTTP")];
+  expect(findSurvivorPin({ findings })).toBeNull();
 });

@@ -8,6 +8,7 @@ import {
   fetchPermissionsState,
 } from "../../../../../scripts/operations/verify/audit/askMembers.ts";
 import { patienceMs } from "../../../../support/patience.ts";
+import { freePort } from "../../../../support/processes.ts";
 
 const file = '{"name": "Zürich"}\n';
 const composeHash = `0x${computeComposeHash(Buffer.from(file))}` as const;
@@ -41,4 +42,14 @@ test("permissions count as off if any member reports that, and as unknown if non
   expect(await fetchPermissionsState([on, failing], patienceMs)).toBe(true);
   expect(await fetchPermissionsState([on, off], patienceMs)).toBe(false);
   expect(await fetchPermissionsState([failing], patienceMs)).toBeNull();
+});
+
+test("a file may still arrive only if every member is down or busy", async () => {
+  const busy = await startMember(503, file);
+  const down = { ...busy, endpoint: `http://127.0.0.1:${await freePort()}` };
+  expect(await fetchMeasuredFile([busy, down], patienceMs)).toMatchObject({ isUnreachable: true });
+  const hiding = await startMember(403, "{}");
+  expect(await fetchMeasuredFile([busy, hiding], patienceMs)).not.toHaveProperty("isUnreachable");
+  const others = [down, await startMember(200, "{}"), await startMember(503, '{"header": {}}')];
+  expect(await fetchPermissionsState(others, patienceMs)).toBeNull();
 });

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
+import { unreachable } from "../../../../../node/src/chain/errors.ts";
+import { noHash } from "../../../../../node/src/consensus/state/ids.ts";
+import { audit, buildContractQuery } from "../../../../../scripts/operations/verify/audit/audit.ts";
 import { summarizeFacts } from "../../../../../scripts/operations/verify/audit/summary.ts";
 import { findWarnings } from "../../../../../scripts/operations/verify/audit/warnings.ts";
+import { onChain } from "../../../commands/verify/samples.ts";
 import { type Changes, createFacts, currentRoot, timelock } from "./facts.ts";
 
 test("a cluster without a weakness has its facts listed, and no warning", () => {
@@ -141,4 +145,31 @@ test.for([
   const facts = createFacts({ lastMember: { osImageHash: hash } });
   const trusted = { standbyKeys: [], composeHashes: [], osImages: [hash] };
   expect(findWarnings(facts, trusted)).toMatchObject([{ found: expect.stringContaining(kind) }]);
+  const query = { cluster: onChain, members: [], composeHashes: [], osImage: [hash] };
+  expect(buildContractQuery(query).osImages).not.toContain(hash);
+});
+
+test("an audit that cannot read the chain warns of that, and does not throw", async () => {
+  const anchor = { beginning: noHash, index: 1, logRoot: noHash };
+  const { warnings, summary } = await audit({
+    record: "",
+    endpoints: [{ name: "rpc 1", call: () => Promise.reject(unreachable("status 503")) }],
+    cluster: { ...onChain, view: { ...onChain.view, anchor } },
+    members: [],
+    otherMembers: [],
+    composeHashes: [],
+    timeoutMs: 1,
+  });
+  expect(warnings).toMatchObject([
+    { topic: "contract", found: expect.stringContaining("status 503") },
+  ]);
+  expect(Object.fromEntries(summary)).toMatchObject({ anchor: expect.stringContaining("unknown") });
+});
+
+test("only standby keys can be trusted with --standby, and a pending timelock is no weakness", () => {
+  const settings = { weakValues: { COLD_START: "majority" } };
+  const facts = createFacts({ settings, contract: { pendingOwner: timelock } });
+  expect(findWarnings(facts, { standbyKeys: ["majority"], composeHashes: [] })).toMatchObject([
+    { topic: "values" },
+  ]);
 });

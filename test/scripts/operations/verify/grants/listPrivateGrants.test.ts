@@ -1,11 +1,14 @@
 /** A real chain behind a provider that allows ten blocks in a query, and a server in place of a member. */
+
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { createRpcEndpoint, type Endpoint } from "../../../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../../../node/src/chain/errors.ts";
 import { mandate } from "../../../../../node/src/consensus/state/ids.ts";
 import { toAnyVersionUser } from "../../../../../node/src/stateMachine/etcd/anyVersion.ts";
+import { permitHolder } from "../../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { withinPlan } from "../../../../../scripts/local/network/providers.ts";
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { planRoleChange } from "../../../../../scripts/operations/deploy/workloadRoles.ts";
@@ -128,13 +131,21 @@ test("the events alone give a complete list, without other roles and other clust
 });
 
 test.each([
-  ["lacks", "c2".repeat(32), false],
-  ["has", newHash, true],
+  ["lacks", { composeHash: "c2".repeat(32) }, false],
+  ["has only for another app", { appId: "a4".repeat(20) }, false],
+  ["has", {}, true],
 ])(
   "an endpoint that is behind the members and %s their last grant",
-  async (_, composeHash, hasAllEvents) => {
+  async (_, change, hasAllEvents) => {
     const grants = [
-      { contract: cluster.contract, appId, composeHash, timeMs: 1, block: 1_000_000 },
+      {
+        contract: cluster.contract,
+        appId,
+        composeHash: newHash,
+        timeMs: 1,
+        block: 1_000_000,
+        ...change,
+      },
     ];
     expect(await listWithAllEvents({ grants })).toMatchObject({ hasAllEvents });
   },
@@ -221,4 +232,40 @@ test("a grant by app id names the owner of the app's contract, and its delay", a
   expect(JSON.stringify(await checkGrants(sources))).toContain(
     `${app.owner}, a timelock that reports a delay of`,
   );
+});
+
+const down = { name: "down", call: () => Promise.reject(unreachable("status 503")) };
+
+test("a chain that fails leaves the members' grants listed, as present and with an unknown owner", async () => {
+  const { contract } = cluster;
+  const grants = [{ contract, appId, composeHash: "00".repeat(32), timeMs: 1, block: 1_000_000 }];
+  const members = [{ endpoint: await serveRecord({ grants }) }];
+  const sources = { cluster: { ...cluster, workloads: [] }, members, timeoutMs: patienceMs };
+  expect(await listPrivateGrants({ ...sources, endpoints: [down] })).toMatchObject({
+    apps: [
+      { grants: [{ standing: "present", appOwner: { unknown: "an endpoint could not read it" } }] },
+    ],
+    hasAllEvents: false,
+  });
+});
+
+test("a grant counts as removed although its workload has another role, and only real permits are printed", async () => {
+  const workloads = [
+    { user: `${appId}/${oldHash}`, role: "reader" },
+    { user: `${appId}/${oldHash}`, role: "drop:all:1" },
+    { user: permitHolder, role: "drop:all:2" },
+    { user: permitHolder, role: "drop:all:3 has been withdrawn" },
+  ];
+  const sources = { endpoints: [rpc], members: [], timeoutMs: patienceMs };
+  expect(await listPrivateGrants({ ...sources, cluster: { ...cluster, workloads } })).toMatchObject(
+    {
+      apps: [{ grants: [{ standing: "removed" }, { standing: "removed" }] }],
+      dropPermits: ["drop:all:2"],
+    },
+  );
+});
+
+test("events are incomplete if the search before an upgrade does not reach the contract's creation", async () => {
+  const list = await listAfterYear({ upgrade: { timeMs: 1, block: Number(blocksPerYear) } });
+  expect(list).toMatchObject({ isComplete: false, hasAllEvents: false });
 });
