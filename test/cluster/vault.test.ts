@@ -14,7 +14,8 @@ import { callAsRoot, patience, runAsRoot, waitForNewestVersion } from "./private
 import { useHosts } from "./rollbacks/hosts.ts";
 
 const nodeEnvironment = { SERVICES: vaultPath, ANCHOR_EVERY_MS: "3600000", COLD_START: "all" };
-const { cluster, listEndpoints, signalAll, copyDisks, startFrom } = useHosts(nodeEnvironment);
+const { cluster, listEndpoints, signalAll, copyDisks, startFrom, withClones } =
+  useHosts(nodeEnvironment);
 const { fetch: fetchMember } = createTransport({ pin: anyKey });
 const backupFile = join(sharedFolder(), "unused.backup");
 const params = { name: "door" };
@@ -73,6 +74,25 @@ test(
 );
 
 test(
+  "of two forks, only one gives a ticket",
+  async () => {
+    await signalAll("SIGSTOP");
+    await copyDisks("clones");
+    let ticket = "";
+    await withClones("clones", async () => {
+      await expect.poll(() => callEverywhere("/health"), patience).toEqual([200, 200, 200]);
+      ({ ticket } = await guess("4711"));
+    });
+    await signalAll("SIGCONT");
+    for (const status of await guessEverywhere()) expect([null, 503, 504]).toContain(status);
+    await signalAll("SIGKILL");
+    await serveFrom("clones");
+    expect(await redeem(ticket)).toEqual({ secret: "swordfish" });
+  },
+  testMs,
+);
+
+test(
   "hosts that put all disks back after each guess get three answers",
   async () => {
     const answers: unknown[] = [];
@@ -84,15 +104,7 @@ test(
       await signalAll("SIGKILL");
       await startFrom(Array(3).fill(`before${pin}`));
       await expect.poll(readHealth, patience).toMatch(/entries before the anchor/);
-      for (const url of listEndpoints()) {
-        const init = { method: "POST", body: JSON.stringify({ pin: "4711" }) };
-        await expect
-          .poll(
-            async () => (await fetchMember(`${url}/vaults/door/guesses`, init)).status,
-            patience,
-          )
-          .toBe(503);
-      }
+      await expect.poll(guessEverywhere, patience).toEqual([503, 503, 503]);
       await signalAll("SIGKILL");
       // These are the oldest disks that the members accept. They undo only the answer.
       await serveFrom(`counted${pin}`);
@@ -147,6 +159,20 @@ async function serveFrom(name: string): Promise<void> {
 async function restartAll(): Promise<void> {
   await Promise.all(cluster.positions().map((position) => cluster.restart(position)));
   await cluster.waitUntilServing(patience.timeout);
+}
+
+/** @returns each member's status; null if it does not respond */
+function callEverywhere(path: string, init: RequestInit = {}): Promise<(number | null)[]> {
+  const call = (url: string) =>
+    fetchMember(`${url}${path}`, init).then(
+      ({ status }) => status,
+      () => null,
+    );
+  return Promise.all(listEndpoints().map(call));
+}
+
+function guessEverywhere(): Promise<(number | null)[]> {
+  return callEverywhere("/vaults/door/guesses", { method: "POST", body: '{"pin":"4711"}' });
 }
 
 async function readHealth(): Promise<string> {
