@@ -1,4 +1,5 @@
 /** A cluster that was started for fault injection, and the evidence that it records about a run. */
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../lib/failure.ts";
 import type { DiskConditions } from "./diskFaults/conditions.ts";
 import type { FaultInjector } from "./faultInjector.ts";
@@ -45,6 +46,12 @@ export type ClusterUnderTest = {
   readonly nodes: readonly NodeUnderTest[];
   /** In the production shape, clients call these instead of the nodes. Otherwise there are none. */
   readonly sidecars: readonly NodeUnderTest[];
+  /** In the production shape: the chain behind the providers, and the members' `CONFIRMATIONS`. */
+  readonly trueChain: {
+    readonly rpc: Endpoint;
+    readonly contract: string;
+    readonly confirmations: number;
+  } | null;
   /** The capabilities that this cluster lacks, each with a readable reason. */
   readonly unsupported: ReadonlyMap<Capability, string>;
   /**

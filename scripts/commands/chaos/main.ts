@@ -1,5 +1,6 @@
 /** `chaos`: runs a cluster with clients and faults, checks the history, and saves the evidence. */
 import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { buildReservationMs, findBasePort } from "../../clusterAccess/ports.ts";
 import { closeConnections } from "../../lab/chaos/clients/call.ts";
@@ -37,8 +38,15 @@ type Backend = {
 const processes: Backend = { start: startProcesses, lacks: unsupportedWithoutProduction };
 const productionShape: Backend = {
   start: (options, signal) => {
-    const nodeEnvironment = { ...options.nodeEnvironment, ...withinRateLimits(options.nodeCount) };
-    return startProcesses({ ...options, nodeEnvironment, production: true }, signal);
+    const nodeEnvironment = {
+      ...options.nodeEnvironment,
+      ...withinRateLimits(options.nodeCount),
+      SERVICES: fileURLToPath(new URL("../../lab/chaos/payouts.ts", import.meta.url)),
+      // The faults revert up to three blocks, so some stay within the confirmations, and some go beyond.
+      CONFIRMATIONS: "2",
+    };
+    const shape = { production: true, blockTimeSeconds: 1 };
+    return startProcesses({ ...options, ...shape, nodeEnvironment }, signal);
   },
   lacks: new Map(),
 };

@@ -48,6 +48,7 @@ export type NemesisOptions = {
   readonly recorder: Recorder;
   readonly write: (node: number) => Promise<Operation>;
   readonly longReads: LongReadClient;
+  readonly revertBlocks: FaultContext["revertBlocks"];
   /** Called before each fault, because a restarted node no longer returns the entries before its last snapshot. */
   readonly readLogs: () => Promise<void>;
   /** Called with each fault as it begins, and with null after the last one. */
@@ -139,7 +140,7 @@ function createFaultContext(
   options: NemesisOptions,
   { offset, seed, holdMs }: PlannedFault,
 ): FaultContext {
-  const { testCluster, watch, write, longReads, health, readLogs } = options;
+  const { testCluster, watch, write, longReads, health, readLogs, revertBlocks } = options;
   const currentLeader = () => (watch.leader() ?? watch.lastLeader()) + 1;
   const leader = currentLeader();
   return {
@@ -152,6 +153,7 @@ function createFaultContext(
     longReads,
     currentLeader,
     readLogs,
+    revertBlocks,
     async waitUntilHealthy() {
       if (!(await health.becomesHealthy(recoveryTimeoutMs)))
         throw new Error(await health.describeProblem());

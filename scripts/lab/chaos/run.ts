@@ -13,6 +13,7 @@ import {
   unseen,
 } from "../clusterUnderTest.ts";
 import { call } from "./clients/call.ts";
+import { type ChainClients, startChainClients } from "./clients/chainClients.ts";
 import { incrementOnce, runClient } from "./clients/client.ts";
 import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";
 import { runFlagClients } from "./clients/flagClients.ts";
@@ -94,6 +95,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const jobs = startJobClients(clientOptions(2_000), nodes);
   const recovery = createRecoverySignal();
   const locking = runLockClients({ ...clientOptions(3_000), recovered: recovery.recovered });
+  const chainClients = startChainClients(clientOptions(4_000), testCluster);
   const deployment = startDeployment(options, recorder, stopping.signal);
   const reading = keepReadingLogs(logs, stopping.signal);
   const write = createWriter(options, recorder);
@@ -107,6 +109,7 @@ export async function run(options: RunOptions): Promise<Run> {
     longReads,
     readLogs,
     deployment,
+    revertBlocks: (chainClients ?? testCluster.cluster.chain).revert,
     onFault: recovery.onFault,
   });
   const remainingMs = outcome.stuck === null ? durationMs - (performance.now() - startedMs) : 0;
@@ -117,8 +120,11 @@ export async function run(options: RunOptions): Promise<Run> {
   const lengthNs = recorder.nowNs();
   const tenures = await locking;
   // Wait for these before reading the final logs, because expiring leases still append entries.
-  const [storeEvidence, jobHistory, deploymentHistory] = await Promise.all([
-    ...([store.finish(), jobs.settled(), deployment?.settled() ?? null] as const),
+  const [storeEvidence, jobHistory, deploymentHistory, chainHistory] = await Promise.all([
+    store.finish(),
+    jobs.settled(),
+    deployment?.settled() ?? null,
+    chainClients?.settled() ?? null,
   ]);
   await reading;
   const finalEvidence = await readFinalEvidence(nodes, logs);
@@ -134,6 +140,7 @@ export async function run(options: RunOptions): Promise<Run> {
     flags: await flags,
     jobs: jobHistory,
     deployment: deploymentHistory,
+    chain: chainHistory,
     entries: logs.entries(),
     conflicts: logs.conflicts,
     ...finalEvidence,
@@ -186,6 +193,7 @@ type Observers = {
   readonly longReads: LongReadClient;
   readonly readLogs: () => Promise<void>;
   readonly deployment: DeploymentClient | null;
+  readonly revertBlocks: ChainClients["revert"];
 };
 
 /** Executes the schedule once the cluster is healthy, and reports progress. */

@@ -170,6 +170,7 @@ async function toClusterUnderTest(
     cluster,
     nodes: layout.nodes.map(({ name, url }) => ({ name, url })),
     sidecars: [],
+    trueChain: null,
     unsupported,
     workloads,
     fillDisk: disks.fill,

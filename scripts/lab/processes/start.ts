@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
 import { getInitialNodeNumbers } from "../../clusterAccess/ports.ts";
@@ -24,9 +25,16 @@ import { generatedPasswordEnvironment, startProductionApp } from "../productionA
 import type { SupervisorClient } from "./agents.ts";
 import { openProcesses } from "./processes.ts";
 
+type ProcessOptions = ClusterUnderTestOptions & {
+  readonly production?: boolean;
+  readonly blockTimeSeconds?: number;
+};
+
+const rpcTimeoutMs = 10_000;
+
 /** @throws StartError. Then nothing is left running */
 export async function startProcesses(
-  { dataDir, ...options }: ClusterUnderTestOptions & { readonly production?: boolean },
+  { dataDir, ...options }: ProcessOptions,
   signal: AbortSignal,
 ): Promise<ClusterUnderTest> {
   const { nodeCount, report, production = false } = options;
@@ -61,12 +69,18 @@ export async function startProcesses(
       throw error;
     },
   );
+  const { CONFIRMATIONS: confirmations = "1" } = options.nodeEnvironment;
   const sidecars = app?.sidecars ?? [];
   const cluster = openProcesses(layout, inProcessSupervisor(started), () => undefined);
   return {
     cluster,
     nodes: started.nodes.map(({ name, url }) => ({ name, url, ...(app && { root: app.root }) })),
     sidecars: sidecars.map(({ name, url }) => ({ name, url })),
+    trueChain: app && {
+      rpc: createRpcEndpoint(started.rpcUrl, 0, rpcTimeoutMs),
+      contract: started.deployment.contract,
+      confirmations: Number(confirmations),
+    },
     workloads: null,
     unsupported: new Map([
       ...(disks.unfillableReason === null ? [] : [["mount", disks.unfillableReason] as const]),

@@ -1,4 +1,4 @@
-/** False responses about the contract, which a faulty RPC endpoint returns to one node. */
+/** False responses about the contract and about transactions, which a faulty RPC endpoint returns to one node. */
 import type { Abi } from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
@@ -28,6 +28,11 @@ export function createLie(name: LieName, nth: number): Lie {
     return falsified;
   });
 }
+
+export const revertReceipts: Lie = ({ method }, truth) =>
+  method === "eth_getTransactionReceipt"
+    ? truth.replace('"status":"0x1"', '"status":"0x0"')
+    : truth;
 
 function falsifyCluster(name: LieName, nth: number, truth: Cluster): Cluster {
   const { members } = truth;

@@ -11,7 +11,7 @@ import {
   type ProviderCallers,
   providerCallers,
 } from "../control/messages.ts";
-import { createLie } from "./lies.ts";
+import { createLie, revertReceipts } from "./lies.ts";
 import { type Plan, withinPlan } from "./providers.ts";
 import { type FindCallerMode, type RpcMode, type RpcProxy, startRpcProxy } from "./rpcProxy.ts";
 import { stuckAtHead } from "./stuckProvider.ts";
@@ -41,7 +41,7 @@ const descriptions: Readonly<Record<ProviderBehaviour, string>> = {
   healthy: "is healthy",
   "503": "responds to every call with status 503",
   hangs: "accepts calls but never responds",
-  lies: "lies about the leader",
+  lies: "lies about the leader, and reports transactions as reverted",
   stuck: "responds but gets no new blocks",
 };
 
@@ -51,7 +51,10 @@ const failedModes: Readonly<
 > = {
   "503": () => ({ kind: "provider", tamper: async () => unavailable }),
   hangs: () => ({ kind: "hangs" }),
-  lies: () => ({ kind: "lies", lie: createLie("successor", 0) }),
+  lies() {
+    const aboutLeader = createLie("successor", 0);
+    return { kind: "lies", lie: (call, truth) => revertReceipts(call, aboutLeader(call, truth)) };
+  },
   stuck: (chainUrl) => ({ kind: "provider", tamper: stuckAtHead(chainUrl) }),
 };
 

@@ -69,7 +69,7 @@ export function slowBlocks(
         affected: [target],
         async heal() {
           await nodes.start(target);
-          await chain.setBlockTime(null);
+          await chain.setBlockTime(chain.blockTimeSeconds);
         },
       };
     },
@@ -91,7 +91,7 @@ function revertBlocksFault(how: "reorg" | "rollback", description: string): Faul
       const { testCluster, random } = context;
       const { chain } = testCluster.cluster;
       await changeLeader(context);
-      const reverted = await chain.revert(how, random.integer(1, blocksMax));
+      const reverted = await context.revertBlocks(how, random.integer(1, blocksMax));
       const detail = `${reverted} ${reverted === 1 ? "block" : "blocks"}`;
       // Nodes notice the reverted blocks when the next block is mined.
       return { affected: [], detail, heal: () => chain.mine(1) };

@@ -32,6 +32,8 @@ export type FaultContext = {
   readonly waitUntilHealthy: () => Promise<void>;
   /** Call this before a step after which nodes no longer return their older entries. */
   readonly readLogs: () => Promise<void>;
+  /** Use this in place of the chain's own `revert`, so that the checks know what was reverted. */
+  readonly revertBlocks: ClusterUnderTest["cluster"]["chain"]["revert"];
   /** Returns the current leader, or the last known leader if there is none. */
   readonly currentLeader: () => number;
 };

@@ -1,4 +1,5 @@
-/** Faults that need the production shape: an RPC provider fails, or root's password changes. */
+/** Faults that need the production shape: an RPC provider fails or lies, or root's password changes. */
+import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
@@ -56,6 +57,27 @@ async function restartWithoutProvider(
   }
 }
 
+const providerLies: Fault = {
+  name: "provider-lies",
+  description: "an RPC provider lies, while reorgs drop one block, and then three",
+  needs: ["production"],
+  nodesMin: 1,
+  targets: ["all"],
+  holdMs: [7_000, 9_000],
+  isFeatured: true,
+  writesContinue: never,
+  async inject({ testCluster: { cluster }, random, holdMs, revertBlocks }) {
+    const provider = random.integer(1, providerCount);
+    await cluster.setProvider(provider, "lies");
+    const depths = [1, 1, 3];
+    for (const depth of depths) {
+      await delay(holdMs / (depths.length + 1));
+      await revertBlocks("reorg", depth);
+    }
+    return { affected: [], detail: providerName(provider), heal: cluster.clearFaults };
+  },
+};
+
 const changePassword = {
   path: "auth/user/changepw",
   request: schema.userPasswordRequest,
@@ -93,4 +115,9 @@ const rootPassword: Fault = {
   },
 };
 
-export const productionFaults: readonly Fault[] = [providerFails, providerHangs, rootPassword];
+export const productionFaults: readonly Fault[] = [
+  providerFails,
+  providerHangs,
+  providerLies,
+  rootPassword,
+];

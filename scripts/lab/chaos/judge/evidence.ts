@@ -5,6 +5,7 @@ import type { Operation } from "../history.ts";
 import type { FaultRecord } from "../nemesis.ts";
 import type { LogConflict, LogEntry, UnreadLog } from "../observe/logs.ts";
 import type { ProcessorSpan } from "../observe/processor.ts";
+import type { ChainHistory } from "./chainHistory.ts";
 import type { DeploymentHistory } from "./deploymentHistory.ts";
 import type { FlagChange } from "./flagHistory.ts";
 import type { JobHistory } from "./jobHistory.ts";
@@ -20,6 +21,8 @@ export type Evidence = {
   readonly jobs: JobHistory;
   /** null: members ran no containers. */
   readonly deployment: DeploymentHistory | null;
+  /** null outside the production shape. */
+  readonly chain: ChainHistory | null;
   /** The faults that were injected or skipped, in order. */
   readonly strikes: readonly FaultRecord[];
   readonly entries: readonly LogEntry[];

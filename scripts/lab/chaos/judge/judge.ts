@@ -2,6 +2,7 @@
 
 import type { Election, NodeExit } from "../../clusterUnderTest.ts";
 import { isWrite, type Operation } from "../history.ts";
+import { checkAnchoredWrites, checkPayments } from "./chainHistory.ts";
 import {
   findOrderViolations,
   findOverlaps,
@@ -103,6 +104,7 @@ export function judge(evidence: Evidence): Judgement {
     ],
     ["reputation and totals equal the history", rowCount(evidence), checkJobTotals(jobs)],
     ...deploymentChecks(evidence),
+    ...chainChecks(evidence),
     ["logs equal", `${entries.length} entries`, checkLogsEqual(evidence, replayed)],
     ["states equal", `${finals.length} nodes`, checkStatesEqual(evidence, replayed)],
     ["one leader a term", `${elections.length} elections`, checkOneLeaderPerTerm(elections)],
@@ -144,6 +146,16 @@ function deploymentChecks({ deployment }: Evidence): readonly Check[] {
   if (deployment === null) return [];
   const on = `${deployment.requests.length} requests`;
   return [["as many replicas as asked for, and none left", on, checkDeployment(deployment)]];
+}
+
+function chainChecks({ chain }: Evidence): readonly Check[] {
+  if (chain === null) return [];
+  const paymentCount = "unseen" in chain.payments ? 0 : chain.payments.length;
+  const confirmedCount = chain.anchored.filter(({ isConfirmed }) => isConfirmed).length;
+  return [
+    ["each payment arrives once, as reported", `${paymentCount} payments`, checkPayments(chain)],
+    ["anchored calls wait for their anchor", `${confirmedCount} calls`, checkAnchoredWrites(chain)],
+  ];
 }
 
 type Check = readonly [check: string, on: string, found: Findings];

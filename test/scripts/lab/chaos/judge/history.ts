@@ -100,6 +100,7 @@ export const validEvidence: Evidence = {
   tenures: [],
   flags: [],
   deployment: null,
+  chain: null,
   jobs: { created: [], claims: [], submissions: [], endings: [], books: emptyJobRecords },
   strikes: [],
   entries: [
