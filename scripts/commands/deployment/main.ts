@@ -47,7 +47,7 @@ import {
   waitUntilHealthy,
 } from "../../operations/deployments/wait.ts";
 import { formatSteps, withSignerNames } from "../../operations/receipts/report.ts";
-import { readRoster } from "../../operations/receipts/roster.ts";
+import { readAgreedRoster } from "../../operations/receipts/roster.ts";
 import {
   findLocalDefaults,
   loadTrust,
@@ -273,10 +273,9 @@ async function showEvidence(
   const [chain] = location.endpoints;
   if (chain === undefined)
     throw new UsageError("expected --rpc, the RPC URL of the contract's chain");
-  const [policy, roster] = await Promise.all([
-    loadAttestationPolicy(options, location, loadTrust(options, localDefaults)),
-    readRoster(chain, location.contract),
-  ]);
+  const policy = await loadAttestationPolicy(options, location, loadTrust(options, localDefaults));
+  const blockNumber = Number(policy.cluster.block.number);
+  const roster = await readAgreedRoster(location.endpoints, location.contract, blockNumber);
   const names = await readMemberNames(chain, location.contract, policy.cluster);
   const steps = await verifyDeployment(cluster, name, { ...policy, roster, names });
   const holds = steps.every(({ result }) => result !== "failed");

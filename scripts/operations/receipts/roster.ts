@@ -10,6 +10,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import { contractVersion } from "../../../node/src/chain/contract/version.ts";
 import { type BlockSelector, createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
+import { readWithQuorum } from "../../../node/src/chain/endpoints/quorumRead.ts";
 import {
   type Endpoint,
   hexNumber,
@@ -129,6 +130,18 @@ export async function readRoster(
   if (roster.format === 1) return roster;
   const recoveries = await readSavedRecoveries(rpc, contract, blockReference);
   return recoveries.length === 0 ? roster : { ...roster, format: 3, recoveries };
+}
+
+/** @throws ChainError unless all endpoints report the same roster at that block */
+export function readAgreedRoster(
+  endpoints: readonly Endpoint[],
+  contract: string,
+  blockNumber: number,
+): Promise<SavedRoster> {
+  return readWithQuorum(endpoints, endpoints.length, {
+    query: (rpc) => readRoster(rpc, contract, blockNumber),
+    toKey: (roster) => JSON.stringify(roster),
+  });
 }
 
 async function readSavedRecoveries(

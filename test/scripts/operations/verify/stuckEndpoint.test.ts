@@ -4,9 +4,11 @@ import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { falsifyResult } from "../../../../scripts/local/network/lies.ts";
 import { stuckAtHead } from "../../../../scripts/local/network/stuckProvider.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
 import { planRoleChange } from "../../../../scripts/operations/deploy/workloadRoles.ts";
+import { readAgreedRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { buildContractQuery } from "../../../../scripts/operations/verify/audit/audit.ts";
 import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
 import {
@@ -84,6 +86,19 @@ test("one endpoint cannot raise the block at which the next search resumes", asy
   const onSearched = vi.fn();
   await readContractFacts([honest, { name: "liar", call }], { ...query, onSearched });
   expect(onSearched.mock.calls).toEqual([[BigInt(await anvil.rpc<string>("eth_blockNumber"))]]);
+});
+
+test("the first endpoint cannot choose the roster against which a deployment is verified", async () => {
+  const honest = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const lie = falsifyResult("cluster", (truth) => ({ ...truth, mandate: 7n }));
+  async function call(method: string, params: readonly unknown[]): Promise<unknown> {
+    const truth = JSON.stringify({ result: await honest.call(method, params) });
+    return JSON.parse(lie({ method, params }, truth)).result;
+  }
+  const read = (first: Endpoint) =>
+    readAgreedRoster([first, honest], cluster.contract, Number(cluster.block.number));
+  expect(await read(honest)).toMatchObject({ mandate: 0 });
+  await expect(read({ name: "liar", call })).rejects.toThrow("disputed");
 });
 
 test("later grants are listed, and only a revoked one counts as removed", async () => {
