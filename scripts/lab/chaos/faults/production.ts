@@ -63,7 +63,7 @@ const providerLies: Fault = {
   needs: ["production"],
   nodesMin: 1,
   targets: ["all"],
-  holdMs: [7_000, 9_000],
+  holdMs: [6_000, 8_000],
   isFeatured: true,
   writesContinue: never,
   async inject({ testCluster: { cluster }, random, holdMs, revertBlocks }) {

@@ -31,7 +31,7 @@ export type ScheduleOptions = {
   readonly durationMs: number;
   /** Whether to run each fault exactly once, for its minimum duration, regardless of `durationMs`. */
   readonly each: boolean;
-  /** Whether every second fault is a featured one, so that a run of a minute has them all. */
+  /** Whether the featured faults come first, so that a run of a minute has them all. Later, every second fault is one. */
   readonly prefersFeatured?: boolean;
 };
 
@@ -61,7 +61,8 @@ export function drawSchedule(options: ScheduleOptions): readonly PlannedFault[] 
   });
   let atMs = baselineMs;
   while (each ? planned.length < eligibleFaults.length : atMs < durationMs - baselineMs) {
-    const fault = decks[planned.length % decks.length]?.();
+    const isOpening = planned.length < (byKind.get(true)?.length ?? 0);
+    const fault = decks[isOpening ? 0 : planned.length % decks.length]?.();
     if (fault === undefined) break;
     const next = drawPlannedFault(fault, {
       random,

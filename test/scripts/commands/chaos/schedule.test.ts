@@ -57,8 +57,8 @@ test("a short run omits long faults", () => {
   expect(namesIn(900_000)).toContain("blocks-12s");
 });
 
-test("a minute in the production shape has a freeze, both failures of a provider and a new password", () => {
-  const expected = ["freeze", "provider-503", "provider-hangs", "root-password"];
+test("a minute in the production shape has a freeze, three failures of a provider and a new password", () => {
+  const expected = ["freeze", "provider-503", "provider-hangs", "provider-lies", "root-password"];
   for (let seed = 1; seed <= 200; seed += 1) {
     const schedule = drawSchedule({ ...options, durationMs: 60_000, prefersFeatured: true, seed });
     const names = schedule.map(({ fault }) => fault.name);
