@@ -77,7 +77,7 @@ async function keepPaying(client: Client, payer: number): Promise<Omit<Payment, 
     let isFunded = false;
     while (row.status === "pending" && client.hasTime()) {
       // Each payment funds the wallet again, because a reorganisation also undoes that.
-      isFunded ||= await fundWallet(client);
+      if (!isFunded) isFunded = await fundWallet(client);
       row = (await send(client.random.pick(client.nodes), `PUT /payouts/${to}`, rowSchema)) ?? row;
       await delay(retryMs);
     }
