@@ -138,12 +138,18 @@ test("a call takes one anchor, although snapshots pass it before its block is mi
   contract.beforeMining = () => block.promise;
   const put = app.put(leader, "new");
   await until(() => expect(contract.sentCount).toBe(1));
-  // A snapshot keeps the last 5,000 entries.
+  const { lastIndex } = await leader.status();
   const agent = new Agent({ keepAlive: true, maxSockets: 50 });
   onTestFinished(() => agent.destroy());
   const write = () => leader.request("POST /v3/kv/put", toPut("other"), { agent, headers });
-  const writes = await Promise.all(Array.from({ length: 5_300 }, write));
-  expect(writes.find(({ status }) => status !== 200)).toBeUndefined();
+  // A snapshot keeps the last 5,000 entries.
+  for (let firstIndex = 0; firstIndex <= (lastIndex ?? expect.unreachable()); ) {
+    const writes = await Promise.all(Array.from({ length: 500 }, write));
+    expect(writes.find(({ status }) => status !== 200)).toBeUndefined();
+    const page = await leader.request("GET /log?limit=1", undefined, { headers });
+    expect(page.status).toBe(200);
+    ({ firstIndex } = page.body as { firstIndex: number });
+  }
   block.resolve();
   expect(await put).toMatchObject(confirmed);
   expect(contract.sentCount).toBe(1);
