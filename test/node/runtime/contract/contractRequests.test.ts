@@ -60,6 +60,7 @@ async function submit(
   failure?: Error,
   attempts = 1,
 ) {
+  const inputs: unknown[] = [];
   const sent: (readonly [string, unknown])[] = [];
   const chain = new Proxy({} as Chain, {
     get: (_, name: string) => async (argument: unknown) => {
@@ -76,7 +77,7 @@ async function submit(
       const [signer, root] = signature.split(" over ");
       return signer !== undefined && root === logRoot ? memberId(signer) : null;
     },
-    input: () => undefined,
+    input: (input) => void inputs.push(input),
     refreshView: () => undefined,
     log,
     count: counts.count,
@@ -86,7 +87,7 @@ async function submit(
     await contractRequester.idle();
   }
   const warnings = lines.filter(({ level }) => level === "warn");
-  return { sent, warnings: warnings.map(({ fields }) => fields), counted: counts.counted };
+  return { sent, inputs, warnings: warnings.map(({ fields }) => fields), counted: counts.counted };
 }
 
 test.each([
@@ -180,6 +181,13 @@ test("a quorum's removal votes are sent to the chain by slot", async () => {
     { slot: 3, signature: "0xa" },
   ];
   expect(sent).toEqual([["submitRemoval", { mandate: 5, slot: 9, deadline: 600, signatures }]]);
+});
+
+test("the core learns that its anchor is mined", async () => {
+  const signatures = [signed(c), signed(a)];
+  expect(await submit(anchor(signatures))).toMatchObject({
+    inputs: [{ kind: "anchor-mined", certificate: { checkpoint, signatures } }],
+  });
 });
 
 test("a certificate goes to the chain with each signature at its member's slot", async () => {
