@@ -185,11 +185,13 @@ export async function awaitResponse(
 /**
  * Restarts the outdated members one at a time: first those that do not serve anyway, and the leader last.
  *
+ * @param fetchOthers the states of the contract's other members, which count for the quorum too
  * @param imageChanges by the members' names. The image changes before the file, because the old image may no longer boot.
  */
 export async function updateMembers(
   rollout: Rollout,
   placed: Placed,
+  fetchOthers: () => Promise<readonly (readonly [name: string, MemberState])[]>,
   imageChanges: ReadonlyMap<string, Image> = new Map(),
 ): Promise<void> {
   const images = new Map(imageChanges);
@@ -232,16 +234,13 @@ export async function updateMembers(
         );
         return null;
       }
-      const obstacle = findRestartObstacle(
-        next.name,
-        new Map(
-          observed.map(({ member, state }) => [
-            member.name,
-            { ...state, isOutdated: mustRestart(member) },
-          ]),
-        ),
-        performance.now() - servedMs,
+      // Only a member that is up to date shows by its silence that the network may be at fault.
+      const states = new Map(
+        (await fetchOthers()).map(([name, state]) => [name, { ...state, isOutdated: true }]),
       );
+      for (const { member, state } of observed)
+        states.set(member.name, { ...state, isOutdated: mustRestart(member) });
+      const obstacle = findRestartObstacle(next.name, states, performance.now() - servedMs);
       if (obstacle === null) return null;
       for (const other of observed) requireStart(rollout, other);
       // This run has started these, so their errors are new.

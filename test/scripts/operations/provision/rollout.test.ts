@@ -87,6 +87,18 @@ test("an old request without effect is repeated, and that is recorded first", as
   expect(save.mock.calls).toEqual([[requestedAt(expect.any(Number))], [created]]);
 });
 
+test("a new CVM is recorded only once the provider lists it", async () => {
+  const listCvms = vi
+    .fn()
+    .mockResolvedValueOnce([])
+    .mockResolvedValueOnce([])
+    .mockResolvedValue([cvm]);
+  const save = vi.fn();
+  const rollout = makeRollout({ listCvms, create: async () => undefined });
+  await createCvm(rollout, requestedAt(0), placement, save);
+  expect(save.mock.calls).toEqual([[created]]);
+});
+
 test("an update that fails does not count as the member's last boot", async () => {
   const variables = { GATEWAY_DOMAIN: gateway };
   const rollout = makeRollout({
@@ -126,7 +138,7 @@ test("the leader restarts last, so that a rollout causes one election", async ()
   }
   const placed = Object.fromEntries(members.map((name) => [name, { machine: "m1", cvm: name }]));
   for (const { url } of await listMembers(rollout, placed)) expect(url).toMatch("//127.0.0.1:");
-  await updateMembers(rollout, placed);
+  await updateMembers(rollout, placed, async () => []);
   expect(restarted).toEqual(["node1", "node3", "node2"]);
 });
 
@@ -161,7 +173,7 @@ test("members that have lost the chain all restart, but only once the new endpoi
     writeFileSync(join(rollout.dir, `${name}.env`), `ENDPOINT=${ENDPOINT}\n`);
   }
   const placed = Object.fromEntries(members.map((name) => [name, { machine: "m1", cvm: name }]));
-  const updating = updateMembers(rollout, placed);
+  const updating = updateMembers(rollout, placed, async () => []);
   await expect.poll(() => newEndpoints.checkCount).toBeGreaterThan(4);
   expect(restarted).toEqual(["node1"]);
   newEndpoints.areWorking = true;

@@ -43,6 +43,7 @@ import {
   createProcess,
   type FolderCopy,
   type Kill,
+  type Mishap,
   type RunResult,
   restoreFolder,
 } from "./process.ts";
@@ -106,6 +107,7 @@ export class DeployBed implements Model {
   transcript: string[] = [];
   readonly #prepared = new Map<string, Prepared>();
   readonly #programs = new Map<string, Program>();
+  readonly #mishaps = new Set<Mishap>();
   #root = ".";
   #snapshot: unknown = null;
   #cloud: Hono | null = null;
@@ -136,6 +138,7 @@ export class DeployBed implements Model {
     const prepared = this.#prepared.get(key);
     this.world = prepared === undefined ? createWorld(machines) : copyWorld(prepared.world);
     this.roster = emptyRoster;
+    this.#mishaps.clear();
     restoreFolder(this.dir, prepared?.folder ?? new Map());
     const { kms, world } = this;
     this.#cloud = createSimulatedPhala({
@@ -209,6 +212,7 @@ export class DeployBed implements Model {
       kill,
       startMs,
       onPause: () => stepMembers(this),
+      mishaps: this.#mishaps,
     });
     const result = await this.#process
       .run(() => program.dispatcher.run(args))
@@ -221,6 +225,11 @@ export class DeployBed implements Model {
     await this.chain.rpc.call("evm_increaseTime", [Math.ceil(result.waitedMs / 1_000)]);
     if (result.code !== null) await this.settle();
     return result;
+  }
+
+  /** Changes the world in the middle of a run: once that has printed `text`, and has then paused for `afterMs`. */
+  when(text: string, strike: Mishap["strike"], afterMs = 0): void {
+    this.#mishaps.add({ text, strike, afterMs });
   }
 
   /** The multisig sends the call that the run has printed. */

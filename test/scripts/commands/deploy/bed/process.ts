@@ -32,6 +32,14 @@ export type RunResult = {
   readonly changeCount: number;
 };
 
+/** Strikes once, when a run has printed `text` and has then paused for `afterMs`. */
+export type Mishap = {
+  readonly text: string;
+  readonly afterMs: number;
+  /** The run's next pause waits for the result. */
+  readonly strike: () => unknown;
+};
+
 export type CommandProcess = ReturnType<typeof createProcess>;
 export type FolderCopy = ReadonlyMap<string, Buffer>;
 
@@ -41,16 +49,30 @@ type ProcessOptions = {
   /** What `Date.now()` returns at the start. */
   readonly startMs: number;
   readonly onPause: () => Promise<unknown>;
+  /** Those that have struck are taken out. */
+  readonly mishaps: Set<Mishap>;
 };
 
 /** Each pause counts as this many times its length, so that a long wait needs fewer polls. */
 const pauseFactor = 4;
 
-export function createProcess({ dir, kill, startMs, onPause }: ProcessOptions) {
+export function createProcess({ dir, kill, startMs, onPause, mishaps }: ProcessOptions) {
   const result = { stdout: "", stderr: "", text: "", waitedMs: 0, changeCount: 0 };
   let readCount = 0;
   let folderAtKill: FolderCopy | null = null;
   let pauses: Promise<unknown> = Promise.resolve();
+  const dueMs = new Map<Mishap, number>();
+
+  function strikeMishaps(): void {
+    for (const mishap of mishaps) {
+      if (!result.text.includes(mishap.text)) continue;
+      const atMs = dueMs.get(mishap) ?? result.waitedMs + mishap.afterMs;
+      dueMs.set(mishap, atMs);
+      if (result.waitedMs < atMs) continue;
+      mishaps.delete(mishap);
+      pauses = Promise.all([pauses, mishap.strike()]);
+    }
+  }
 
   function die(moment: string): void {
     folderAtKill = copyFolder(dir);
@@ -65,6 +87,7 @@ export function createProcess({ dir, kill, startMs, onPause }: ProcessOptions) {
   async function pause(ms = 0): Promise<never> {
     dieIf(false, "");
     result.waitedMs += ms * pauseFactor;
+    strikeMishaps();
     pauses = pauses.then(onPause);
     await pauses;
     return (await timers.setImmediate()) as never;
@@ -75,6 +98,7 @@ export function createProcess({ dir, kill, startMs, onPause }: ProcessOptions) {
       if (folderAtKill !== null) return true;
       result[stream] += text;
       result.text += text;
+      strikeMishaps();
       if (kill !== undefined && "text" in kill && `${text}`.includes(kill.text)) die("here");
       return true;
     });
