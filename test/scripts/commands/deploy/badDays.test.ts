@@ -1,7 +1,12 @@
 /** Whole runs of `deploy --phala` in which two things go wrong together, under a timelock. */
 import { expect, test } from "vitest";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
+import {
+  readDeployment,
+  writeDeployment,
+} from "../../../../scripts/operations/deploy/deployment.ts";
 import { writeEnvironment } from "../../../../scripts/operations/provision/memberEnvironment.ts";
+import { expectExit } from "../../../support/expectExit.ts";
 import { readMultisigCall } from "./bed/advice.ts";
 import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
 import { copyFolder, restoreFolder } from "./bed/process.ts";
@@ -157,4 +162,59 @@ test("the old boot errors of stopped members do not keep an upgrade from restart
   }
   await bed.deployFully(["--release", "1.1.0"]);
   expect(bed.listServing()).toEqual(["node1", "node2", "node3"]);
+});
+
+test.each([
+  { name: "a run that keeps members whose CVMs are gone", args: [], isDeleted: true },
+  { name: "a removal", args: ["--remove", "node1"], isDeleted: false },
+])("without a quorum, $name pays for nothing, and advises a recovery", async (row) => {
+  await bed.reset();
+  if (row.isDeleted) await bed.deleteCvms([bed.getCvm("node1"), bed.getCvm("node3")]);
+  else await bed.killHost(bed.getCvm("node1").machine);
+  await bed.expectRefusal([...row.args, "--dry-run"], /^error: .*recover the cluster with/m);
+});
+
+test("a member whose removal is under way does not count for the quorum that is left", async () => {
+  await bed.reset();
+  await bed.killHost(bed.getCvm("node1").machine);
+  const saved = (await readDeployment(bed.dir)) ?? expect.fail();
+  const { node1, ...members } = saved.members;
+  await writeDeployment(bed.dir, { ...saved, members, lost: [node1 ?? expect.fail()] });
+  await bed.expectRefusal(["--members", "3"], "recover the cluster with --recover");
+});
+
+test("the provider's word that a quorum is lost leads to no recovery while members serve", async () => {
+  await bed.reset();
+  bed.world.conditions.deadHosts.set(bed.getCvm("node1").machine, stillOffered);
+  const run = expectExit(await bed.deploy(["--dry-run"]), 0, "if these CVMs are lost");
+  expect(run.stderr).not.toContain("--recover");
+});
+
+test("a delay that ends during a replacement does not leave the upgrade reported as waiting", async () => {
+  await bed.reset({ owner: "timelock" });
+  await bed.schedule(await bed.deploy(["--release", "1.1.0"]));
+  await bed.deleteCvms([bed.getCvm("node2")]);
+  bed.when("node4 has the CVM", () => bed.chain.rpc.call("evm_increaseTime", [delaySeconds]));
+  expectExit(await bed.deploy(replacement), 1, "node4 serves", "delay has ended meanwhile");
+  expectExit(await bed.deploy(), 0);
+});
+
+test("a replacement waits for an upgrade that changes the secrets, which would not suit the old file", async () => {
+  await bed.reset({ owner: "timelock" });
+  const keys = { RPC_KEYS: "made-up-key-of-some-length" };
+  for (const name of ["node1", "node2", "node3"]) await writeEnvironment(bed.dir, name, keys);
+  await bed.schedule(await bed.deploy([`RPC_URLS=${bed.chain.url}/?key={key}`]));
+  await bed.deleteCvms([bed.getCvm("node2")]);
+  await writeEnvironment(bed.dir, "node4", keys);
+  expectExit(await bed.deploy(replacement), 1, "the new member waits for the upgrade");
+  expect(bed.world.created).toHaveLength(3);
+});
+
+test("a run stops for the delay if the timelock itself has to lend a new member's token", async () => {
+  await bed.reset({ owner: "timelock" });
+  const { timelock: _, ...saved } = (await readDeployment(bed.dir)) ?? expect.fail();
+  await writeDeployment(bed.dir, saved);
+  await bed.approve(await bed.deploy(["--members", "4"]));
+  const run = expectExit(await bed.deploy(), 1, "schedule in the timelock: lend token 4");
+  expect(run.stderr).not.toContain("error:");
 });

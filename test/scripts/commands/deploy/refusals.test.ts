@@ -3,11 +3,15 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { developmentRootKey } from "../../../../scripts/contracts/kms.ts";
+import * as prompt from "../../../../scripts/operations/deploy/confirm.ts";
 import { fileNames } from "../../../../scripts/operations/deploy/deployment.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { auditCluster } from "../../../../scripts/operations/verify/auditCluster.ts";
 import { expectExit } from "../../../support/expectExit.ts";
 import { startRpcProxy } from "../../../support/rpcProxy.ts";
+import { serveHttp } from "../../../support/servers.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
+import { intercept } from "./bed/intercept.ts";
 import { copyFolder, restoreFolder } from "./bed/process.ts";
 
 const bed = await useDeployBed();
@@ -117,7 +121,54 @@ describe("an endpoint whose responses change during the run", () => {
   });
 });
 
+test.each([["--phala"], []])(
+  "deploy %s does nothing if the operator says no",
+  async (...provider) => {
+    await bed.reset({ members: 1 });
+    const confirm = vi.spyOn(prompt, "confirm").mockResolvedValue(false);
+    onTestFinished(() => confirm.mockRestore());
+    const before = copyFolder(bed.dir).get(fileNames.deployment);
+    const options = ["--dir", bed.dir, "--record", bed.record, "--unlocked", bed.operator];
+    const run = await bed.run(["deploy", ...provider, ...options, "BACKUP_KEEP=3"]);
+    expect(expectExit(run, 1, "Nothing was").changeCount).toBe(0);
+    expect(copyFolder(bed.dir).get(fileNames.deployment)).toEqual(before);
+  },
+);
+
+describe("the end of a run", () => {
+  const single = bed.listCreationArguments({ members: 1 });
+
+  test("a cluster that fails verification gets neither root's password nor a success", async () => {
+    await bed.reset({ members: 0 });
+    intercept(auditCluster, async (audit, options, ...rest) =>
+      audit({ ...options, composeHash: [] }, ...rest),
+    );
+    expectExit(await bed.deploy([...single, "--json"]), 1, "fails verification: do not use it");
+    expect(bed.world.hasFirstKey).toBe(false);
+    expectExit(await bed.deploy(["--release", "1.1.0"]), 1, "go back to the earlier release");
+  });
+
+  test("a cluster that is meant for a restore stays empty", async () => {
+    await bed.reset({ members: 0 });
+    await bed.deployFully([...single, "ALLOW_RESTORE=on"]);
+    expect(bed.world.hasFirstKey).toBe(false);
+  });
+});
+
 describe("settings", () => {
+  test("--owner is refused if the contract has another one", async () => {
+    await bed.reset({ members: 1 });
+    await bed.expectRefusal(["--owner", bed.multisig], `its owner is ${bed.operator}`);
+  });
+
+  test("a new PCCS_URL must respond, unless the operator says that only the CVMs reach it", async () => {
+    await bed.reset({ members: 1 });
+    const setting = `PCCS_URL=${await serveHttp((_, response) => response.writeHead(404).end())}`;
+    await bed.expectRefusal([setting], /^error: PCCS_URL: .*--despite-silence/m);
+    await bed.deployFully([setting, "--despite-silence"]);
+    expectExit(await bed.deploy(["--dry-run"]), 0);
+  });
+
   function checkOut(): void {
     for (const name of readdirSync(bed.dir)) if (name.endsWith(".env")) rmSync(join(bed.dir, name));
   }

@@ -56,3 +56,9 @@ test("a machine without an OS image measurement passes only while no OS image is
   expect(findMissingEntries(unmeasured, open)).toEqual([]);
   expect(findMissingEntries(unmeasured, { ...open, restrictsOsImages: true })).toHaveLength(1);
 });
+
+test("a member that is locked out already does not keep another list from getting shorter", () => {
+  const before = { ...open, allowAnyDevice: false };
+  const after = { ...before, composeHashes: [run.composeHash] };
+  expect(findMembersAtRisk(after, before, [node1])).toEqual([]);
+});

@@ -5,12 +5,15 @@ import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/end
 import { encodeMembershipCreation } from "../../../../scripts/operations/deploy/creation.ts";
 import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
+import type { Membership } from "../../../../scripts/operations/deploy/membership.ts";
 import { planDeployment } from "../../../../scripts/operations/deploy/plan.ts";
 import type { DesiredState, Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 import { readChain } from "../../../../scripts/operations/deploy/readChain.ts";
+import { planRecoverySteps } from "../../../../scripts/operations/deploy/recoverySteps.ts";
 import { sendSteps } from "../../../../scripts/operations/deploy/sendSteps.ts";
 import type { Receipt, Signer } from "../../../../scripts/operations/deploy/signer.ts";
 import { findVoteContracts } from "../../../../scripts/operations/deploy/votes.ts";
+import type { RecoveryPlan } from "../../../../scripts/operations/recovery/planRecovery.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
 import { transact } from "../../../support/membership.ts";
@@ -291,4 +294,85 @@ test("a contract creation that leaves no contract stops all later steps", async 
     /^cannot deploy the membership .* shows no contract there$/,
   );
   expect(sent).toHaveLength(1);
+});
+
+/** A deployment, and a chain that differs from an empty one in this way. */
+async function createState(
+  change: Partial<DesiredState["deployment"]>,
+  membership: Partial<Membership>,
+) {
+  const { deployment, ...rest } = await createDesiredState();
+  const desired = { ...rest, deployment: { ...deployment, ...change } };
+  const found = await readChain(rpc, desired, { isDeployed: false, owner });
+  return [desired, { ...found, membership: { ...found.membership, ...membership } }] as const;
+}
+
+test.each([
+  { name: "was revoked", token: { holder: makeAddress("0d"), revoked: true } },
+  { name: "belongs to its node", token: { holder: makeAddress("a1"), revoked: false } },
+])("a former member's token that $name is not taken back", async ({ token }) => {
+  const wallet = makeAddress("a1");
+  const state = await createState(
+    { members: { node2: null }, lost: [wallet] },
+    {
+      nodes: new Map([[wallet, { standing: "left", tokenId: 1n }]]),
+      tokens: [{ id: 1n, wallet, ...token }],
+    },
+  );
+  expect(
+    planDeployment(...state)
+      .steps.map(({ what }) => what)
+      .join(),
+  ).not.toContain("take back");
+});
+
+test("a revoked wallet gets no token, and is reported", async () => {
+  const wallet = makeAddress("a1");
+  const nodes = new Map([[wallet, { standing: "revoked", tokenId: 0n }]] as const);
+  const { steps, problems } = planDeployment(
+    ...(await createState({ members: { node1: wallet } }, { nodes })),
+  );
+  expect(steps.map(({ what }) => what).join()).not.toContain("node1,");
+  expect(problems).toEqual([expect.stringContaining("node1 was revoked")]);
+});
+
+test("a contract for the keys of another app is reported", async () => {
+  const { problems } = planDeployment(...(await createState({}, { appId: makeAddress("ee") })));
+  expect(problems).toEqual([expect.stringContaining("accepts keys of the app")]);
+});
+
+test("an image that the KMS has delisted since it was allowed does not block the other steps", async () => {
+  const osImages = [makeHash("05")];
+  expect(planDeployment(...(await createState({ osImages }, { osImages })))).toMatchObject({
+    refusals: [],
+    problems: [expect.stringContaining("given with --move-to-os-image")],
+  });
+});
+
+test.each([
+  { standings: ["left", "left"], isRefused: true },
+  { standings: ["left", "active"], isRefused: false },
+  { standings: [], isRefused: false },
+] as const)(
+  "by hand, a folder without the last recovery and with the members $standings is refused: $isRefused",
+  async ({ standings, isRefused }) => {
+    const members = { node1: makeAddress("a1"), node2: makeAddress("a2") };
+    const nodes = new Map(
+      standings.map((standing, at) => [makeAddress(`a${at + 1}`), { standing, tokenId: 1n }]),
+    );
+    const recovery = { number: 1 } as NonNullable<Membership["recovery"]>;
+    const { refusals } = planDeployment(...(await createState({ members }, { nodes, recovery })));
+    expect(refusals.join().includes("this folder is from before it")).toBe(isRefused);
+  },
+);
+
+test("a recovery is refused if new machines would get keys of another KMS root than the backup needs", async () => {
+  const state = await createState(
+    {},
+    { composeHashes: [makeHash("c1")], kmsRoots: [makeAddress("ee")] },
+  );
+  const query = { plan: {} as RecoveryPlan, folderHash: makeHash("c1") };
+  expect(planRecoverySteps(...state, query).refusals).toEqual([
+    expect.stringContaining("restore it into a new cluster instead"),
+  ]);
 });

@@ -26,6 +26,7 @@ test.each([
   ["the file of an earlier recovery", { number: 2 }, [file, other], undefined, "number 3"],
   ["a plan that another recovery has overtaken", begun(1, file), [other], undefined, "meantime"],
   ["a used number with another file", { number: 1 }, [other], 1, "number 2"],
+  ["the same file with a number that is not the next", { number: 1 }, [file], 3, "number 2"],
   ["an endpoint that lags", { number: 1 }, [], undefined, "up to date"],
 ])("%s begins no rollback", (_, recorded, declared, number, text) => {
   expect(() => findRecoveryStage({ recorded, declared, number, ticketHash: file })).toThrow(text);

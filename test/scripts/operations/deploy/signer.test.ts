@@ -61,6 +61,18 @@ test("a pending transaction of another program is not replaced without asking", 
   await signerAt();
 });
 
+test("a pending call of the same address with other data does not pass for the step", async () => {
+  await anvil.rpc("evm_setAutomine", [false]);
+  onTestFinished(async () => {
+    await anvil.rpc("evm_mine");
+    await anvil.rpc("evm_setAutomine", [true]);
+  });
+  await anvil.rpc("eth_sendTransaction", [
+    { from: account, to: wallet, value: "0x1", data: "0x01" },
+  ]);
+  await expect((await signerAt()).send()).rejects.toThrow("another program's");
+});
+
 test("the gas price bid never exceeds the one that was shown", async () => {
   const { send } = await signerAt(1n);
   await expect(send()).rejects.toThrow(/^cannot pay: .*fee/);

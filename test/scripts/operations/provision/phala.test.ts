@@ -398,3 +398,24 @@ test("a further member waits until the first CVM has settled", async () => {
   await create(2);
   expect(cvms.all).toHaveLength(2);
 });
+
+test.each([
+  { change: { app_id: "ee".repeat(20) }, states: [] },
+  { change: { deleted_at: "2027-01-01" }, states: [] },
+  { change: { in_progress: true }, states: ["changing"] },
+  { change: { in_progress: true, status: "stopped" }, states: ["changing"] },
+  { change: { vm_uuid: null }, states: null },
+  { change: { compose_hash: null }, states: null },
+  { change: { node_info: null }, states: null },
+])("a listed CVM with $change gives the states $states", async ({ change, states }) => {
+  const { provider, create, intercept } = await createCloud();
+  await create(1);
+  intercept(async ({ path }, forward) => {
+    if (path !== "/cvms/paginated") return await forward();
+    const { items } = JSON.parse(await (await forward()).text());
+    return Response.json({ items: [{ ...items[0], ...change }], pages: 1 });
+  });
+  const listing = provider.listCvms(contract);
+  if (states === null) await expect(listing).rejects.toThrow("try again later");
+  else expect((await listing).map(({ state }) => state)).toEqual(states);
+});
