@@ -10,6 +10,7 @@
  */
 import { randomUUID } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
+import { setTimeout as pause } from "node:timers/promises";
 import { isAsyncFunction } from "node:util/types";
 import type { Swap } from "./register.ts";
 
@@ -48,6 +49,7 @@ type Job = {
 };
 
 const noToken = "none";
+const retryMs = 100;
 const notSynchronous =
   "transact: expected a synchronous function that returns plain data, because later work would be unprotected";
 
@@ -77,21 +79,23 @@ export async function protect(database: DatabaseSync, options: ProtectOptions): 
   async function runBatch(): Promise<void> {
     const jobs = waiting.splice(0);
     if (jobs.length === 0) return;
-    const tokensBefore = tokens;
-    const releases = jobs.map(runJob);
-    try {
-      // Errors need a new token too.
-      if (tokens === tokensBefore) commit(() => undefined);
-      // A commit that has failed may have reached the file. The swap would then make the app refuse its own file.
-      if (readTokens(database).current !== tokens.current) throw new StaleFileError(tokens.current);
-    } catch (error) {
-      if (error instanceof StaleFileError) throw error;
-      // The file is locked or cannot be written, which reveals nothing about its contents.
-      for (const job of jobs) job.reject(error);
-      return;
+    const outcomes = jobs.map(runJob);
+    // After a failure, one more commit follows. Errors need a new token too, and a commit that has failed may still reach
+    // the file, which the app would then refuse.
+    while (outcomes.some(({ isCommitted }) => !isCommitted)) {
+      try {
+        commit(() => undefined);
+        break;
+      } catch (error) {
+        if (error instanceof StaleFileError) throw error;
+        // The file is locked or cannot be written, which reveals nothing about its contents.
+        if (!outcomes.some(({ isCommitted }) => isCommitted))
+          return jobs.forEach((job) => void job.reject(error));
+        await pause(retryMs);
+      }
     }
     await confirm(tokens);
-    for (const release of releases) release();
+    for (const { release } of outcomes) release();
   }
 
   function transact<Result>(work: () => Result): Promise<Result> {
@@ -117,20 +121,16 @@ function prepareFile(database: DatabaseSync): Tokens {
     PRAGMA synchronous = EXTRA;
     CREATE TABLE IF NOT EXISTS rollback_tokens AS SELECT '${noToken}' AS previous, '${noToken}' AS current;
   `);
-  return readTokens(database);
-}
-
-function readTokens(database: DatabaseSync): Tokens {
   return database.prepare("SELECT previous, current FROM rollback_tokens").get() as Tokens;
 }
 
 /** An error is held like a result, because it also reveals what the file contains. */
-function runJob(job: Job): () => void {
+function runJob(job: Job): { readonly isCommitted: boolean; readonly release: () => void } {
   try {
-    return job.run();
+    return { isCommitted: true, release: job.run() };
   } catch (error) {
     if (error instanceof StaleFileError) throw error;
-    return () => job.reject(error);
+    return { isCommitted: false, release: () => job.reject(error) };
   }
 }
 

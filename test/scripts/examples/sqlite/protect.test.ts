@@ -212,6 +212,17 @@ test("the app goes on after another connection has held the file for too long", 
   expect(await write(app, "c")).toBe("abc");
 });
 
+test("a transaction that has committed is not failed by a lock that hits the next one", async () => {
+  const { app } = await startWithHistory();
+  const reader = new DatabaseSync(app.file, { readOnly: true });
+  const lock = () => reader.exec("BEGIN; SELECT * FROM log");
+  const results = Promise.allSettled([app.append("c"), app.append("x", lock)]);
+  await settle();
+  reader.close();
+  const respond = () => app.respond().then(() => Promise.race([results, settle()]));
+  await expect.poll(respond).toMatchObject([{ value: "abc" }, { status: "rejected" }]);
+});
+
 test("after a commit that seemed to fail, the app stops, and its file is still accepted", async () => {
   const { host, app } = await startWithHistory();
   const batch = [app.append("c"), app.append("d", () => app.database.exec("COMMIT"))];
