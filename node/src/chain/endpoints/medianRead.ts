@@ -4,27 +4,38 @@ import { isFinal } from "./failover.ts";
 import { readWithQuorum } from "./quorumRead.ts";
 import { type Endpoint, parseResult } from "./rpc.ts";
 
+export type Sources = { readonly endpoints: readonly Endpoint[]; readonly quorum: number };
+
 /**
  * Returns the number on which a quorum agrees, or else the median of at least a quorum's numbers. Of two in the middle,
  * it takes the higher.
  *
  * @throws ChainError chain.unreachable; RpcRefusal with the chain's own error, such as a revert
  */
-export async function readMedian(
-  { endpoints, quorum }: { readonly endpoints: readonly Endpoint[]; readonly quorum: number },
+export function readMedian(
+  sources: Sources,
   method: string,
   params: readonly unknown[],
   schema: z.ZodString,
+): Promise<bigint> {
+  return findMedian(sources, async (endpoint) =>
+    BigInt(parseResult(schema, await endpoint.call(method, params), method)),
+  );
+}
+
+/** @see readMedian */
+export async function findMedian(
+  { endpoints, quorum }: Sources,
+  fetchValue: (endpoint: Endpoint) => Promise<bigint>,
 ): Promise<bigint> {
   const values: bigint[] = [];
   let refusal: unknown;
 
   async function query(endpoint: Endpoint): Promise<bigint> {
-    const response = await endpoint.call(method, params).catch((error: unknown) => {
+    const value = await fetchValue(endpoint).catch((error: unknown) => {
       if (isFinal(error)) refusal = error;
       throw error;
     });
-    const value = BigInt(parseResult(schema, response, method));
     values.push(value);
     return value;
   }

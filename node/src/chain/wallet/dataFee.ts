@@ -3,6 +3,7 @@
  * balance must cover that fee too. Other rollups, such as Arbitrum, include it in their gas estimates.
  */
 import * as AbiFunction from "ox/AbiFunction";
+import { findMedian, type Sources } from "../endpoints/medianRead.ts";
 import { classifyError, type Endpoint, hexPrice, parseResult } from "../endpoints/rpc.ts";
 
 /** The data fee to budget for a transaction with that much calldata, in wei. */
@@ -27,13 +28,26 @@ const priceFactor = 2n;
  * @throws ChainError chain.unreachable, RpcRefusal
  */
 export async function fetchDataFee(endpoint: Pick<Endpoint, "call">): Promise<DataFee> {
+  return toDataFee(await fetchSampleFee(endpoint));
+}
+
+/** With a false fee, one endpoint could make every payment look unaffordable. @see fetchDataFee */
+export async function readMedianDataFee(sources: Sources): Promise<DataFee> {
+  return toDataFee(await findMedian(sources, fetchSampleFee));
+}
+
+async function fetchSampleFee(endpoint: Pick<Endpoint, "call">): Promise<bigint> {
   const call = { to: feeOracle, data: AbiFunction.encodeData(upperBoundFunction, [sampleBytes]) };
   const response = await endpoint.call("eth_call", [call, "latest"]).catch((error: unknown) => {
     if (classifyError(error) === "answer") return "0x";
     throw error;
   });
-  if (response === "0x") return noDataFee;
-  const sampleFee = BigInt(parseResult(hexPrice, response, "eth_call of the fee oracle"));
+  if (response === "0x") return 0n;
+  return BigInt(parseResult(hexPrice, response, "eth_call of the fee oracle"));
+}
+
+function toDataFee(sampleFee: bigint): DataFee {
+  if (sampleFee === 0n) return noDataFee;
   return (dataBytes) =>
     (priceFactor * sampleFee * (BigInt(dataBytes) + envelopeBytes)) / sampleBytes;
 }

@@ -12,7 +12,6 @@ import {
   type SignedTransaction,
   WalletError,
 } from "../../runtime/hosting/sharedWallet.ts";
-import { failover } from "../endpoints/failover.ts";
 import { readMedian } from "../endpoints/medianRead.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { withRateLimitRetries } from "../endpoints/retries.ts";
@@ -20,7 +19,7 @@ import { type Endpoint, hexCount, hexWei, parseResult } from "../endpoints/rpc.t
 import { type Fees, isSignedBy, signTransaction } from "../signed/envelope.ts";
 import { readMaxCost, requireAffordable, type WalletState } from "./affordability.ts";
 import { type ConfirmedSendOptions, sendConfirmed } from "./confirmedSend.ts";
-import { fetchDataFee } from "./dataFee.ts";
+import { readMedianDataFee } from "./dataFee.ts";
 import { createDelivery } from "./delivery.ts";
 import { capFees, createFeeEstimator, raiseFees, replacementFees } from "./fees.ts";
 
@@ -71,7 +70,6 @@ function createWalletFactory(
 ): (wallet: Wallet) => SharedWallet {
   const options = { ...plainOptions, endpoints: plainOptions.endpoints.map(withRateLimitRetries) };
   const { chainId } = options;
-  const endpoints = failover(plainOptions.endpoints);
   const delivery = createDelivery(plainOptions.endpoints, () => []);
 
   async function readState(
@@ -80,7 +78,7 @@ function createWalletFactory(
   ): Promise<WalletState> {
     const [account, dataFee] = await Promise.all([
       readAccount(options, wallet),
-      fetchDataFee(endpoints),
+      readMedianDataFee(options),
     ]);
     return { ...account, dataFee, address: wallet.address, recorded };
   }
@@ -124,8 +122,8 @@ function createWalletFactory(
       );
     },
     send: (signed) => sendConfirmed(options, delivery, signed),
-    async fillNonce(nonce) {
-      if (!(await isNextNonce(options, wallet, nonce))) return null;
+    async fillNonce(nonce, block) {
+      if (!(await isNextNonce(options, wallet, nonce, block))) return null;
       const empty = { to: wallet.address };
       const state = { ...(await readState(wallet, [])), minedCount: nonce };
       const { gas, marketFees, feeMax } = await estimateCost(options, wallet, empty);
@@ -138,14 +136,17 @@ function createWalletFactory(
       from === undefined ? isSignedBy(wallet, raw) : from === wallet.address,
     async sendBalance(to, recorded) {
       const { balance, minedCount } = await readAccount(options, wallet);
-      if (balance === 0n || recorded.some(({ nonce }) => nonce >= minedCount)) return;
+      const isAwaited = (count: number) => recorded.some(({ nonce }) => nonce >= count);
+      if (balance === 0n || isAwaited(minedCount)) return;
       const { gas, marketFees, feeMax } = await estimateCost(options, wallet, { to });
       const fees = capFees(feeMax, marketFees);
-      const dataFee = await fetchDataFee(endpoints);
+      const dataFee = await readMedianDataFee(options);
       // Twice the fee for gas, because a chain may add other fees too.
       const value = balance - 2n * gas * fees.maxFeePerGas - dataFee(0);
       if (value <= 0n) return;
       const nonce = await confirmCount(options, wallet, 0);
+      // The median above may be a liar's, if another endpoint has failed.
+      if (isAwaited(nonce)) return;
       const signed = signOutgoing(
         wallet,
         { to, value: String(value) },
@@ -225,9 +226,10 @@ function isNextNonce(
   { endpoints, quorum }: SharedWalletOptions,
   { address }: Wallet,
   nonce: number,
+  block: string,
 ): Promise<boolean> {
   return readWithQuorum(endpoints, quorum, {
-    query: async (endpoint) => (await fetchCount(endpoint, address, "pending")) === nonce,
+    query: async (endpoint) => (await fetchCount(endpoint, address, block)) === nonce,
     toKey: String,
     isPreferred: (isNext) => !isNext,
   });

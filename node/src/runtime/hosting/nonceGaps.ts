@@ -21,6 +21,8 @@ export type GapFillerOptions = {
 
 /** In this time, endpoints can catch up, and the chain can mine the lost transaction again. */
 const patienceMs = 30_000;
+/** A transaction that waits in the gap for this long offers too little. One at the present price then replaces it. */
+const replaceAfterMs = 600_000;
 /** Ethereum nodes keep at least this many pending transactions of one account. */
 const filledAtOnceMax = 16;
 
@@ -49,8 +51,10 @@ export function createGapFiller({ replicated, wallMs, log }: GapFillerOptions) {
       const nonces = Array.from({ length: filledAtOnceMax }, (_, offset) => gap.nonce + offset);
       return nonces.filter((nonce) => nonce < end && !owned.includes(nonce));
     });
+    const mayReplace = wallMs() - last.sinceMs >= replaceAfterMs;
     for (const nonce of unowned) {
-      const hash = await wallet.fillNonce(nonce);
+      const block = mayReplace && nonce === gap.nonce ? "latest" : "pending";
+      const hash = await wallet.fillNonce(nonce, block);
       if (hash === null) continue;
       log.warn(
         { service, wallet: wallet.address, chain, nonce, hash },

@@ -108,11 +108,11 @@ export type SharedWallet = {
    */
   send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
   /**
-   * Sends an empty transaction, if a quorum of the endpoints has neither a mined nor a pending one with this nonce, but
-   * has all earlier ones.
+   * Sends an empty transaction, if a quorum of the endpoints has none with this nonce in `block`, but has all earlier
+   * ones. With "latest", it replaces a pending transaction that offers less than the present price.
    * @returns its hash; null if it was not sent
    */
-  fillNonce(nonce: number): Promise<string | null>;
+  fillNonce(nonce: number, block: "latest" | "pending"): Promise<string | null>;
   hasSigned(signed: SignedTransaction): boolean;
   /**
    * Sends the wallet's coins to another wallet, and waits until that is mined. It does nothing if the coins would not

@@ -8,6 +8,7 @@ import {
   hexCount,
   RpcRefusal,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { createFeeEstimator } from "../../../../node/src/chain/wallet/fees.ts";
 import { createSharedWallets } from "../../../../node/src/chain/wallet/sharedWallet.ts";
 import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus/state/ids.ts";
@@ -15,6 +16,7 @@ import { toRequest } from "../../../../node/src/framework/command.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { createDuties } from "../../../../node/src/runtime/hosting/duties.ts";
 import { createGapFiller } from "../../../../node/src/runtime/hosting/nonceGaps.ts";
+import type { SignedTransaction } from "../../../../node/src/runtime/hosting/sharedWallet.ts";
 import { NonceGapError } from "../../../../node/src/runtime/hosting/sharedWallet.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
 import { type Bytes, prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
@@ -309,6 +311,7 @@ const lies: Record<string, Parameters<typeof alter>> = {
   "a high nonce": ["eth_getTransactionCount", () => "0x100"],
   "an empty wallet": ["eth_getBalance", () => "0x0"],
   "too little gas": ["eth_estimateGas", () => "0x1000"],
+  "a huge data fee": ["eth_call", () => `0x${"f".repeat(24).padStart(64, "0")}`],
   "another chain": ["eth_chainId", () => "0x5"],
 };
 
@@ -489,6 +492,38 @@ test("a dropped transaction that is pending again is not replaced, even if one e
   expect(leader.warnings).toEqual(
     leader.warnings.map(() => "an effect failed, and will be retried"),
   );
+});
+
+test("an empty transaction that offers too little is replaced after ten minutes", async () => {
+  let tip: string | null = null;
+  const endpoints = [alter("eth_maxPriorityFeePerGas", (real) => tip ?? real)];
+  const leader = await createLeader({ endpoints });
+  await payAll(leader, [1n]);
+  await dropLastBlock();
+  await leader.pay(2n);
+  await leader.attempt();
+  await leader.attempt();
+  tip = "0x2540be400";
+  await leader.attempt();
+  expect(leader.listDropped()).toHaveLength(1);
+  await leader.attempt(600_000);
+  expect(leader.listDropped()).toHaveLength(2);
+  await attemptAndMine(leader, 2);
+  expect(await leader.received()).toBe(2n);
+});
+
+test("the coins of a former wallet do not take a pending payment's nonce, whatever the median says", async () => {
+  let hasFailed = false;
+  const flaky = alter("eth_getTransactionCount", (real) => {
+    if (hasFailed) return real;
+    hasFailed = true;
+    throw unreachable("timeout");
+  });
+  const endpoints = [alter("eth_getTransactionCount", () => "0x5"), slow, flaky];
+  const wallet = await (await createLeader({ endpoints, quorum: 2 })).openWallet();
+  const payment = { nonce: 0 } as SignedTransaction;
+  await wallet.sendBalance(`0x${"12".repeat(20)}`, [payment]);
+  expect(await rpc.call("eth_getTransactionCount", [wallet.address, "pending"])).toBe("0x0");
 });
 
 test("no gap is filled during a restore, which may not have written a nonce's effect yet", async () => {
