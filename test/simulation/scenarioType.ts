@@ -58,7 +58,10 @@ export type Scenario = {
   /** The owner's declarations, oldest first. */
   readonly recoveries?: readonly Recovery[];
   readonly faults: readonly Fault[];
-  /** When a majority must serve while all other faults stay: see liveness/check.ts. `only`: the run ends after that. */
+  /**
+   * When a majority must serve while all other faults stay: see liveness/check.ts. `only`: after that, the repaired cluster
+   * only has to anchor.
+   */
   readonly livenessCheck: "none" | "before-healing" | "only";
   /** After recovery, fewer members than a quorum are unreachable for a while: see minority.ts. */
   readonly minorityStaysAway: boolean;

@@ -18,6 +18,7 @@ import { counterAdapter, submitTo } from "./clients/gateway.ts";
 import { createEventCounter, createSharedClientOptions } from "./clients/sharedOptions.ts";
 import { createStoreClients, type StoreClients } from "./clients/storeClients.ts";
 import { injectFault } from "./faults/faults.ts";
+import { checkAnchorAfter, checkDroppedAnchor } from "./liveness/anchors.ts";
 import { checkLiveness, type Liveness } from "./liveness/check.ts";
 import { tryWithoutMinority } from "./minority.ts";
 import { letterAt, sitesPerCluster } from "./names.ts";
@@ -103,6 +104,8 @@ const livenessInvariants: readonly string[] = [
   "a majority serves without the others",
   "a majority serves without the chain",
   "the contract names the leader that serves",
+  "anchors resume",
+  "a dropped anchor is made again",
 ];
 
 /** True for invariants about what must happen in the end. The others are about what must never happen. */
@@ -132,14 +135,19 @@ function runToEnd(world: World, clients: readonly Client[], progress: Progress):
 
   world.calm.isFrozen = true;
   if (scenario.livenessCheck !== "none") progress.liveness = checkLiveness(world);
-  if (scenario.livenessCheck === "only") return false;
 
   world.calm.now = true;
   healAll(world);
   const healedMs = queue.nowMs();
+  const healedIndex = world.oracle.committedTo();
   const recovered = recover(world);
   progress.recovery = (queue.nowMs() - healedMs) / suspectAfterMs;
   if (!recovered) return false;
+  if (scenario.livenessCheck === "only") {
+    checkAnchorAfter(world, healedIndex);
+    checkDroppedAnchor(world);
+    return false;
+  }
   if (scenario.minorityStaysAway && keepMinorityAway(world) && !recover(world)) return false;
 
   const { mandate } = world.chain.head();
@@ -151,6 +159,7 @@ function runToEnd(world: World, clients: readonly Client[], progress: Progress):
   const served = runUntil(world, queue.nowMs() + 3 * calm * suspectAfterMs, () =>
     clients.every((client, at) => client.completed() > (completed[at] ?? 0)),
   );
+  if (served) checkAnchorAfter(world, healedIndex);
   for (const client of clients) client.stop();
   const answered = runUntil(world, queue.nowMs() + 3 * calm * suspectAfterMs, () =>
     clients.every((client) => !client.busy()),

@@ -1,4 +1,4 @@
-/** Short runs with many faults close together, which end with the liveness check. A seed takes a fraction of a second. */
+/** Short runs with many faults close together, for the liveness check. A seed takes a fraction of a second. */
 import { unrecordedLeadersVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { drawAttestation } from "../attestation/settings.ts";
@@ -72,8 +72,8 @@ export function drawShortScenario(seed: number): Scenario {
     chunkBytesMax: 100_000,
     batchesInFlightMax: 64,
     checkpointEvery: 1_000,
-    checkpointMs: 1_000 * heartbeatMs,
-    anchorEveryMs: null,
+    checkpointMs: random.fork(2).pick([3, 10]) * heartbeatMs,
+    anchorEveryMs: random.fork(3).pick([5, 5, 10, 10, 20, 150]) * heartbeatMs,
     removeAfterMs: null,
     suspendAfterMs: 450 * heartbeatMs,
     confirmations,

@@ -53,7 +53,7 @@ export type ProcessOptions = {
   readonly site: number;
   readonly replica: Replica;
   readonly disk: Disk;
-  readonly snapshotEvery: number;
+  readonly snapshotEvery: () => number;
   readonly suspendAfterMs: number;
   readonly writeMs: () => number;
   /** For leases. */
@@ -309,7 +309,7 @@ function compareState({ applied }: Running, { name }: Process, checkpoint: Check
 
 function captureState({ applied, calls, options, inbox }: Running, process: Process): void {
   calls.onApplied(applied.index());
-  const captured = applied.capture(options.snapshotEvery);
+  const captured = applied.capture(options.snapshotEvery());
   if (captured === null) return;
   options.watch.captured(process, captured.index, captured.state);
   inbox.push({ kind: "state-captured", ...captured });

@@ -65,6 +65,7 @@ export function drawRecoveryScenario(seed: number): Scenario {
     siteCount: sitesPerCluster * (founded.length + 1),
     confirmations,
     checkpointEvery: 5,
+    checkpointMs: 1_000 * heartbeatMs,
     anchorEveryMs: 10 * heartbeatMs,
     versions: { first: suspensionsVersion, restarted: suspensionsVersion },
     recoveries,

@@ -51,9 +51,9 @@ export type World = {
   readonly tally: Tally;
   /**
    * From `isFrozen` on, no fault begins or ends by itself. `now` is set once all faults are over and repaired. For
-   * `clientsSlowed`, see `clientsOutrunLinks`.
+   * `clientsSlowed`, see `clientsOutrunLinks`. With `keepsLogs`, no further snapshot is taken.
    */
-  readonly calm: { isFrozen: boolean; now: boolean; clientsSlowed: boolean };
+  readonly calm: { isFrozen: boolean; now: boolean; clientsSlowed: boolean; keepsLogs: boolean };
   /** The latest request to admit or remove a member. */
   readonly lastChange: { atMs: number; member: MemberId | null };
 };
@@ -105,7 +105,7 @@ export function createWorld(
     routes: new Map(),
     random,
     nameOf: (key) => processOf.get(key)?.name ?? key.slice(0, 8),
-    calm: { isFrozen: false, now: false, clientsSlowed: false },
+    calm: { isFrozen: false, now: false, clientsSlowed: false, keepsLogs: false },
     lastChange: { atMs: 0, member: null },
     tally: {
       coldStarts: 0,
