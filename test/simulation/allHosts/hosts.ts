@@ -53,7 +53,7 @@ function connect(world: World, group: Group): void {
   }
 }
 
-function openChannel(world: World, process: Process, peer: Process): void {
+export function openChannel(world: World, process: Process, peer: Process): void {
   const present = process.channels.get(peer.boot.member);
   if (present === peer) return;
   if (present !== undefined) closeChannel(world, process, present);
@@ -61,7 +61,7 @@ function openChannel(world: World, process: Process, peer: Process): void {
   give(world, process, { kind: "connected", boot: peer.boot });
 }
 
-function closeChannel(world: World, process: Process, { boot }: Process): void {
+export function closeChannel(world: World, process: Process, { boot }: Process): void {
   process.channels.delete(boot.member);
   give(world, process, { kind: "disconnected", boot });
 }

@@ -76,6 +76,7 @@ function createSetup(settings: Settings, self: Boot): Setup {
     checkpointMs: tickMs,
     anchorEveryMs: tickMs,
     removeAfterMs: null,
+    ...settings.setup,
   };
 }
 

@@ -23,6 +23,8 @@ export type Settings = Pick<
   readonly memberCount: 1 | 3 | 5;
   readonly contractRevision: number;
   readonly suspendAfterMs: number | null;
+  /** Replaces the defaults of `process.ts`. */
+  readonly setup?: Partial<Setup>;
 };
 
 export type Process = {
