@@ -27,6 +27,8 @@ export type Request = {
   readonly kind: "read" | "command" | "write";
   /** The same for all attempts of a command; null for other calls. */
   readonly idempotencyKey: string | null;
+  /** Whether the caller has chosen the key, and so relies on it. */
+  readonly hasOwnKey?: boolean;
 };
 
 /** Only services' commands use idempotency keys. The store's routes and the node's own ignore them. */
@@ -54,6 +56,7 @@ export function buildRequest(route: string, input: CallInput): Request {
     // For requests from web pages, members accept only this content type, even if there is no body.
     headers: method === "GET" ? {} : { "content-type": "application/json" },
     idempotencyKey: kind === "command" ? (input.idempotencyKey ?? createIdempotencyKey()) : null,
+    hasOwnKey: input.idempotencyKey !== undefined,
     body: input.body === undefined ? null : JSON.stringify(input.body),
   };
 }

@@ -98,7 +98,7 @@ export async function callWithRetries<Result>(
       if (attemptResult.kind === "refused") {
         const { problem } = attemptResult;
         // An earlier attempt may have reached a version of the service that takes a key.
-        const mayDropKey = idempotencyKey !== null && outcome === "definite";
+        const mayDropKey = idempotencyKey !== null && !request.hasOwnKey && outcome === "definite";
         if (problem.code !== keyUnsupported || !mayDropKey)
           throw toRefusedError(problem, { outcome, idempotencyKey });
         // Only members know that a command is anchored, and so takes no key.

@@ -18,6 +18,10 @@ export function requireValidAnchoring({
   effects,
 }: Pick<AnyService, "name" | "calls" | "effects">): void {
   for (const { kind, route, options } of calls) {
+    // Other unknown options are ignored, but this typo would silently lose the protection.
+    const typo = Object.keys(options).find((key) => /anchor/i.test(key) && key !== "anchored");
+    if (typo !== undefined)
+      throw new Error(`${name}: ${route}: expected the option anchored, got ${quoted(typo)}`);
     const { anchored } = options;
     if (anchored === undefined) continue;
     if (kind !== "command")

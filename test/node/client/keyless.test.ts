@@ -76,6 +76,15 @@ test.each([
   ]);
 });
 
+test("the caller's own key is never dropped, because its repetition would run again", async () => {
+  const members = stubMembers({ [a]: [keyRefused, done] });
+  const service = createClient({ members: [a], fetch: members.fetch }).service();
+  await expect(service.call("POST /draw", { idempotencyKey: "mine" })).rejects.toMatchObject({
+    outcome: "definite",
+    problem: { code: "idempotency.unsupported" },
+  });
+});
+
 test("a command that may have run with its key is not sent without it", async () => {
   const members = stubMembers({ [a]: [unreachable], [b]: [keyRefused, done] });
   const service = createClient({ members: [a, b], fetch: members.fetch }).service();

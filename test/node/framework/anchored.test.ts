@@ -13,6 +13,12 @@ test.each([true, false, null, "0", -1, 0.5, 256, Number.NaN])(
   },
 );
 
+test.each(["anchor", "isAnchored", "Anchored"])("the option %s is refused as a typo", (name) => {
+  expect(() => service("desk", {}).command("POST /draw", { [name]: 0 }, run)).toThrow(
+    `expected the option anchored, got "${name}"`,
+  );
+});
+
 test("only a command can be anchored", () => {
   const [desk, options] = [() => service("desk", {}), { open: true, anchored: 0 }];
   expect(() => desk().query("GET /a", options, run)).toThrow("expected a command, got a query");
