@@ -5,6 +5,7 @@
  * since a healthy member holds the response until the chain has the anchor.
  */
 import { describeError, RefusedError, UnansweredError, UnconfirmedError } from "./errors.ts";
+import { parseEtcdError } from "./problem.ts";
 import type { CallInput } from "./request.ts";
 import type { Connection } from "./retries.ts";
 import { createTimeout, runUntilAborted } from "./timeout.ts";
@@ -92,11 +93,7 @@ function describeCall(route: string, mayHaveRun: boolean) {
 }
 
 function parseError(status: number, text: string): { code: string; detail: string } {
-  try {
-    const { code, message } = JSON.parse(text);
-    if (typeof code === "number") return { code: `grpc.${code}`, detail: String(message) };
-  } catch {
-    // A proxy may respond in any format.
-  }
+  const error = parseEtcdError(text);
+  if (error !== null) return { code: `grpc.${error.code}`, detail: error.message };
   return { code: `http.${status}`, detail: `status ${status}: ${text.slice(0, 200)}` };
 }

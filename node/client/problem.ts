@@ -4,14 +4,13 @@ import type { Problem } from "./errors.ts";
 /** HTTP status codes: timeout, wrong node, too many requests, and three that mean that no server is available. */
 const retryableStatuses = [408, 421, 429, 502, 503, 504];
 
-/** `http.404` and `http.405` are responses without a problem document, so they do not come from a member. */
+/** `http.404` and `http.405` are responses without a problem document. Unless they are etcd's, they do not come from a member. */
 const retryableCodes = ["receipt.notYet", "http.404", "http.405"];
 
 /** Whether the same call may succeed soon, or with another member. */
-export function isRetryable({ status, code, outcome }: Problem): boolean {
-  return (
-    outcome === "indefinite" || retryableStatuses.includes(status) || retryableCodes.includes(code)
-  );
+export function isRetryable({ status, code, outcome, grpcCode }: Problem): boolean {
+  if (outcome === "indefinite" || retryableStatuses.includes(status)) return true;
+  return grpcCode === undefined && retryableCodes.includes(code);
 }
 
 /**
@@ -30,9 +29,23 @@ export async function readProblem(response: Response): Promise<Problem> {
     const problem = JSON.parse(text) as Problem;
     if (problem.outcome !== undefined) return problem;
   }
-  const outcome = status < 500 ? "definite" : "indefinite";
-  const title = `expected a problem document, got ${JSON.stringify(text.slice(0, 200))}`;
-  return { status, code: `http.${status}`, title, outcome };
+  const etcdError = parseEtcdError(text);
+  const title =
+    etcdError?.message ?? `expected a problem document, got ${JSON.stringify(text.slice(0, 200))}`;
+  // etcd's clients know its errors by their texts. This one means that the call has not run.
+  const outcome = status < 500 || title === "etcdserver: no leader" ? "definite" : "indefinite";
+  const problem = { status, code: `http.${status}`, title, outcome } as const;
+  return etcdError === null ? problem : { ...problem, grpcCode: etcdError.code };
+}
+
+/** @returns null for other text, such as a proxy's */
+export function parseEtcdError(text: string): { code: number; message: string } | null {
+  try {
+    const { code, message } = JSON.parse(text);
+    return typeof code === "number" ? { code, message: String(message) } : null;
+  } catch {
+    return null;
+  }
 }
 
 /** @returns undefined if the header is missing, or a web page may not read it */

@@ -9,6 +9,8 @@ afterEach(() => {
 });
 
 const done = () => json({ done: true });
+const etcdError = (status: number, code: number, message: string) =>
+  Response.json({ error: message, message, code }, { status });
 
 /** The second member serves every call. */
 async function call(route: `${string} /${string}`, respond: () => Response | Promise<Response>) {
@@ -38,8 +40,17 @@ test.each([
   ["POST /v3/kv/range", silent],
   ["POST /v3/auth/user/list", unreachable],
   ["PUT /@cluster/shares", () => problem(503, "leader.unknown")],
+  ["POST /v3/kv/put", () => etcdError(503, 14, "etcdserver: no leader")],
 ] as const)("%s is repeated if it only reads, or has not run", async (route, respond) => {
   expect(await call(route, respond)).toMatchObject({ result: { done: true }, order: [a, b] });
+});
+
+test("etcd's 404 is a refusal, and no other member is asked", async () => {
+  const title = "etcdserver: requested lease not found";
+  expect(await call("POST /v3/kv/put", () => etcdError(404, 5, title))).toMatchObject({
+    result: { name: "RefusedError", outcome: "definite", problem: { title, grpcCode: 5 } },
+    order: [a],
+  });
 });
 
 test("a write waits longer than an attempt of a command", async () => {
