@@ -50,6 +50,8 @@ type Job = {
 
 const noToken = "none";
 const retryMs = 100;
+const endedEarly =
+  "transact: the work went on after its transaction had ended, so its later writes stay: expected it to throw SQLite's error, and to run no COMMIT or ROLLBACK";
 const notSynchronous =
   "transact: expected a synchronous function that returns plain data, because later work would be unprotected";
 
@@ -148,6 +150,7 @@ function runTransaction<Result>(
     // The file was replaced, or another process uses it.
     if (changes !== 1) throw new StaleFileError(expected);
     const result = requireFinished(work());
+    if (!database.isTransaction) throw new Error(endedEarly);
     database.exec("COMMIT");
     return result;
   } finally {

@@ -184,7 +184,7 @@ test.each([
   ["INSERT OR ROLLBACK INTO parents VALUES (1)", "UNIQUE constraint failed"],
   ["DELETE FROM parents", "parents stay"],
   ["BEGIN", "within a transaction"],
-  ["ROLLBACK", "no transaction is active"],
+  ["ROLLBACK", "its later writes stay"],
   ["VACUUM", "within a transaction"],
   ["PRAGMA max_page_count = 20; INSERT INTO log VALUES (zeroblob(999999))", "disk is full"],
 ])("%s fails only its own transaction, once the file is confirmed", async (sql, message) => {
