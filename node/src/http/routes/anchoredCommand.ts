@@ -56,7 +56,7 @@ async function runAndWait(
 ): Promise<CommandResult> {
   const leaderWait = { signal: AbortSignal.timeout(callMsMax) };
   const anchored = await retryWithoutLeader(leaderWait, () =>
-    service.admitAnchoredCall({ app, recoveriesMax }),
+    service.admitAnchoredCall({ app, recoveriesMax, needsRecentRead: true }),
   );
   let sentTerm: number | null = null;
   const committed = await retryWithoutLeader(leaderWait, () =>

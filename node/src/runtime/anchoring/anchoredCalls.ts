@@ -29,6 +29,8 @@ type WaitingCall = AnchoredRequest & {
 
 const retryMs = 100;
 const commitPollMs = 20;
+/** It also bounds the reads that strangers can cause with commands that are refused. */
+const recentReadMs = 5_000;
 /** The app pays for each anchor that is mined, even if this member's endpoints never show it. */
 const anchorsPerCallMax = 3;
 
@@ -38,9 +40,11 @@ export function createAnchoredCalls(
 ): AdmitAnchoredCall {
   const read = createAnchorReader(options.chain);
   let hasReadFailed = false;
+  let readMs = Number.NEGATIVE_INFINITY;
   async function readView(): Promise<ContractView | null> {
     const view = await read();
     hasReadFailed = view === null;
+    readMs = performance.now();
     return view;
   }
   const context = { ...options, send, readView };
@@ -48,8 +52,9 @@ export function createAnchoredCalls(
 
   return async (request) => {
     await requireContract(options, request);
+    const isReadDue = request.needsRecentRead && performance.now() - readMs > recentReadMs;
     // One endpoint is enough to send an anchor, so the app would pay for a call that cannot be confirmed.
-    if (hasReadFailed && (await readView()) === null) throw noContractError();
+    if ((hasReadFailed || isReadDue) && (await readView()) === null) throw noContractError();
     const { beginning } = runner.replica().membership;
     const snapshotCount = calls.snapshotCount();
     const isSameLog = () =>

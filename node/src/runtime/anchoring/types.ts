@@ -3,6 +3,8 @@ export type AnchoredRequest = {
   readonly app: string;
   /** The greatest number of the owner's recoveries that the caller accepts. */
   readonly recoveriesMax: number;
+  /** Set for a call that its caller cannot safely repeat, such as a guess. It runs only if the chain has just responded. */
+  readonly needsRecentRead?: boolean;
 };
 
 export type AnchoredCall = {

@@ -38,7 +38,9 @@ const unconfirmed = { status: 504, code: "anchor.unconfirmed", outcome: "indefin
 test("an alias of an anchored command waits too, on the service's budget", async () => {
   const { post, confirm, admitAnchoredCall, counted } = startMember(async () => ranIn(3));
   expect(await post("/old-draw")).toBe("ticket");
-  expect(admitAnchoredCall.mock.calls).toEqual([[{ app: "services/desk", recoveriesMax: 2 }]]);
+  expect(admitAnchoredCall.mock.calls).toEqual([
+    [{ app: "services/desk", recoveriesMax: 2, needsRecentRead: true }],
+  ]);
   confirm.mockRejectedValue(new EtcdError("anchorUnconfirmed"));
   expect(await post("/old-draw")).toMatchObject(unconfirmed);
   expect(counted.filter((line) => line.startsWith("anchored"))).toEqual([

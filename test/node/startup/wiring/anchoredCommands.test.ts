@@ -142,6 +142,19 @@ test("a command that cannot be anchored is refused before it runs", async () => 
   expect([await countDeeds(), contract.sentCount]).toEqual([0, 0]);
 });
 
+test("a command does not run in an outage of the chain, so a guess costs no try", async () => {
+  const { contract, leader, countDeeds } = await startCluster(1);
+  contract.isReadable = false;
+  expectProblem(
+    await leader.request("POST /deeds"),
+    "node.unavailable",
+    "cannot read the contract",
+  );
+  contract.isReadable = true;
+  expect((await leader.request("POST /deeds")).status).toBe(204);
+  expect(await countDeeds()).toBe(1);
+});
+
 test("without ANCHOR_EVERY_MS, a command is refused before it runs", async () => {
   const { leader, countDeeds } = await startCluster(1, { ANCHOR_EVERY_MS: "" });
   expectProblem(await leader.request("POST /deeds"), "command.refused", "set ANCHOR_EVERY_MS");

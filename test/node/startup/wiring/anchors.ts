@@ -1,4 +1,5 @@
 /** Lets a test decide when the test bed's chain mines an anchor, and what it shows. */
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
 import type { Adapters } from "../../../../node/src/startup/adapters.ts";
@@ -9,6 +10,7 @@ export function controlAnchors(bed: ReturnType<typeof createTestBed>) {
     shown: {} as Partial<ContractView>,
     anchorsOneLog: true as boolean | null,
     canPay: true,
+    isReadable: true,
     sentCount: 0,
     beforeMining: async (): Promise<unknown> => null,
     logRoot: null as string | null,
@@ -20,6 +22,7 @@ export function controlAnchors(bed: ReturnType<typeof createTestBed>) {
       anchorsOneLog: async () => contract.anchorsOneLog,
       canPayForApps: () => contract.canPay,
       async read() {
+        if (!contract.isReadable) throw unreachable("it is down");
         const read = await chain.read();
         return { ...read, view: { ...read.view, ...contract.shown } };
       },
