@@ -252,9 +252,9 @@ function selectTrusted({ verdict, trusted }: ConnectReport): TrustedMembers {
   };
 }
 
-/** @returns null unless members respond, and missing evidence keeps all of them from being trusted */
-function describeOutage({ verdict, trusted }: ConnectReport): string | null {
-  if (trusted.length > 0 || describeUnfinishedRecovery(verdict) !== null) return null;
+/** For a report without a trusted member. @returns null unless members respond, and evidence about them is missing */
+function describeOutage({ verdict }: ConnectReport): string | null {
+  if (describeUnfinishedRecovery(verdict) !== null) return null;
   const finding = verdict.members
     .filter((member) => member.answers && judge(member.findings) === "unjudged")
     .flatMap(({ findings }) => findings)

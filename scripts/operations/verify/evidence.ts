@@ -216,10 +216,9 @@ async function checkAdmission(
     nowMs,
   });
   const expected = composeHashes.join(" or ");
-  const isExpected = composeHashes.length === 0 || composeHashes.includes(composeHash ?? "");
   const callerCheck = {
     name: callerCheckName,
-    ok: isExpected,
+    ok: composeHashes.includes(composeHash ?? ""),
     expected,
     actual: composeHash ?? "none",
   };
