@@ -177,3 +177,18 @@ test.each([
     expect(expectExit(await check(), code, text).document).toMatchObject({ holds: code === 0 });
   },
 );
+
+test("--check skips the seal of a backup that has none, and does not guess a member for a saved roster", async () => {
+  const roster = ["--roster", await saveRoster([0, 1, 2])];
+  const released = "test/node/released/backup-1";
+  const old = await run(
+    "--check",
+    `${released}/backup.age`,
+    "-i",
+    `${released}/identity.txt`,
+    ...roster,
+  );
+  expect(old.stdout).toContain("the backup has no private state and no endorsement");
+  const file = await createBackupCluster().backUp();
+  expectExit(await run("--check", file, ...roster), 0, "name a member or a sidecar with --url");
+});

@@ -47,7 +47,7 @@ test.each([
 test("--strict, --attest and --cert reach the tunnel only if they are given", () => {
   expect(parse("https://a.example")).toMatchObject({ audit: null, attest: null, identity: null });
   expect(parse("--strict --attest --agent a.sock")).toMatchObject({
-    audit: {},
+    audit: { record: expect.any(String) },
     attest: { agent: "a.sock" },
   });
   expect(parse("--cert a.pem --key b.pem").identity).toEqual({ cert: "a.pem", key: "b.pem" });

@@ -3,13 +3,14 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import {
   encodeFrame,
   frameBytesMax,
   frameKinds,
   magic,
 } from "../../../../node/src/runtime/backup/format.ts";
+import { computeCid } from "../../../../node/src/services/content/cid.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { reader, writer, writtenSoFar } from "../../../../node/src/store/codec.ts";
 import { readRecord, writeRecord } from "../../../../node/src/store/snapshot.ts";
@@ -127,6 +128,8 @@ const append =
   (...more: Frames) =>
   (frames: Frames) => [...frames, ...more];
 
+const ownName = await computeCid(Buffer.from("x"));
+
 describe("a backup that was changed, and has a matching checksum", () => {
   test.each<[string, (frames: Frames) => Frames, string]>([
     [
@@ -159,6 +162,14 @@ describe("a backup that was changed, and has a matching checksum", () => {
       "a lost value that is not a hash",
       editRecords("data", () => ({}), "lost"),
       "a record is invalid",
+    ],
+    ["an invalid header", replace('"revision":3', '"revision":-3'), "its header is invalid"],
+    ["half a record", append(["data", "\x01"]), "a record is invalid"],
+    ["its keys in another order", (frames) => frames.toReversed(), "not in order"],
+    [
+      "a file that only its name vouches for",
+      append(["file", ownName], ["part", "x"]),
+      "is not the one that the state lists",
     ],
     ["no header", without("header"), "it has no header"],
     ["a part without a file", append(["part", "x"]), "a frame is invalid"],
@@ -205,7 +216,9 @@ describe("a backup that was changed, and has a matching checksum", () => {
     expect(rewrite(bytes, (frames) => frames)).toEqual(bytes);
     await expect(open(rewrite(bytes, change))).rejects.toThrow(problem);
   });
+});
 
+describe("a backup with private state or files that was changed, and has a matching checksum", () => {
   test("is refused if it lacks its sealed records", async () => {
     const old = createPrivateCluster();
     await plantMarks(old);
@@ -289,3 +302,24 @@ test.for([
     else await expect(checking).rejects.toThrow(problem);
   },
 );
+
+test("a damaged end of an encrypted backup is not blamed on the key", async () => {
+  const bytes = await readFile(join(released, "backup.age"));
+  const options = {
+    file: await toFile(bytes.subarray(0, -1)),
+    identity: join(released, "identity.txt"),
+  };
+  await expect(withSource(options, async () => null)).rejects.toThrow(
+    "is damaged: it cannot be decrypted",
+  );
+});
+
+test("private state is not sent to members that cannot stage it", async () => {
+  const old = createPrivateCluster();
+  await plantMarks(old);
+  const call = vi.fn(() => Promise.reject(new RefusalError("upgrade", "members.behind")));
+  await expect(old.restore(await old.backUp(), { etcd: { call } })).rejects.toThrow(
+    "0.4.0 or later",
+  );
+  expect(call).toHaveBeenCalledOnce();
+});

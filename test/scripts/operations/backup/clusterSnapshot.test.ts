@@ -11,6 +11,7 @@ import { finish } from "../../../../node/src/store/steps.ts";
 import type { Version } from "../../../../node/src/store/version.ts";
 import { readBatches } from "../../../../scripts/operations/backup/batches.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
+import { servicesPrefix } from "../../../../scripts/operations/store/leftOut.ts";
 import { type BackupCluster, createBackupCluster, toFile } from "../../../support/backupCluster.ts";
 
 const put = ({ ask }: BackupCluster, key: string, value: string, lease = "0") =>
@@ -186,4 +187,35 @@ test.for([
     for await (const { count } of readBatches(source, isStaged, 0)) found.push(count);
   });
   expect(found).toEqual(counts);
+});
+
+test("a restore that resumes sends only the rest", async () => {
+  await withSource({ file: await saveRecords([{}, {}, {}]) }, async (source) => {
+    expect((await readBatches(source, true, 2).next()).value).toMatchObject({
+      position: 2,
+      count: 1,
+    });
+  });
+});
+
+test("large values count towards the disk, but the rows of services towards the memory, and have a note", async () => {
+  const open = async (change: Partial<Version>) =>
+    withSource({ file: await saveRecords([change]) }, async (source) => source);
+  const value = toBytes("x".repeat(100_000));
+  const large = await open({ value });
+  const row = await open({ key: toBytes(`${servicesPrefix}content/files/a`), value });
+  expect(
+    [large, row, await open({})].map(({ request }) => [
+      request.memoryBytes > 100_000,
+      request.diskBytes > 0,
+    ]),
+  ).toEqual([
+    [false, true],
+    [true, false],
+    [false, false],
+  ]);
+  expect(row.notes.join()).toMatch(/tables of services.*other secrets.*Upload them again/);
+  expect(await readNotes(await toFile(content))).not.toMatch(
+    /services|Upload|earlier release|false|root|lacks/,
+  );
 });

@@ -166,6 +166,24 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     await expect(readEtcdSnapshot(inMemory(damaged))).rejects.toThrow(problem);
   });
 
+  test("without a checksum, a changed transaction, page id, kind or element is refused", async () => {
+    const content = (await saveSnapshot()).subarray(0, -32);
+    const pages = Array.from({ length: content.length / pageBytes }, (_, id) => id * pageBytes);
+    const leaves = pages.filter((page) => content.readUInt16LE(page + 8) === 2);
+    const cases = [
+      { starts: [pageBytes], offset: 64 },
+      ...[0, 8, 11, 14, 16, 20, 31].map((offset) => ({ starts: leaves, offset })),
+    ];
+    for (const { starts, offset } of cases) {
+      const damaged = Buffer.from(content);
+      for (const page of starts)
+        damaged.writeUInt8(content.readUInt8(page + offset) ^ 4, page + offset);
+      await expect(readEtcdSnapshot(inMemory(damaged)), `byte ${offset}`).rejects.toThrow(
+        /the page at byte \d+ is invalid/,
+      );
+    }
+  });
+
   test("a branch page that is its own child is refused", async () => {
     const content = (await saveSnapshot()).subarray(0, -32);
     for (let page = 0; page < content.length; page += pageBytes) {

@@ -230,14 +230,6 @@ test("a PCCS that serves only expired collateral starts the grace period too", a
   expect(connect.listDeadlines()).toMatchObject([{ cause: "collateral" }]);
 });
 
-test("--max-age also ends the trust in a member that has passed before", async () => {
-  const { chain, options } = await createWorld();
-  const { reverify } = await verifyMembers({ ...options, maxAgeMs: 600_000 });
-  chain.extend(1_000);
-  vi.setSystemTime(Date.now() + 73 * hourMs);
-  expect((await reverify([], () => false)).members).toEqual([]);
-});
-
 test("an unexpected error in a member's checks leaves that member unjudged", async () => {
   const { chain, options } = await createWorld();
   vi.spyOn(chain, "blockAt").mockRejectedValue(new RangeError("not a block number"));

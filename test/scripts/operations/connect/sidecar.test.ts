@@ -175,6 +175,19 @@ test("the app gets the reason why no member is trusted any more", async () => {
   expect(await put()).toContain("no member can be verified");
 });
 
+test("a member that is down does not hide why another one refuses to sign the sidecar in", async () => {
+  const [blindMember, down] = [await startMember(), await startMember()];
+  const { put } = startSidecar([blindMember.member, down.member]);
+  expect(await put()).toBe("stored");
+  await down.server.close();
+  blindMember.state.isBlind = true;
+  await blindMember.asRoot("etcdserverpb.Auth/UserChangePassword", {
+    name: "root",
+    password: "another",
+  });
+  for (const _ of [1, 2, 3]) expect(await put()).toContain(blind);
+});
+
 test("a wrong option ends the sidecar, because waiting would not help", async () => {
   const verify = () => Promise.reject(new UsageError("expected --contract"));
   const options = { port: 0, agent: undefined, formatOwnerOptions: String, report: vi.fn() };

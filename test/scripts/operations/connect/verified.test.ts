@@ -3,13 +3,16 @@
 import { createServer } from "node:https";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { wrongContract } from "../../../../node/src/chain/contract/version.ts";
+import { ChainError } from "../../../../node/src/chain/errors.ts";
 import { noHash } from "../../../../node/src/consensus/state/ids.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
 import { UsageError } from "../../../../scripts/lib/command.ts";
 import { serveMetrics } from "../../../../scripts/operations/connect/metrics.ts";
+import { reorganisationBlocks } from "../../../../scripts/operations/connect/recoveryGuard.ts";
 import type { StrictCheck } from "../../../../scripts/operations/connect/strict.ts";
 import {
+  chooseReverifyAfterMs,
   createMemberVerifier,
   retryMs,
   verifyMembers,
@@ -24,6 +27,8 @@ import {
   ok,
 } from "../../../../scripts/operations/verify/finding.ts";
 import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
+import { examineCluster } from "../../../../scripts/operations/verify/verifyTarget.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally, portOf, serveHttp } from "../../../support/servers.ts";
 import { createRecovery, onChain, records, statusResponse } from "../../commands/verify/samples.ts";
 
@@ -331,4 +336,71 @@ test("--metrics scrapes a member with its verified key, also while it cannot be 
   await expect.poll(() => scrape(1).then(() => fetchText("/metrics"))).toContain('cause="chain"');
   expect(JSON.parse(await fetchText("/targets"))).toHaveLength(3);
   expect(await fetchText("/readyz")).toBe("ok\n");
+});
+
+test.for([
+  { pins: ["x", "y", "z"], isTakenBack: false },
+  { pins: [], isTakenBack: true },
+])(
+  "a reorganisation takes a recovery back only if none of its members has passed: $pins",
+  async ({ pins, isTakenBack }) => {
+    const { reverify } = await verifyBeforeRecovery(null, ...pins);
+    await reverify([], () => false);
+    const number = BigInt(recovered.recovery.block + reorganisationBlocks);
+    read.mockResolvedValueOnce({ ...onChain, block: { ...onChain.block, number } });
+    await reverify([], () => false);
+    expect(vi.mocked(examine).mock.lastCall?.[1].cluster.recovery === undefined).toBe(isTakenBack);
+  },
+);
+
+test("the next verification comes soon while a member fails, or the chain is lost", () => {
+  const verdict = createVerdict("a", "b", "c");
+  expect(chooseReverifyAfterMs(verdict)).toBeGreaterThan(retryMs);
+  expect(chooseReverifyAfterMs(createVerdict("a", "b", null))).toBe(retryMs);
+  expect(chooseReverifyAfterMs({ ...verdict, cluster: { ...onChain, isLastView: true } })).toBe(
+    retryMs,
+  );
+});
+
+const noQuote = missingEvidenceFindings("503");
+const wrongCode = failed("measurements", "compose hash", { expected: "a", actual: "b" });
+const unreadChain = asUnjudged(
+  "chain",
+  failed("chain of trust", "examination", { expected: "a", actual: "503" }),
+);
+
+test.for([
+  { what: "have no quote", change: { findings: noQuote }, isOutage: true },
+  { what: "cannot be looked up", change: { findings: [unreadChain] }, isOutage: true },
+  { what: "are silent", change: { findings: noQuote, answers: false }, isOutage: false },
+  { what: "are refused", change: { findings: [...noQuote, wrongCode] }, isOutage: false },
+  { what: "are rejoining", change: {}, isOutage: false },
+])(
+  "clients are told of missing evidence if all members $what: $isOutage",
+  async ({ change, isOutage }) => {
+    const members = createVerdict().members.map((member) => ({ ...member, ...change }));
+    vi.mocked(examine)
+      .mockResolvedValueOnce(createVerdict("a", "b", "c"))
+      .mockResolvedValue({ ...createVerdict(), members, presentedKeys: [] });
+    const { reverify, findOutage } = await verifyMembers(options);
+    await reverify([], () => false);
+    expect(findOutage()).toBe(
+      isOutage ? "connect forwards nothing, because no member can be verified: 503" : null,
+    );
+  },
+);
+
+test("endpoints that disagree are asked again until the timeout, but a fork is final", async () => {
+  const dispute = new ChainError({ code: "chain.disputed", reason: "" }, "they disagree");
+  const logs = { ...createVerdict().logs, forks: [{ beginning: noHash, index: 1, words: [] }] };
+  vi.mocked(examine)
+    .mockResolvedValueOnce({ ...createVerdict(), logs })
+    .mockResolvedValue(createVerdict("a", "b", "c"));
+  read.mockRejectedValueOnce(dispute);
+  expect((await examineCluster({ ...options, timeoutMs: patienceMs })).verdict.logs).toEqual(logs);
+  read.mockRejectedValueOnce(dispute);
+  const rpc = [...options.rpc, "http://127.0.0.1:2"];
+  await expect(examineCluster({ ...options, rpc, timeoutMs: 1 })).rejects.toThrow(
+    "they disagree. Every --rpc must",
+  );
 });

@@ -132,6 +132,16 @@ const laterBlockAt = async (number: bigint) => (await chain.blockAt(number)) ?? 
 const policyCases: readonly (readonly [string, () => Partial<AttestationPolicy>, string])[] = [
   ["an unknown block", () => ({ blockAt: async () => null }), "freshness: block"],
   [
+    "an unknown block, without --max-age",
+    () => ({ blockAt: async () => null, maxAgeMs: null }),
+    "freshness: block",
+  ],
+  [
+    "an unknown block of a known member, with --max-age",
+    () => ({ blockAt: async () => null, isRecheck: true }),
+    "freshness: block",
+  ],
+  [
     "a block that later ones have replaced for too long",
     () => ({ maxAgeMs: 1_000, head: later(30n), blockAt: laterBlockAt }),
     "freshness: block",
@@ -170,6 +180,13 @@ test.for(["readAdmission", "blockAt"])(
     expect(judgeFindings((await judge({ nonce: "00".repeat(32) }, change)).findings)).toBe(
       "refused",
     );
+  },
+);
+
+test.for([{ head: null }, { isRecheck: true, maxAgeMs: null }])(
+  "a block that the verifier's endpoints lack does not fail a member with %j",
+  async (change) => {
+    expect(await listFailures({}, { ...change, blockAt: async () => null })).toEqual([]);
   },
 );
 

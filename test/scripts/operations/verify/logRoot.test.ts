@@ -239,3 +239,14 @@ test("members are behind if the contract's anchor is newer than all their checkp
   const ahead = [...words, signedCheckpoint(0, 12)];
   expect(compare(ahead, { anchor: anchorAt(9) }).laggards).toHaveLength(2);
 });
+
+test("a fork does not fail a member that signed neither side of it", () => {
+  const words = [signedCheckpoint(0, 5), signedCheckpoint(1, 5, { root: "ff" })];
+  const { resultsOf } = compare([...words, ...[0, 1, 2].map((slot) => signedCheckpoint(slot, 9))]);
+  expect([0, 1, 2].map(resultsOf)).toEqual([other, other, same]);
+});
+
+test("a checkpoint with the anchor's root at another index is not anchored", () => {
+  const { resultsOf } = compare([signedCheckpoint(0, 12, { root: "09" })], { anchor: anchorAt(9) });
+  expect(resultsOf(0)).toContain("log root: failed");
+});

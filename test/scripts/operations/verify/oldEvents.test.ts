@@ -143,3 +143,14 @@ test.each([
     expect(facts.anchorGap).toBe(expected);
   },
 );
+
+test("an audit finds a pending owner, and knows which contract can declare a recovery", async () => {
+  const [from = "", next = "0x"] = await anvil.rpc<readonly Address[]>("eth_accounts");
+  const contract = await deploy();
+  const rpc = await openLimited();
+  expect(await readFacts(contract, rpc)).toMatchObject({ pendingOwner: null, canRecover: true });
+  expect(await readFacts(released, rpc)).not.toHaveProperty("canRecover");
+  const data = AbiFunction.encodeData(membershipAbi, "transferOwnership", [next]);
+  await transact(anvil, { from, to: contract, data });
+  expect((await readFacts(contract, rpc)).pendingOwner).toEqual({ kind: "account", address: next });
+});

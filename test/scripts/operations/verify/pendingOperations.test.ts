@@ -322,19 +322,17 @@ test("an operation that imitates the timelock's creation does not end the search
   const setDelay = (seconds: number) =>
     AbiFunction.encodeData(timelockAbi, "updateDelay", [BigInt(seconds)]);
   const grantRole = AbiFunction.encodeData(timelockAbi, "grantRole", [hash, multisig]);
-  const calls = [setDelay(0), setDelay(delaySeconds), grantRole].map((data) => ({
-    to: timelock,
-    data,
-    value: 0n,
-  }));
   await schedule([[contract, allowCode]]);
-  await schedule(calls.map(({ to, data }) => [to, data]));
-  await passDays(3);
-  await send(
-    multisig,
-    timelock,
-    AbiFunction.encodeData(timelockAbi, "executeBatch", toBatch(calls, hash)),
-  );
+  for (const batch of [[setDelay(0)], [setDelay(delaySeconds), grantRole]]) {
+    await schedule(batch.map((data) => [timelock, data]));
+    await passDays(3);
+    const calls = batch.map((data) => ({ to: timelock, data, value: 0n }));
+    await send(
+      multisig,
+      timelock,
+      AbiFunction.encodeData(timelockAbi, "executeBatch", toBatch(calls, hash)),
+    );
+  }
   expect(await findFailures(openPlan({ logBlocksMax: 100, lacksProofs: true }))).toEqual([
     incomplete,
   ]);

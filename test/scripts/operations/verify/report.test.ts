@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { mandate } from "../../../../node/src/consensus/state/ids.ts";
+import { mandate, noHash } from "../../../../node/src/consensus/state/ids.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import type { MemberVerdict, Verdict } from "../../../../scripts/operations/verify/examine.ts";
@@ -17,7 +17,7 @@ import {
   reportToJson,
 } from "../../../../scripts/operations/verify/report.ts";
 import { addressForSlot } from "../../../support/signedCheckpoints.ts";
-import { onChain, records, slots } from "../../commands/verify/samples.ts";
+import { createRecovery, onChain, records, slots } from "../../commands/verify/samples.ts";
 
 const passingFindings = [
   ok("chain of trust", "chain of trust", 'signed, up to "Intel SGX Root CA"'),
@@ -355,3 +355,59 @@ test.each<readonly [string, Partial<Report>, boolean]>([
   expect(isAccepted(report)).toBe(isVerified);
   expect(formatReport(report).split("\n").at(-1)?.startsWith("Verified")).toBe(isVerified);
 });
+
+test("a command with root's password is suggested only for a survivor of the caller's own cluster", () => {
+  const findings = [ok("channel", "TLS key", "sha256//key")];
+  const survivors = passing.map((member) => ({ ...member, passes: false, findings }));
+  const report = createReport({ members: survivors });
+  const forks = [{ beginning: noHash, index: 1, words: [] }];
+  const suggestsBackup = (each: Report) => formatReport(each).includes("--last-signed");
+  expect(suggestsBackup(report)).toBe(true);
+  const others = [
+    { ...report, target: { ...report.target, pinned: false } },
+    createReport({ members: survivors, passing: 2 }),
+    createReport({ members: survivors, logs: { ...report.verdict.logs, forks } }),
+    createReport({ members: withFailures(...slots) }),
+    ...["https://a'b.example", "no URL"].map((endpoint) =>
+      createReport({ members: survivors.map((member) => ({ ...member, endpoint })) }),
+    ),
+  ];
+  expect(others.map(suggestsBackup)).not.toContain(true);
+});
+
+test("a recovery is suggested only once the members of a cluster that has started are silent", () => {
+  const failing = withFailures(...slots);
+  const silent = failing.map((member) => ({ ...member, answers: false }));
+  const cluster = { ...onChain, view: { ...onChain.view, mandate: mandate(0) } };
+  const verdicts = [{ members: silent }, { members: failing }, { members: silent, cluster }];
+  expect(verdicts.map((each) => formatReport(createReport(each)).includes("--recover"))).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+test.for([
+  { view: { mandate: mandate(0) }, results: [], state: "3 of its 3 new members have registered" },
+  { view: {}, results: ["failed", "failed"], state: "its backup is not restored yet" },
+  { view: {}, results: ["failed", "ok"], state: null },
+  { view: {}, results: [], state: null },
+  {
+    view: { anchor: { beginning: noHash, index: 1, logRoot: noHash } },
+    results: ["failed"],
+    state: null,
+  },
+] as const)(
+  "a recovery with the view $view and the checks $results is unfinished: $state",
+  ({ view, results, state }) => {
+    const findings = [
+      ...passingFindings,
+      ...results.map((result) => ({ ...ok("roster", "recovery", ""), result })),
+    ];
+    const members = passing.map((member) => ({ ...member, findings, passes: false }));
+    const cluster = { ...onChain, recovery: createRecovery(1), view: { ...onChain.view, ...view } };
+    const text = formatReport(createReport({ members, cluster }));
+    expect(text.includes("If the recovery has stopped")).toBe(state !== null);
+    if (state !== null) expect(text).toContain(state);
+  },
+);

@@ -151,3 +151,24 @@ test("at a first contact, a member cannot escape the comparison by reporting a l
   const status = toResponse(statusResponse(0, { mandate: 3, chain }));
   expect(listFailures({ status })).toMatchObject([{ check: "mandate" }]);
 });
+
+test.for([
+  { what: "the verifier has only its last view", isLastView: true, block: 9, failures: [] },
+  { what: "it has read a later block", isLastView: false, block: 10, failures: [] },
+  { what: "it has read the same block", isLastView: false, block: 9, failures: ["mandate"] },
+])(
+  "a known member with a later mandate fails $failures if $what",
+  ({ isLastView, block, failures }) => {
+    const chain = { ...statusResponse(0).chain, block };
+    const responses = {
+      status: toResponse(statusResponse(0, { mandate: 3, chain })),
+      members: toResponse(membersResponse()),
+    };
+    const cluster = isLastView ? { ...onChain, isLastView } : onChain;
+    const lag = { isRecheck: true, acceptsUnreadElections: true };
+    const findings = checkRoster(record, responses, cluster, null, lag);
+    expect(findings.flatMap(({ check, result }) => (result === "failed" ? check : []))).toEqual(
+      failures,
+    );
+  },
+);

@@ -51,6 +51,7 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
     [contract, encodeDeclaration({ number: 0n })],
     [contract, Hex.slice(encodeDeclaration(), 0, 40)],
     [from, encodeDeclaration()],
+    [contract, Hex.concat("0x12345678", Hex.slice(encodeDeclaration(), 4))],
   ] as const) {
     const call = [target, 0n, data, zero, zero, 60n] as const;
     await send(AbiFunction.encodeData(timelockControllerAbi, "schedule", call));
@@ -72,9 +73,12 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
   const down = { name: "down", call: () => Promise.reject(unreachable("status 503")) };
   expect((await listRecoveries([down], cluster, pending)).scheduled).toEqual(found.scheduled);
   const operations = pending.operations.map((each) => ({ ...each, calls: null }));
-  expect(await listRecoveries([rpc], cluster, { ...pending, operations })).toMatchObject({
-    hasAllScheduled: false,
-  });
+  const partial = { delaySeconds: 60, code: "plain", coverage: "partial" } as const;
+  const owners = pending.owners.map((owner) => ({ ...owner, timelock: partial }));
+  for (const change of [{ operations }, { owners }])
+    expect((await listRecoveries([rpc], cluster, { ...pending, ...change })).hasAllScheduled).toBe(
+      false,
+    );
 
   const operation = found.scheduled[0]?.operation as Hex.Hex;
   await send(AbiFunction.encodeData(timelockControllerAbi, "cancel", [operation]));

@@ -193,7 +193,9 @@ test("a file whose image is in no release is unknown, and its settings are still
 });
 
 test("the template's own values are not weak", async () => {
-  expect(await examineFile(await render({}), record)).toHaveProperty("settings.weakValues", {});
+  const facts = await examineFile(await render({}), record);
+  expect(facts).toHaveProperty("settings.weakValues", {});
+  expect(facts).toHaveProperty("settings.rpcQuorum", 2);
 });
 
 test.each([

@@ -4,6 +4,8 @@ import { noHash } from "../../../../../node/src/consensus/state/ids.ts";
 import { audit, buildContractQuery } from "../../../../../scripts/operations/verify/audit/audit.ts";
 import { summarizeFacts } from "../../../../../scripts/operations/verify/audit/summary.ts";
 import { findWarnings } from "../../../../../scripts/operations/verify/audit/warnings.ts";
+import { patienceMs } from "../../../../support/patience.ts";
+import { serveHttp } from "../../../../support/servers.ts";
 import { onChain } from "../../../commands/verify/samples.ts";
 import { type Changes, createFacts, currentRoot, timelock } from "./facts.ts";
 
@@ -149,18 +151,21 @@ test.for([
   expect(buildContractQuery(query).osImages).not.toContain(hash);
 });
 
-test("an audit that cannot read the chain warns of that, and does not throw", async () => {
+test("an audit without the chain and the measured file warns of both, and still finds that permissions are off", async () => {
   const anchor = { beginning: noHash, index: 1, logRoot: noHash };
+  const endpoint = await serveHttp((_, response) => response.end('{"header": {}}'));
   const { warnings, summary } = await audit({
     record: "",
     endpoints: [{ name: "rpc 1", call: () => Promise.reject(unreachable("status 503")) }],
     cluster: { ...onChain, view: { ...onChain.view, anchor } },
-    members: [],
+    members: createFacts({}).members.map((member) => ({ ...member, endpoint })),
     otherMembers: [],
     composeHashes: [],
-    timeoutMs: 1,
+    timeoutMs: patienceMs,
   });
   expect(warnings).toMatchObject([
+    { topic: "release" },
+    { topic: "permissions" },
     { topic: "contract", found: expect.stringContaining("status 503") },
   ]);
   expect(Object.fromEntries(summary)).toMatchObject({ anchor: expect.stringContaining("unknown") });

@@ -3,7 +3,10 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import * as AbiEvent from "ox/AbiEvent";
+import * as AbiParameters from "ox/AbiParameters";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { workloadsAbi } from "../../../../../node/src/chain/abi/workloads.abi.ts";
 import { createRpcEndpoint, type Endpoint } from "../../../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../../../node/src/chain/errors.ts";
 import { mandate } from "../../../../../node/src/consensus/state/ids.ts";
@@ -21,7 +24,9 @@ import {
   findGrantWarnings,
   formatGrants,
 } from "../../../../../scripts/operations/verify/grants/describeGrants.ts";
+import { findGrantEvents } from "../../../../../scripts/operations/verify/grants/grantEvents.ts";
 import { listPrivateGrants } from "../../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
+import { readAppOwner } from "../../../../../scripts/operations/verify/grants/readAppOwner.ts";
 import { type Anvil, startAnvil } from "../../../../support/anvil.ts";
 import { deployAppContract } from "../../../../support/appContract.ts";
 import { deployMembership, transact } from "../../../../support/membership.ts";
@@ -268,4 +273,32 @@ test("a grant counts as removed although its workload has another role, and only
 test("events are incomplete if the search before an upgrade does not reach the contract's creation", async () => {
   const list = await listAfterYear({ upgrade: { timeMs: 1, block: Number(blocksPerYear) } });
   expect(list).toMatchObject({ isComplete: false, hasAllEvents: false });
+});
+
+test("a grant in the name of the contract 0 is neither listed, nor taken for the contract's creation", async () => {
+  const zero = `0x${"00".repeat(32)}`;
+  const topics = [
+    AbiEvent.getSelector(AbiEvent.fromAbi(workloadsAbi, "WorkloadAllowed")),
+    zero,
+    zero,
+    zero,
+  ];
+  const data = AbiParameters.encode([{ type: "string" }], ["private"]);
+  const call = async (method: string) =>
+    method === "eth_getLogs" ? [{ topics, data, blockNumber: "0x1" }] : "0x1";
+  const recorded = { grants: [], upgradeBlock: undefined };
+  expect(await findGrantEvents({ name: "rpc 1", call }, cluster.contract, recorded)).toEqual({
+    items: [],
+    isComplete: false,
+  });
+});
+
+test("the owner of an app is known only if all endpoints name the same", async () => {
+  const [app, other] = [await deployAppContract(anvil), "a3".repeat(20)];
+  const call: Endpoint["call"] = (method, params) =>
+    rpc.call(method, JSON.parse(JSON.stringify(params).replace(app.appId, other)));
+  expect(await readAppOwner([rpc, rpc], app.appId)).toMatchObject({ address: app.owner });
+  expect(await readAppOwner([rpc, { ...rpc, call }], app.appId)).toEqual({
+    unknown: "the endpoints disagree",
+  });
 });

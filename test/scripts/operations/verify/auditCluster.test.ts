@@ -1,0 +1,61 @@
+/** An audit relies only on the members that have passed verification. */
+
+import { expect, test, vi } from "vitest";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
+import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
+import { audit } from "../../../../scripts/operations/verify/audit/audit.ts";
+import { auditCluster } from "../../../../scripts/operations/verify/auditCluster.ts";
+import { ok } from "../../../../scripts/operations/verify/finding.ts";
+import { listPrivateGrants } from "../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
+import type { Report } from "../../../../scripts/operations/verify/report.ts";
+import { examineCluster } from "../../../../scripts/operations/verify/verifyTarget.ts";
+import { onChain, records } from "../../commands/verify/samples.ts";
+
+vi.mock("../../../../scripts/operations/verify/verifyTarget.ts", () => ({
+  examineCluster: vi.fn(),
+  withMemberNames: async (report: Report) => report,
+}));
+vi.mock("../../../../scripts/operations/verify/audit/audit.ts", () => ({
+  audit: vi.fn(async () => ({ warnings: [] })),
+}));
+vi.mock("../../../../scripts/operations/verify/grants/listPrivateGrants.ts", () => ({
+  listPrivateGrants: vi.fn(async () => ({ isComplete: true })),
+}));
+
+const findings = ["OS image", "compose hash", "device", "KMS root"].map((check) =>
+  ok("measurements", check, "ab"),
+);
+
+/** The first member fails. */
+function runAudit(quorumIsEnough: boolean): Promise<Report> {
+  const members = records.map(({ id: wallet }, at) => ({ wallet, findings, passes: at > 0 }));
+  const verdict = {
+    cluster: onChain,
+    members,
+    given: null,
+    logs: { forks: [] },
+    passing: 2,
+    quorum: 2,
+  };
+  const endpoints = [{ name: "rpc 1", call: () => Promise.reject(unreachable("status 503")) }];
+  const target = { endpoints, pinned: true, nodeNames: new Map() };
+  vi.mocked(examineCluster).mockResolvedValue({
+    verdict,
+    target,
+    quorumIsEnough,
+  } as unknown as Report);
+  return auditCluster({ ...localVerifyOptions(), root: "root.pem" }, { record: "" });
+}
+
+test("a cluster that fails verification is not audited", async () => {
+  expect(await runAudit(false)).not.toHaveProperty("audit");
+});
+
+test("with --quorum, a member that fails is named, and supplies neither measurements nor grants", async () => {
+  await runAudit(true);
+  expect(vi.mocked(audit).mock.lastCall?.[0]).toMatchObject({
+    members: [{ name: "token-2" }, { name: "token-6" }],
+    otherMembers: ["token-1"],
+  });
+  expect(vi.mocked(listPrivateGrants).mock.lastCall?.[0].members).toHaveLength(2);
+});
