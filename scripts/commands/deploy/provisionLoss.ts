@@ -36,12 +36,11 @@ export async function checkLoss(
   const lost = findLostMembers(before, placed, cvms, provider.name);
   if (previous === null || lost.length === 0) return null;
   const kept = lost.filter(({ name }) => members.includes(name));
-  const isGone = kept.some(({ isListed }) => !isListed);
   if (await lacksQuorum(run, previous, lost)) {
     const advice = describeLoss(lost, adviseRecovery(run));
     const changesMembers =
       members.length < before.length || members.some((name) => !previous.members[name]);
-    if (isGone || changesMembers) throw new Error(advice);
+    if (changesMembers) throw new Error(advice);
     return { members: kept, advice };
   }
   if (kept.length === 0) return null;

@@ -457,12 +457,9 @@ async function awaitMember(
   await waitUntilSolved({ subject: name, ...advice }, async () => {
     last = undefined;
     const members = await locateMembers(rollout, placed);
-    for (const {
-      url,
-      cvm: { id, instanceId },
-    } of members)
-      if (url !== null && instanceId !== null)
-        await recordAddress(rollout.dir, id, { url, instanceId });
+    for (const { url, cvm } of members)
+      if (url !== null && cvm.instanceId !== null)
+        await recordAddress(rollout.dir, cvm.id, { url, instanceId: cvm.instanceId });
     const located = members.find((one) => one.name === name);
     if (located === undefined) return "it has no CVM";
     const member = await compareMember(rollout, located);
