@@ -1,5 +1,7 @@
 /** Whole runs of `deploy --phala` in which two things go wrong together, under a timelock. */
+import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import {
   readDeployment,
@@ -217,4 +219,20 @@ test("a run stops for the delay if the timelock itself has to lend a new member'
   await bed.approve(await bed.deploy(["--members", "4"]));
   const run = expectExit(await bed.deploy(), 1, "schedule in the timelock: lend token 4");
   expect(run.stderr).not.toContain("error:");
+});
+
+test("one lost member leads to no recovery, even if the operator cannot reach the others", async () => {
+  await bed.reset();
+  await bed.deleteCvms([bed.getCvm("node2")]);
+  bed.world.hiddenMembers.add("node1").add("node3");
+  expectExit(await bed.deploy([...replacement, "--dry-run"]), 0);
+});
+
+test("a device that the owner removes right after a run has allowed it is not allowed again", async () => {
+  await bed.reset();
+  const device = `0x${"d1".repeat(32)}` as const;
+  await bed.deployFully(["--device", device]);
+  const data = AbiFunction.encodeData(membershipAbi, "removeDevice", [device]);
+  await bed.chain.send({ from: bed.operator, to: await bed.readContract(), data });
+  expect(expectExit(await bed.deploy(), 0, "counts as removed").changeCount).toBe(0);
 });

@@ -99,6 +99,15 @@ if (!isCoreRun) {
   });
 }
 
+test("a folder stops asking for a new contract as soon as it is mined, and its CVM boots only once", async () => {
+  await bed.reset({ members: 0 });
+  const creation = bed.listCreationArguments({ members: 1 });
+  expectExit(await bed.deploy(creation, { text: "Waiting for finality" }), null);
+  expect(await readDeployment(bed.dir)).not.toHaveProperty("creation");
+  await bed.deployFully(creation);
+  expect(bed.getCvm("node1").bootCount).toBe(1);
+});
+
 test("a member that is lost during an upgrade can be replaced, and no name or token is used twice", async () => {
   await bed.reset();
   expectExit(await bed.deploy(upgrade, afterFirstRestart), null);

@@ -189,3 +189,13 @@ test("the CVM of a trial gets a new image before the declaration only if that im
   await bed.deployFully([...delayed, ...move]);
   expect(bed.getCvm("node2")).toMatchObject({ image: newerImage, bootCount: 2 });
 });
+
+test("a spare token lets no new member join the old cluster while a recovery waits", async () => {
+  await bed.reset({ owner: "timelock" });
+  await bed.deployFully(["--remove", "node3"]);
+  await bed.deployFully();
+  const recovery = ["--recover", await bed.backUp()];
+  await bed.deleteCvms();
+  const run = expectExit(await bed.deploy(recovery), 1, "Waiting for the timelock");
+  expect(run.text).not.toContain("Admission");
+});

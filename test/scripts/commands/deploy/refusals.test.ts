@@ -11,7 +11,7 @@ import { expectExit } from "../../../support/expectExit.ts";
 import { startRpcProxy } from "../../../support/rpcProxy.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
-import { intercept } from "./bed/intercept.ts";
+import { intercept, interceptCalls } from "./bed/intercept.ts";
 import { copyFolder, restoreFolder } from "./bed/process.ts";
 
 const bed = await useDeployBed();
@@ -156,6 +156,29 @@ describe("the end of a run", () => {
 });
 
 describe("settings", () => {
+  test.each([
+    { setting: "ROOT_PASSWORD=off", reason: "--phala refuses ROOT_PASSWORD=off" },
+    { setting: "--any-device", reason: "leave out --any-device" },
+  ])("$setting is refused with a provider", async ({ setting, reason }) => {
+    await bed.reset({ members: 1 });
+    await bed.expectRefusal([setting], reason);
+  });
+
+  test("a gas price at which no node could register is refused", async () => {
+    await bed.reset({ members: 0 });
+    interceptCalls(async (call, method, ...rest) =>
+      method === "eth_gasPrice" ? `0x${(10n ** 13n).toString(16)}` : await call(method, ...rest),
+    );
+    await bed.expectRefusal([...creation, "--dry-run"], "within its TRANSACTION_GWEI_MAX");
+  });
+
+  test("by hand, a variable that no node would get from a member's file is refused", async () => {
+    await bed.reset({ members: 1 });
+    writeFileSync(join(bed.dir, "node1.env"), "BACKUP_KEEP=3\n");
+    const run = await bed.run(["deploy", "--dir", bed.dir, "--record", bed.record, "--dry-run"]);
+    expectExit(run, 1, "BACKUP_KEEP: no node gets it from this file");
+  });
+
   test("--owner is refused if the contract has another one", async () => {
     await bed.reset({ members: 1 });
     await bed.expectRefusal(["--owner", bed.multisig], `its owner is ${bed.operator}`);

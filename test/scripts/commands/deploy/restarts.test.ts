@@ -1,7 +1,9 @@
 /** `deploy --phala` restarts a member only while the cluster can spare it, whatever else fails during the run. */
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
+import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { get } from "../../../../scripts/clusterAccess/request.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import { writeEnvironment } from "../../../../scripts/operations/provision/memberEnvironment.ts";
@@ -35,11 +37,32 @@ function setStanding(cvm: ModelCvm, standing: "silent" | "failed"): void {
   cvm.node &&= { ...cvm.node, standing };
 }
 
+/** @returns the names of the members that report a problem, although the model lets them serve */
+function interceptHealth(): Set<string> {
+  const unhealthy = new Set<string>();
+  intercept(get, async (respond, url, ...rest) => {
+    const response = await respond(url, ...rest);
+    const isAsked = (name: string) => `${url}`.startsWith(`${bed.getCvm(name).node?.url}/health`);
+    return [...unhealthy].some(isAsked) ? { ...response, status: 503 } : response;
+  });
+  return unhealthy;
+}
+
 test.each<{ name: string; strike: (cvm: ModelCvm) => unknown; error: string; isFinal?: true }>([
   {
     name: "hangs",
     strike: (cvm) => setStanding(cvm, "silent"),
     error: "if the CVM is lost, replace it with --remove node2",
+  },
+  {
+    name: "hangs, and the others later elect a new leader",
+    strike(cvm) {
+      setStanding(cvm, "silent");
+      const unhealthy = interceptHealth();
+      bed.when("", () => unhealthy.add("node1").add("node3"), 2 * minuteMs);
+      bed.when("", () => unhealthy.clear(), 2 * minuteMs + 20_000);
+    },
+    error: "only once node2 is healthy",
   },
   {
     name: "exits, and cannot start",
@@ -88,7 +111,14 @@ test.each<{ name: string; strike: (cvm: ModelCvm) => unknown; error: string; isF
 test("a member that stops after its restart is started again before the next one restarts", async () => {
   await bed.reset();
   await changeVariables();
-  bed.when(afterFirstRestart, () => bed.getCvm("node2").stop());
+  const cvm = bed.getCvm("node2");
+  const start = cvm.start.bind(cvm);
+  bed.when(afterFirstRestart, () => {
+    cvm.stop();
+    // The provider goes on reporting that for a moment.
+    cvm.bootError = "an old error";
+    cvm.start = () => bed.when("", start, 5_000);
+  });
   expectExit(await bed.deploy(), 0);
   expect(countBoots()).toEqual([2, 3, 2]);
   expect(bed.world.outageCount).toBe(0);
@@ -159,6 +189,74 @@ test.each([
   },
 );
 
+test("an upgrade waits for a member that reads the chain, but needs minutes to rejoin", async () => {
+  await bed.reset();
+  const unhealthy = interceptHealth();
+  let bootsMeanwhile: readonly number[] = [];
+  function rejoin(): void {
+    bootsMeanwhile = countBoots();
+    unhealthy.clear();
+  }
+  bed.when("node2 restarts", () => unhealthy.add("node2"));
+  bed.when("node2 restarts", rejoin, 3 * minuteMs);
+  expectExit(await bed.deploy(upgrade), 0);
+  expect(bootsMeanwhile).toEqual([1, 2, 1]);
+});
+
+test("an unhealthy member restarts first, because the others would wait for it", async () => {
+  await bed.reset();
+  await changeVariables();
+  const unhealthy = interceptHealth().add("node3");
+  bed.when("node3 restarts", () => unhealthy.clear());
+  expect(listRestarts(expectExit(await bed.deploy(), 0))).toEqual(["node3", "node2", "node1"]);
+});
+
+test("a CVM that would boot the old file is updated, whatever the folder has recorded", async () => {
+  await bed.reset();
+  const cvm = bed.getCvm("node2");
+  const { appCompose } = cvm;
+  await bed.deployFully(upgrade);
+  Object.assign(cvm, { appCompose });
+  expect(listRestarts(expectExit(await bed.deploy(), 0))).toEqual(["node2"]);
+});
+
+test("a member that still runs the old image restarts, although the provider reports the new one", async () => {
+  await bed.reset();
+  const cvm = bed.getCvm("node2");
+  const osImageHash = cvm.image.hash.slice(2);
+  Object.assign(cvm, { image: newerImage });
+  intercept(get, async (respond, url, ...rest) => {
+    const response = await respond(url, ...rest);
+    if (cvm.bootCount > 1 || !`${url}`.startsWith(`${cvm.node?.url}/attestation`)) return response;
+    return { ...response, text: response.text.replace(newerImage.hash.slice(2), osImageHash) };
+  });
+  // The same image again would be no change for the provider.
+  intercept(fetch, async (send, url, init) =>
+    `${url}`.includes(cvm.id.slice(0, 8)) && `${init?.body}`.includes('"image"')
+      ? Response.json({}, { status: 202 })
+      : await send(url, init),
+  );
+  // The model takes the image from the CVM, and would lock the member out.
+  const data = AbiFunction.encodeData(membershipAbi, "addOsImageHash", [newerImage.hash]);
+  await bed.chain.send({ from: bed.operator, to: await bed.readContract(), data });
+  expectExit(await bed.deploy(["--move-to-os-image", newerImage.hash]), 0);
+  expect(countBoots()).toEqual([2, 2, 2]);
+});
+
+test("a run does not wait for a member that cannot start", async () => {
+  await bed.reset();
+  setStanding(bed.getCvm("node2"), "failed");
+  expect(expectExit(await bed.deploy(), 1, "the release has a defect").waitedMs).toBe(0);
+});
+
+test("a CVM that is unreachable only at the start of a run does not count as lost", async () => {
+  await bed.reset();
+  const { deadHosts } = bed.world.conditions;
+  deadHosts.set(bed.getCvm("node2").machine, { status: "unknown", isOffered: true });
+  bed.when("\nContract", () => deadHosts.clear(), 30_000);
+  expectExit(await bed.deploy(), 0, "is unreachable");
+});
+
 test("a variable that is edited during a run does not count as deployed", async () => {
   await bed.reset();
   bed.when("\nContract", () => appendFileSync(join(bed.dir, "node2.env"), "LOG_LEVEL=debug\n"));
@@ -210,6 +308,10 @@ test.each([
       isLagging = false;
       bootsMeanwhile = countBoots().slice(0, 3);
     }
+    // A short silence of all members is no reason to give up either.
+    const { hiddenMembers } = bed.world;
+    bed.when(`\n${phase}\n`, () => hiddenMembers.add("node1").add("node2").add("node3"));
+    bed.when(`\n${phase}\n`, () => hiddenMembers.clear(), minuteMs);
     bed.when(`\n${phase}\n`, catchUp, 6 * minuteMs);
     const run = await bed.deploy(["--remove", "node2", "--no-wait", ...args]);
     expectExit(run, 0, "it has not removed");
@@ -250,15 +352,8 @@ test("no member restarts into a file that is not final, in the run that allows i
 
 test("the old hash stays allowed until all members are healthy with the new one", async () => {
   await bed.reset();
-  const { node } = bed.getCvm("node3");
-  let isUnhealthy = false;
-  intercept(get, async (respond, url, ...rest) => {
-    const response = await respond(url, ...rest);
-    return isUnhealthy && `${url}`.startsWith(`${node?.url}/health`)
-      ? { ...response, status: 503 }
-      : response;
-  });
-  bed.when("node1 is healthy again", () => (isUnhealthy = true));
+  const unhealthy = interceptHealth();
+  bed.when("node1 is healthy again", () => unhealthy.add("node3"));
   const run = expectExit(await bed.deploy(upgrade), 1, "node3 is not ready", "--release 1.0.0");
   expect(run.text).not.toContain("Removal from the allowlists");
 });

@@ -89,6 +89,7 @@ test("a repair comes before the removal of a member, which needs a leader", asyn
   const run = await bed.deploy([...goBack, "--remove", "node1", "--members", "3"]);
   expect(listRestarts(run), run.text).toEqual(["node2", "node3"]);
   expect(run.stderr).toContain("permit a cold start without it");
+  expect(bed.world.created, "a CVM was paid for that nobody can admit").toHaveLength(3);
 });
 
 const wayBack = "run this command with --release 1.0.0+core";
@@ -104,6 +105,13 @@ test.each(defects.filter((defect) => defect !== "crashes again and again"))(
     }
   },
 );
+
+test("an upgrade to a release with a failing daemon stops at the first member", async () => {
+  await bed.reset();
+  await showDefect("has a failing daemon");
+  await bed.deploy(upgrade, { text: "waiting for node2" });
+  expect(listRestarts(await bed.deploy(upgrade))).toEqual([]);
+});
 
 test("an upgrade names the way back while it waits for a cluster that has stopped", async () => {
   await bed.reset();

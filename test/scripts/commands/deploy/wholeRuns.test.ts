@@ -14,6 +14,7 @@ import {
   listAllowedEntries,
   readAllowlists,
 } from "../../../../scripts/operations/deploy/membership.ts";
+import { listMemberAddresses } from "../../../../scripts/operations/provision/memberAddresses.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { expectExit } from "../../../support/expectExit.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
@@ -34,6 +35,9 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
 
     const again = await bed.deploy(["--json"]);
     expect(again).toMatchObject({ code: 0, changeCount: 0 });
+    expect(again.text).not.toContain("Waiting for finality");
+    const saved = (await readDeployment(bed.dir)) ?? expect.fail();
+    expect([...listMemberAddresses(bed.dir, saved).keys()]).toEqual(firstMembers);
     expect(JSON.parse(again.stdout)).toMatchObject({ contract, verification: { verified: true } });
   });
 
@@ -49,6 +53,7 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
         changeCount: 0,
       });
     expect(runs[delays]?.code).toBe(0);
+    expect(runs[delays]?.text).not.toMatch(/go back to|Removal from.*Waiting for finality/s);
     expect(bed.listServing()).toEqual(firstMembers);
     expect(bed.world.cvms.map(({ bootCount }) => bootCount)).toEqual([2, 2, 2]);
     expect(bed.world.outageCount).toBe(0);
@@ -60,7 +65,10 @@ describe.each(["account", "timelock"] as const)("deploy --phala, whose owner is:
   test("replaces a lost member in one run", async () => {
     await bed.reset({ owner });
     await bed.deleteCvms([bed.getCvm("node2")]);
-    expect(await bed.deployFully(["--remove", "node2", "--members", "3"])).toHaveLength(1);
+    const runs = await bed.deployFully(["--remove", "node2", "--members", "3"]);
+    expect(runs).toHaveLength(1);
+    // The operator would delete such a CVM.
+    expect(runs[0]?.text).not.toContain("is not a member");
     expect(bed.listServing()).toEqual(["node1", "node3", "node4"]);
   });
 

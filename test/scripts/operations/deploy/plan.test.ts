@@ -376,3 +376,14 @@ test("a recovery is refused if new machines would get keys of another KMS root t
     expect.stringContaining("restore it into a new cluster instead"),
   ]);
 });
+
+test.each([false, true])(
+  "a silent member blocks a pruning, unless --despite-silence is given: %s",
+  async (despiteSilence) => {
+    const [desired, found] = await createState({}, { composeHashes: [makeHash("c0")] });
+    const runningMembers = [{ name: "node1", measurements: { unknown: "no response" } }];
+    const pruning = { ...desired, prune: true, despiteSilence };
+    const { refusals } = planDeployment(pruning, { ...found, runningMembers });
+    expect(refusals).toHaveLength(despiteSilence ? 0 : 1);
+  },
+);

@@ -33,7 +33,7 @@ test.each(["xxu", "xxx", "xx", "uux", "uuX", "xXu", "xxxuu"])(
   },
 );
 
-test.each(["..x", "x.x", "....x", "x..xx", ".uu", "..f", "xxX"])(
+test.each(["..x", "x.x", "....x", "x..xx", ".uu", "u.u", "..f", "xxX"])(
   "the first of %s may not restart",
   (members) => expect(canRestart(members, 3_600_000)).toBe(false),
 );

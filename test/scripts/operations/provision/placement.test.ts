@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Hosting } from "../../../../scripts/operations/deploy/deployment.ts";
+import { findDeadMachines } from "../../../../scripts/operations/provision/lostMembers.ts";
 import {
   claimCvms,
   hasAcceptedSharing,
@@ -216,3 +217,16 @@ test("a member claims the CVM with its name, whatever the provider calls its mac
   const claimed = claimCvms({ node1: { machine: "m0", cvm: null } }, cvms, ["node1"]);
   expect(claimed).toEqual({ node1: { machine: "other", cvm: "new" } });
 });
+
+test.each([
+  { states: ["unreachable", "stopped"], booting: [], isDead: true },
+  { states: ["unreachable", "running"], booting: [], isDead: false },
+  { states: ["stopped"], booting: [], isDead: false },
+  { states: ["unreachable"], booting: ["cvm0"], isDead: false },
+] as const)(
+  "a machine with the CVMs $states, of which $booting boot for the first time, is dead: $isDead",
+  ({ states, booting, isDead }) => {
+    const cvms = states.map((state, at) => ({ id: `cvm${at}`, machine: "m1", state }) as Cvm);
+    expect(findDeadMachines(cvms, booting)).toEqual(isDead ? ["m1"] : []);
+  },
+);

@@ -9,6 +9,7 @@ import {
 import type { Cvm, Provider } from "../../../../scripts/operations/provision/provider.ts";
 import {
   awaitHealth,
+  changeImage,
   createCvm,
   listMembers,
   type Rollout,
@@ -44,6 +45,16 @@ const cvm: Cvm = {
   bootError: null,
 };
 const created = { node1: { machine: "m1", cvm: "cvm1" } };
+const variables = { GATEWAY_DOMAIN: gateway };
+const member = {
+  name: "node1",
+  cvm,
+  url: null,
+  variables,
+  isRetired: false,
+  hasOtherFile: true,
+  isOutdated: true,
+};
 
 function makeRollout(provider: Partial<Provider>): Rollout {
   return {
@@ -100,7 +111,6 @@ test("a new CVM is recorded only once the provider lists it", async () => {
 });
 
 test("an update that fails does not count as the member's last boot", async () => {
-  const variables = { GATEWAY_DOMAIN: gateway };
   const rollout = makeRollout({
     listCvms: async () => [cvm],
     async update() {
@@ -108,18 +118,28 @@ test("an update that fails does not count as the member's last boot", async () =
       throw new Error("bad gateway");
     },
   });
-  const member = {
-    name: "node1",
-    cvm,
-    url: null,
-    variables,
-    isRetired: false,
-    hasOtherFile: true,
-    isOutdated: true,
-  };
   await expect(updateMember(rollout, created, member)).rejects.toThrow("bad gateway");
   expect(readBootRecord(rollout, "node1", variables)).toBeNull();
 });
+
+test.each(["update", "changeImage"] as const)(
+  "%s waits while the CVM is changing",
+  async (request) => {
+    const listCvms = vi
+      .fn()
+      .mockResolvedValueOnce([{ ...cvm, state: "changing" }])
+      .mockResolvedValue([cvm]);
+    const rollout = makeRollout({
+      listCvms,
+      [request]: () => Promise.reject(new Error(`sent after poll ${listCvms.mock.calls.length}`)),
+    });
+    const sending =
+      request === "update"
+        ? updateMember(rollout, created, member)
+        : changeImage(rollout, created, member, image);
+    await expect(sending).rejects.toThrow("sent after poll 2");
+  },
+);
 
 test("the leader restarts last, so that a rollout causes one election", async () => {
   const members = ["node1", "node2", "node3"];
@@ -213,4 +233,8 @@ test("a CVM that stays stopped ends the run with its boot error", async () => {
   await expect(awaitOneMember(() => ({ state: "stopped" }), 0)).rejects.toThrow(
     "does not boot: it could not register",
   );
+});
+
+test("a CVM that is changing for a minute does not count as one that cannot boot", async () => {
+  expect(await awaitOneMember((poll) => (poll < 5 ? { state: "changing" } : {}), 0)).toBe(5);
 });
