@@ -1,11 +1,67 @@
 /** Searches the data directory of a running member. */
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
+import {
+  hasMaskedFormat,
+  magics,
+  preambleBytes,
+  readSegmentHeader,
+} from "../../node/src/storage/format.ts";
+import { findNextFrame, frameHeaderBytes } from "../../node/src/storage/frame.ts";
+import { unmaskBlock } from "../../node/src/storage/mask.ts";
+import { readSnapshot } from "../../node/src/storage/snapshots.ts";
+import {
+  applyPieceMask,
+  type IndexFile,
+  listPieces,
+  parseManifest,
+} from "../../node/src/storage/storeFiles/manifest.ts";
 
-/** @throws if a file is deleted or renamed meanwhile, so poll it */
-export function listFilesWith(directory: string, text: string): readonly string[] {
+export function listAllFiles(directory: string): readonly string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name))
-    .filter((path) => readFileSync(path).includes(text));
+    .map(({ parentPath, name }) => join(parentPath, name));
+}
+
+/**
+ * Looks behind the masks. An index file that the snapshot does not name cannot be unmasked, so it is always listed.
+ *
+ * @throws if a file is deleted or renamed meanwhile, so poll it
+ */
+export function listFilesWith(directory: string, text: string): readonly string[] {
+  return listAllFiles(directory).filter(
+    (path) =>
+      (path.endsWith(".index") && findIndexFile(path) === undefined) ||
+      readUnmasked(path).includes(text),
+  );
+}
+
+/** The file's bytes without their masks, at the same offsets. */
+export function readUnmasked(path: string): Buffer {
+  const bytes = readFileSync(path);
+  const file = path.endsWith(".index") ? findIndexFile(path) : undefined;
+  for (const { offset, length } of file === undefined ? [] : listPieces(file))
+    applyPieceMask(bytes.subarray(offset, offset + length), file?.mask, offset);
+  return unmaskContent(bytes);
+}
+
+/** Unmasks a segment, a snapshot or the last signed state in place. */
+export function unmaskContent(bytes: Buffer): Buffer {
+  const magic = bytes.toString("latin1", 0, 8);
+  if (magic === "dsc-sig2") unmaskBlock(bytes.subarray(magic.length));
+  if (magic === magics.snapshot && hasMaskedFormat(bytes))
+    unmaskBlock(bytes.subarray(preambleBytes + 4 + bytes.readUInt32BE(preambleBytes), -4));
+  const header = readSegmentHeader(bytes, "a segment");
+  if (header?.isMasked !== true) return bytes;
+  for (let frame = findNextFrame(bytes, 0, header.marker); frame !== null; ) {
+    unmaskBlock(bytes.subarray(frame.at + frameHeaderBytes, frame.end));
+    frame = findNextFrame(bytes, frame.end - 1, header.marker);
+  }
+  return bytes;
+}
+
+function findIndexFile(path: string): IndexFile | undefined {
+  const stored = readSnapshot(dirname(path));
+  if (stored === null || stored === "damaged") return undefined;
+  return parseManifest(stored.snapshot.state)?.index.find(({ name }) => name === basename(path));
 }

@@ -7,7 +7,7 @@
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
  * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
  * 6: one entry may switch to the files that a restore has built, and keys may be private. 7: every stored row has
- * an owner, the state records how it is protected, and silent members are suspended.
+ * an owner, the state records how it is protected, and silent members are suspended. 8: files are masked.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -16,7 +16,7 @@ import { createLookup } from "./etcd/rights.ts";
 import { encodeRequest } from "./request.ts";
 
 /** The newest version that this program supports. */
-export const newestVersion = 7;
+export const newestVersion = 8;
 /** From this version on, entries name their author. */
 export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
@@ -44,6 +44,8 @@ export const privateStateVersion = 6;
 export const ownersVersion = 7;
 /** From this version on, every member can read a log that suspends a member. */
 export const suspensionsVersion = 7;
+/** From this version on, every member can read masked files (storage/mask.ts). */
+export const masksVersion = 8;
 
 export const versionKey = toBytes("clusterVersion");
 

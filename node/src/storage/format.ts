@@ -28,12 +28,16 @@
  * has a random marker, which is never 0. With it, frames can be found after damage, and no client can
  * forge a frame in a payload. `previous end` is the number of valid bytes in the previous segment:
  * nothing before that position may be missing, and after it there may be remains of a failed write.
+ *
+ * In version 5, a frame's body and a snapshot's state are masked, and begin with their key (16): see mask.ts.
+ * Slots always have version 4.
  */
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { StorageError } from "./faults.ts";
 
 export const formatVersion = 4;
+const maskedFormatVersion = 5;
 /** The format of commit d805584. Its logs were written for a different membership contract, so no current cluster can start from them. */
 export const legacyFormatVersion = 2;
 export const magics = { promises: "dsc-prom", snapshot: "dsc-snap", segment: "dsc-segm" } as const;
@@ -42,9 +46,9 @@ type Magic = (typeof magics)[keyof typeof magics];
 export const preambleBytes = 16;
 const magicBytes = 8;
 
-export function writePreamble(target: Buffer, magic: Magic): void {
+export function writePreamble(target: Buffer, magic: Magic, isMasked = false): void {
   target.write(magic, 0, "latin1");
-  target.writeUInt32BE(formatVersion, magicBytes);
+  target.writeUInt32BE(isMasked ? maskedFormatVersion : formatVersion, magicBytes);
   target.writeUInt32BE(crc32(target.subarray(0, 12)), 12);
 }
 
@@ -63,15 +67,24 @@ export function readPreamble(
   if (source.toString("latin1", 0, magicBytes) !== magic) return false;
   if (source.readUInt32BE(12) !== crc32(source.subarray(0, 12))) return false;
   const version = source.readUInt32BE(magicBytes);
-  if (version === expected) return true;
+  const newest =
+    expected === formatVersion && magic !== magics.promises ? maskedFormatVersion : expected;
+  if (version >= expected && version <= newest) return true;
+  const supported =
+    newest === expected ? `version ${expected}` : `versions ${expected} and ${newest}`;
   const remedy =
     version === legacyFormatVersion
       ? `start a new cluster, and run \`dstack-cluster store restore ${dirname(path)}\`, which carries the counter and its idempotency keys over`
       : "start the release that wrote it";
   throw new StorageError(
-    { code: "storage.versionUnknown", path, version, versionSupported: expected },
-    `${path} has format version ${version}, and this release supports version ${expected} only: ${remedy}`,
+    { code: "storage.versionUnknown", path, version, versionSupported: newest },
+    `${path} has format version ${version}, and this release supports ${supported} only: ${remedy}`,
   );
+}
+
+/** @param source begins with a valid preamble */
+export function hasMaskedFormat(source: Buffer): boolean {
+  return source.readUInt32BE(magicBytes) === maskedFormatVersion;
 }
 
 export const segmentHeaderBytes = preambleBytes + 16;
@@ -82,11 +95,12 @@ export type SegmentHeader = {
   /** Number of valid bytes in the previous segment. */
   readonly previousEnd: number;
   readonly marker: number;
+  readonly isMasked: boolean;
 };
 
 export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   const bytes = Buffer.alloc(segmentHeaderBytes);
-  writePreamble(bytes, magics.segment);
+  writePreamble(bytes, magics.segment, header.isMasked);
   bytes.writeUInt32BE(header.sequence, preambleBytes);
   bytes.writeUInt32BE(header.previousEnd, preambleBytes + 4);
   bytes.writeUInt32BE(header.marker, preambleBytes + 8);
@@ -108,6 +122,7 @@ export function readSegmentHeader(
     sequence: source.readUInt32BE(preambleBytes),
     previousEnd: source.readUInt32BE(preambleBytes + 4),
     marker: source.readUInt32BE(preambleBytes + 8),
+    isMasked: hasMaskedFormat(source),
   };
 }
 

@@ -1,6 +1,7 @@
 /** Frames: the data that one write makes durable. The layout is in format.ts. */
 import { crc32 } from "node:zlib";
 import type { Entry } from "../consensus/state/entry.ts";
+import { maskBlock, maskKeyBytes, unmaskBlock } from "./mask.ts";
 
 /** `entries` replace all entries after index `after`. */
 export type Run<Item> = { readonly after: number; readonly entries: readonly Item[] };
@@ -45,8 +46,12 @@ function sliceRun(run: Run<Entry>, first: number, end: number): Run<Entry> {
   return { after: run.after + first, entries: run.entries.slice(first, end) };
 }
 
-export function frameBytes(runs: readonly Run<Entry>[]): number {
-  let bytes = frameHeaderBytes;
+function findRunsOffset(isMasked: boolean): number {
+  return frameHeaderBytes + (isMasked ? maskKeyBytes : 0);
+}
+
+export function frameBytes(runs: readonly Run<Entry>[], isMasked = false): number {
+  let bytes = findRunsOffset(isMasked);
   for (const { entries } of runs) {
     bytes += runHeaderBytes;
     for (const entry of entries) bytes += entryHeaderBytes + entry.bytes.length;
@@ -55,10 +60,10 @@ export function frameBytes(runs: readonly Run<Entry>[]): number {
 }
 
 /**
- * Fills `target`, which must have exactly `frameBytes(runs)` bytes, except for the frame's header.
+ * Fills `target`, which must have exactly `frameBytes(runs, isMasked)` bytes, except for the frame's header.
  */
-export function encodeFrame(target: Buffer, runs: readonly Run<Entry>[]): void {
-  let offset = frameHeaderBytes;
+export function encodeFrame(target: Buffer, runs: readonly Run<Entry>[], isMasked = false): void {
+  let offset = findRunsOffset(isMasked);
   for (const { after, entries } of runs) {
     target.writeUIntBE(after, offset, 6);
     target.writeUInt32BE(entries.length, offset + 6);
@@ -70,6 +75,7 @@ export function encodeFrame(target: Buffer, runs: readonly Run<Entry>[]): void {
       offset += entryHeaderBytes + entry.bytes.length;
     }
   }
+  if (isMasked) maskBlock(target.subarray(frameHeaderBytes));
 }
 
 /**
@@ -131,10 +137,11 @@ export function findNextFrame(
   return null;
 }
 
-/** The runs in a whole frame, as views into it; `null` when it holds something else. */
-export function readRuns(frame: Buffer): Run<StoredEntry>[] | null {
+/** The runs in a whole frame, as views into it; `null` when it holds something else. Unmasks it in place. */
+export function readRuns(frame: Buffer, isMasked = false): Run<StoredEntry>[] | null {
   const runs: Run<StoredEntry>[] = [];
-  let offset = frameHeaderBytes;
+  if (isMasked) unmaskBlock(frame.subarray(frameHeaderBytes));
+  let offset = findRunsOffset(isMasked);
   while (offset < frame.length) {
     if (frame.length - offset < runHeaderBytes) return null;
     const after = frame.readUIntBE(offset, 6);

@@ -3,6 +3,8 @@
  *
  * Invariant: the log on an intact disk reaches the entry that this file names. The file is written only once that entry is
  * durable, and it is removed before the log is shortened on purpose. So a shorter log has lost entries.
+ *
+ * Format 2 is `maskedMagic`, followed by format 1 as a masked block (mask.ts).
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,21 +12,28 @@ import { writeDurably } from "../lib/durableFile.ts";
 import type { LastSignedFile } from "../runtime/backup/lastSigned.ts";
 import { decodeSignedEntry } from "../runtime/backup/lastSignedFile.ts";
 import type { Disk } from "./disk.ts";
+import { toMaskedBlock, unmaskBlock } from "./mask.ts";
 
 const fileName = "last-signed";
+const maskedMagic = Buffer.from("dsc-sig2");
 
 export function openLastSignedFile(directory: string): LastSignedFile {
   const path = join(directory, fileName);
   return {
     read() {
       try {
-        return readFileSync(path);
+        const bytes = readFileSync(path);
+        const isMasked = maskedMagic.equals(bytes.subarray(0, maskedMagic.length));
+        return isMasked ? unmaskBlock(bytes.subarray(maskedMagic.length)) : bytes;
       } catch {
         // The member can serve without it, and writes it again at the next checkpoint.
         return null;
       }
     },
-    write: (bytes) => writeDurably(path, bytes, { mode: 0o600, partialPath: `${path}.new` }),
+    write(bytes, isMasked) {
+      const content = isMasked ? [maskedMagic, toMaskedBlock(bytes)] : bytes;
+      return writeDurably(path, content, { mode: 0o600, partialPath: `${path}.new` });
+    },
   };
 }
 

@@ -124,7 +124,7 @@ export function scanSegments(
 
 function scanFrames(
   source: Buffer,
-  { sequence, marker }: SegmentHeader,
+  { sequence, marker, isMasked }: SegmentHeader,
   coveredIndex: number | null,
 ): { frames: ScannedFrame[]; skipped: number[]; end: number; fault: FrameFault | null } {
   const spans: Span[] = [];
@@ -135,7 +135,7 @@ function scanFrames(
     const span =
       check.kind === "frame"
         ? { at: end, end: check.end }
-        : findFrameAfterDamage(source, { before: spans.at(-1), marker, coveredIndex });
+        : findFrameAfterDamage(source, { before: spans.at(-1), marker, isMasked, coveredIndex });
     if (span === null) break;
     if (span.at !== end) skipped.push(end);
     spans.push(span);
@@ -148,7 +148,7 @@ function scanFrames(
   const usedBytes = Buffer.from(new Uint8Array(source.subarray(0, end)).buffer);
   const frames: ScannedFrame[] = [];
   for (const span of spans) {
-    const runs = readRuns(usedBytes.subarray(span.at, span.end));
+    const runs = readRuns(usedBytes.subarray(span.at, span.end), isMasked);
     if (runs === null) {
       const fault = { reason: "the frame does not contain valid runs of entries" };
       return { frames, skipped, end: span.at, fault };
@@ -171,11 +171,13 @@ function findFrameAfterDamage(
   {
     before,
     marker,
+    isMasked,
     coveredIndex,
-  }: { before: Span | undefined; marker: number; coveredIndex: number | null },
+  }: { before: Span | undefined; marker: number; isMasked: boolean; coveredIndex: number | null },
 ): Span | null {
+  // Read a copy, so that the source stays masked.
   const readSpanRuns = (span?: Span | null) =>
-    (span && readRuns(source.subarray(span.at, span.end))) ?? [];
+    (span && readRuns(Buffer.from(source.subarray(span.at, span.end)), isMasked)) ?? [];
   if (coveredIndex === null || !endsBy(readSpanRuns(before), coveredIndex)) return null;
   const next = findNextFrame(source, before?.end ?? segmentHeaderBytes, marker);
   const [first] = readSpanRuns(next);

@@ -2,7 +2,7 @@
  * The snapshot on the disk: one file, replaced as a whole. The layout is in format.ts.
  *
  * The state may be large. It is written in pieces without a copy, and read directly into the
- * array that the snapshot then uses.
+ * array that the snapshot then uses. Only a manifest, which is small, is ever masked.
  */
 import { strict as assert } from "node:assert";
 import { closeSync, existsSync, fstatSync, openSync, readSync } from "node:fs";
@@ -22,7 +22,9 @@ import {
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { Disk } from "./disk.ts";
 import { withStorageErrors } from "./faults.ts";
-import { magics, preambleBytes, readPreamble, writePreamble } from "./format.ts";
+import { hasMaskedFormat, magics, preambleBytes, readPreamble, writePreamble } from "./format.ts";
+import { toMaskedBlock, unmaskBlock } from "./mask.ts";
+import { hasMaskedIndex } from "./storeFiles/manifest.ts";
 
 const pieceBytes = 1_048_576;
 const fixedBytes = preambleBytes + 4;
@@ -42,19 +44,21 @@ export async function writeSnapshot(
   { snapshot, firstSegment }: StoredSnapshot,
 ): Promise<void> {
   const path = snapshotPath(directory);
-  const head = encodeHead(snapshot, firstSegment);
+  const isMasked = hasMaskedIndex(snapshot.state);
+  const head = encodeHead(snapshot, firstSegment, isMasked);
+  const state = isMasked ? toMaskedBlock(snapshot.state) : snapshot.state;
   const file = await disk.open(`${path}.new`, "empty");
   try {
     await file.write(head, 0);
     let crc = crc32(head.subarray(preambleBytes));
-    for (let offset = 0; offset < snapshot.state.length; offset += pieceBytes) {
-      const piece = snapshot.state.subarray(offset, offset + pieceBytes);
+    for (let offset = 0; offset < state.length; offset += pieceBytes) {
+      const piece = state.subarray(offset, offset + pieceBytes);
       crc = crc32(piece, crc);
       await file.write(piece, head.length + offset);
     }
     const tail = Buffer.alloc(crcBytes);
     tail.writeUInt32BE(crc);
-    await file.write(tail, head.length + snapshot.state.length);
+    await file.write(tail, head.length + state.length);
   } catch (error) {
     await file.close().catch(() => undefined);
     await disk.remove(file.path).catch(() => undefined);
@@ -92,17 +96,18 @@ function decode(descriptor: number, path: string): StoredSnapshot | null {
   const stateStart = fixedBytes + fixed.readUInt32BE(preambleBytes);
   if (stateStart > stateEnd) return null;
   const json = Buffer.alloc(stateStart - fixedBytes);
-  const state = allocate(stateEnd - stateStart);
+  const stored = allocate(stateEnd - stateStart);
   const tail = Buffer.alloc(crcBytes);
   readAt(descriptor, json, fixedBytes);
-  readAt(descriptor, state, stateStart);
+  readAt(descriptor, stored, stateStart);
   readAt(descriptor, tail, stateEnd);
 
-  const crc = crc32(state, crc32(json, crc32(fixed.subarray(preambleBytes))));
+  const crc = crc32(stored, crc32(json, crc32(fixed.subarray(preambleBytes))));
   if (tail.readUInt32BE() !== crc) return null;
   const header = parseHeader(json);
   if (header === null) return null;
   const { at, membership, tree, firstSegment } = header;
+  const state = hasMaskedFormat(fixed) ? unmaskBlock(stored) : stored;
   return { snapshot: { at, membership, tree, state }, firstSegment };
 }
 
@@ -117,7 +122,11 @@ function readAt(descriptor: number, target: Uint8Array, position: number): void 
   }
 }
 
-function encodeHead({ at, membership, tree }: Snapshot, firstSegment: number): Buffer {
+function encodeHead(
+  { at, membership, tree }: Snapshot,
+  firstSegment: number,
+  isMasked: boolean,
+): Buffer {
   assert(covers(tree, at.index), `a snapshot at ${at.index} with the tree of ${tree.size} entries`);
   const header: z.input<typeof headerShape> = {
     at,
@@ -139,7 +148,7 @@ function encodeHead({ at, membership, tree }: Snapshot, firstSegment: number): B
   };
   const json = Buffer.from(JSON.stringify(header));
   const head = Buffer.alloc(fixedBytes + json.length);
-  writePreamble(head, magics.snapshot);
+  writePreamble(head, magics.snapshot, isMasked);
   head.writeUInt32BE(json.length, preambleBytes);
   head.set(json, fixedBytes);
   return head;

@@ -10,6 +10,7 @@ import { listSegments, segmentPath } from "../../../node/src/storage/scan.ts";
 import { parseManifest } from "../../../node/src/storage/storeFiles/manifest.ts";
 import { flipBit } from "../../node/storage/sample.ts";
 import { useCluster } from "../../support/cluster.ts";
+import { readUnmasked } from "../../support/searchFiles.ts";
 import { type App, callAsRoot, patience, restart, startApp } from "./clients.ts";
 import { expectPrivateData } from "./compare.ts";
 import { createAcknowledged, putKey, repeat, writeEachKind } from "./writes.ts";
@@ -59,7 +60,7 @@ test(
     await damageDisk(0, (dataDir) => {
       const segment = segmentPath(dataDir, listSegments(dataDir).at(-1) ?? 0);
       const [firstId = ""] = acknowledged.items.keys();
-      truncateSync(segment, readFileSync(segment).indexOf(firstId));
+      truncateSync(segment, readUnmasked(segment).indexOf(firstId));
     });
     await expectPrivateData(cluster, 0, acknowledged);
   },
@@ -74,7 +75,7 @@ test(
       const state = readLog(dataDir, sha256Chain).stored?.snapshot.state ?? expect.unreachable();
       const index = join(dataDir, parseManifest(state)?.index[0]?.name ?? "");
       const [firstKey = ""] = acknowledged.keys.keys();
-      flipBit(index, readFileSync(index).indexOf(firstKey));
+      flipBit(index, readUnmasked(index).indexOf(firstKey));
     });
     expect(readOutput(1)).toContain("fetched the files of the leader's snapshot");
     await expectPrivateData(cluster, 1, acknowledged);

@@ -25,6 +25,7 @@ import { openJournal } from "../../../node/src/storage/journal.ts";
 import {
   createRecordingLog,
   entriesAfter,
+  entriesWithRaise,
   firstEntries,
   makeAppendWrite,
   promised,
@@ -68,16 +69,17 @@ let histories: readonly History[];
 beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), "journal-fuzz-"));
   histories = [
-    await writeAppendHistory(),
-    await writeSnapshotHistory(),
+    await writeAppendHistory(firstEntries(20)),
+    await writeAppendHistory(entriesWithRaise(20, 5)),
+    await writeSnapshotHistory(firstEntries(30)),
+    await writeSnapshotHistory(entriesWithRaise(30, 1)),
     await writeOverwriteHistory(),
   ];
 });
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 /** Appends with one frame each, and promises. */
-async function writeAppendHistory(): Promise<History> {
-  const entries = firstEntries(20);
+async function writeAppendHistory(entries: readonly Entry[]): Promise<History> {
   const directory = freshDirectory();
   const { journal } = await open(directory);
   for (const entry of entries) await journal.write([makeAppendWrite([entry])]);
@@ -94,8 +96,7 @@ async function writeAppendHistory(): Promise<History> {
 }
 
 /** A snapshot with log entries before and after it. */
-async function writeSnapshotHistory(): Promise<History> {
-  const entries = firstEntries(30);
+async function writeSnapshotHistory(entries: readonly Entry[]): Promise<History> {
   const directory = freshDirectory();
   const { journal } = await open(directory);
   for (const entry of entries.slice(0, 24)) await journal.write([makeAppendWrite([entry])]);

@@ -9,8 +9,8 @@ test.for([
   ["snapshot", 3],
   ["00000001.segment", 3],
   ["promises", 5],
-  ["snapshot", 5],
-  ["00000001.segment", 5],
+  ["snapshot", 6],
+  ["00000001.segment", 6],
 ] as const)(
   "%s of another format version, %i, is refused, and no file is changed",
   async ([name, version]) => {
@@ -29,11 +29,13 @@ test.for([
     writeFileSync(join(directory, "spare.segment"), "a leftover, too");
     const before = readdirSync(directory);
 
+    const [supported, versionSupported] =
+      name === "promises" ? ["version 4", 4] : ["versions 4 and 5", 5];
     await expect(openTestJournal(directory)).rejects.toMatchObject({
       message: expect.stringContaining(
-        `${path} has format version ${version}, and this release supports version 4 only: `,
+        `${path} has format version ${version}, and this release supports ${supported} only: `,
       ),
-      fault: { code: "storage.versionUnknown", version, versionSupported: 4 },
+      fault: { code: "storage.versionUnknown", version, versionSupported },
     });
     expect(readdirSync(directory)).toEqual(before);
     expect(readFileSync(path)).toEqual(bytes);

@@ -38,7 +38,7 @@ test("a frame has the bytes that the format describes", () => {
 });
 
 test("a segment's header has the bytes that the format describes", () => {
-  const header = { sequence: 7, previousEnd: 1234, marker };
+  const header = { sequence: 7, previousEnd: 1234, marker, isMasked: false };
   const bytes = encodeSegmentHeader(header);
   expect(bytes.toString("latin1", 0, 8)).toBe("dsc-segm");
   expect(bytes.toString("hex", 8)).toMatchInlineSnapshot(
@@ -48,7 +48,7 @@ test("a segment's header has the bytes that the format describes", () => {
 });
 
 test("every flipped bit in a segment's header is detected", () => {
-  const bytes = encodeSegmentHeader({ sequence: 7, previousEnd: 1234, marker });
+  const bytes = encodeSegmentHeader({ sequence: 7, previousEnd: 1234, marker, isMasked: true });
   for (let bit = 0; bit < bytes.length * 8; bit += 1) {
     expect(readSegmentHeader(flipped(bytes, bit), "here")).toBeNull();
   }

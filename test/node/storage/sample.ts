@@ -1,7 +1,7 @@
 /** Sample logs, and directories to write them to. */
 import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import {
   emptyFrontier,
   extend,
@@ -15,10 +15,13 @@ import type { Membership } from "../../../node/src/consensus/state/membership.ts
 import type { Roster } from "../../../node/src/consensus/state/roster.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import type { Journal, Log } from "../../../node/src/runtime/ports.ts";
+import { encodeRaiseVersion, masksVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
+import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { sha256Chain, sha256Tree } from "../../../node/src/storage/digest.ts";
 import type { Durability } from "../../../node/src/storage/disk.ts";
 import { type JournalOptions, openJournal } from "../../../node/src/storage/journal.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { storeOptions } from "../../support/storeCommands.ts";
 
 const hex = (digit: string): string => digit.repeat(64);
 
@@ -35,6 +38,19 @@ export function entriesAfter(after: Position, count: number, label = "a", bytes 
     previous = entry;
   }
   return entries;
+}
+
+/** Like `firstEntries`, but the entry at `raisedAt` raises the cluster version. */
+export function entriesWithRaise(count: number, raisedAt: number, version = masksVersion): Entry[] {
+  const before = firstEntries(raisedAt - 1);
+  const position = { index: raisedAt, term: term(3), timeMs: 1_700_000_000_000 };
+  const { payload } = createStateMachine(storeOptions).propose(
+    encodeRaiseVersion(version),
+    position,
+  );
+  const body: Body = { kind: "command", payload: payload ?? expect.fail() };
+  const raise = makeEntry(position, body, (before.at(-1) ?? origin).hash, sha256Chain);
+  return [...before, raise, ...entriesAfter(raise, count - raisedAt, "later")];
 }
 
 export function makeEntriesOfEveryKind(): Entry[] {

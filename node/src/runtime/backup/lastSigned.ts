@@ -8,6 +8,7 @@
 import { durableIndex } from "../../consensus/replication/replicate.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { getErrorMessage } from "../../errors.ts";
+import { masksVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import type { Steps } from "../../store/steps.ts";
 import { historyBegin } from "../../store/store.ts";
 import { loadAhead } from "../../store/storedValues.ts";
@@ -27,7 +28,7 @@ export type LastSignedFile = {
   /** @returns null if the file cannot be read */
   read(): Uint8Array | null;
   /** One call at a time. Resolves once the bytes are durable. */
-  write(bytes: Uint8Array): Promise<void>;
+  write(bytes: Uint8Array, isMasked: boolean): Promise<void>;
 };
 
 export type LastSignedOptions = {
@@ -99,7 +100,7 @@ export function trackLastSigned(options: LastSignedOptions): LastSigned {
     const encoded = await clientWork.runSteps(encodeSignedMark({ ...mark, replaced }));
     // A cold start may have dropped an earlier boot's mark. Recovery would take a file that names it for a loss.
     if (mark.index > Math.min(replica().durable.lastIndex, replica().log.last.index)) return;
-    await file?.write(encoded);
+    await file?.write(encoded, replicated.read(readClusterVersion) >= masksVersion);
     saved = { mark, count: dropped.length };
   }
 

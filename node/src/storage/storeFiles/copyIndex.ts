@@ -10,7 +10,7 @@ import type { Disk } from "../disk.ts";
 import { copyPieces } from "./copyPieces.ts";
 import { FileReader, writeInto } from "./dataFile.ts";
 import { type RecordLocation, readRecord, relocateRecord } from "./indexRecords.ts";
-import { type IndexFile, listPieces, type Piece } from "./manifest.ts";
+import { applyPieceMask, type IndexFile, listPieces, type Piece } from "./manifest.ts";
 import { matchesPiece } from "./readIndex.ts";
 
 export type IndexSource = {
@@ -79,16 +79,17 @@ export function relocateIndex(
         relocateRecord(records, end, locate(version)),
       );
       if (bytes === null) return null;
+      applyPieceMask(bytes, file.mask, piece.offset);
       await write(bytes, piece.offset);
       pieces.push([piece.kind, piece.length, hash("sha256", bytes, "base64")]);
     }
-    return { name, pieces };
+    return { ...file, name, pieces };
   });
 }
 
-/** @returns the piece, with any changes that `visit` has made */
+/** @returns the unmasked piece, with any changes that `visit` has made */
 async function scanPiece(
-  { name }: IndexFile,
+  { name, mask }: IndexFile,
   piece: Piece,
   { directory, files, isCancelled }: IndexSource,
   visit: (version: StoredVersion, records: Buffer, end: number) => void,
@@ -97,6 +98,7 @@ async function scanPiece(
   const bytes = await content.read(piece.offset, piece.length);
   content.close();
   if (isCancelled() || !matchesPiece(piece, bytes)) return null;
+  applyPieceMask(bytes, mask, piece.offset);
   if (piece.kind === "system") return bytes;
 
   function* scan(): Steps<Buffer | null> {

@@ -9,6 +9,7 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { Position } from "../../consensus/state/log.ts";
 import { isManifest, manifestVersion } from "../../store/snapshot.ts";
+import { applyMask } from "../mask.ts";
 import { dataFileName } from "./dataFile.ts";
 
 const nonNegativeInt = z.int().nonnegative();
@@ -44,6 +45,11 @@ const manifestShape = z.object({
   index: z.array(
     z.object({
       name,
+      /** The key with which the pieces are masked, in hex. Their hashes cover the masked bytes. */
+      mask: z
+        .string()
+        .regex(/^[0-9a-f]{32}$/)
+        .optional(),
       /** Kind, length, and SHA-256 in base64. */
       pieces: z.array(z.tuple([pieceKind, nonNegativeInt.max(pieceBytesMax), z.string()])),
     }),
@@ -96,6 +102,16 @@ export function parseManifest(state: Uint8Array): Manifest | null {
   } catch {
     return null;
   }
+}
+
+/** Whether the state is from a cluster version with masks. */
+export function hasMaskedIndex(state: Uint8Array): boolean {
+  return parseManifest(state)?.index.at(-1)?.mask !== undefined;
+}
+
+/** Masks or unmasks the piece at `offset` in place, if its file has a mask. */
+export function applyPieceMask(bytes: Uint8Array, mask: IndexFile["mask"], offset: number): void {
+  if (mask !== undefined) applyMask(bytes, Buffer.from(mask, "hex"), offset);
 }
 
 export function listFiles(manifest: Manifest | null): string[] {

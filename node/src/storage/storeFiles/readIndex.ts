@@ -9,7 +9,14 @@ import type { ValueFile } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { FileReader } from "./dataFile.ts";
 import { readRecord } from "./indexRecords.ts";
-import { countIndexBytes, listPieces, type Manifest, type Piece } from "./manifest.ts";
+import {
+  applyPieceMask,
+  countIndexBytes,
+  type IndexFile,
+  listPieces,
+  type Manifest,
+  type Piece,
+} from "./manifest.ts";
 
 /** Records read per step, which takes about 0.3 ms. */
 const recordsAtOnce = 128;
@@ -47,13 +54,14 @@ export function* readIndex(
     while (!compactTo(store.data, historyStart, recordsAtOnce)) yield;
   }
 
-  function* readPiece(content: FileReader, piece: Piece): Steps<boolean> {
+  function* readPiece(content: FileReader, { mask }: IndexFile, piece: Piece): Steps<boolean> {
     const { kind, offset, length } = piece;
     const bytes = isBlocking
       ? content.readBlocking(offset, length, buffer)
       : yield* waitFor(content.read(offset, length, buffer));
     content.close();
     if (!matchesPiece(piece, bytes)) return false;
+    applyPieceMask(bytes, mask, offset);
     const input = reader(bytes);
     for (let recordCount = 1; input.offset < length; recordCount += 1) {
       const record = readRecord(input, files);
@@ -69,7 +77,7 @@ export function* readIndex(
     const content = new FileReader(directory, file.name);
     for (const piece of listPieces(file)) {
       const isOutdated = piece.kind === "system" && file !== manifest.index.at(-1);
-      if (!isOutdated && !(yield* readPiece(content, piece))) return null;
+      if (!isOutdated && !(yield* readPiece(content, file, piece))) return null;
       doneBytes += piece.length;
     }
   }

@@ -3,11 +3,13 @@
 import { join } from "node:path";
 import type { Position } from "../../consensus/state/log.ts";
 import type { SealKeys } from "../../runtime/state/storeFiles.ts";
+import { masksVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { listCompactedDeletions } from "../../store/snapshot.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { historyBegin, type Moment, type Store } from "../../store/store.ts";
 import type { Disk } from "../disk.ts";
 import { isSystemError } from "../faults.ts";
+import { createMaskKey } from "../mask.ts";
 import { randomFileName } from "./dataFile.ts";
 import { countIndexBytes, listFiles, type Manifest, sealManifest } from "./manifest.ts";
 import type { Retention } from "./retention.ts";
@@ -53,7 +55,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
         bytes: values.find(fileName)?.bytes ?? 0,
       }));
       if (!(yield* waitFor(values.appender.flush()))) return null;
-      const files = [...(index.base?.index ?? []), { name, pieces }];
+      const files = [...(index.base?.index ?? []), { name, mask: index.mask, pieces }];
       return {
         at: index.moment,
         index: files,
@@ -67,11 +69,15 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
 
   function* write(store: Store, moment: Moment, position: Position): Steps<Uint8Array | null> {
     const [resetsBefore, requested] = [resets, rewritesRequested];
-    const base = last !== null && !isRewriteDue() && canExtend(last, moment) ? last : null;
+    const isMasked = readClusterVersion(store, moment) >= masksVersion;
+    const mask = isMasked ? createMaskKey().toString("hex") : undefined;
+    const isFirstMasked = isMasked && last?.index[0]?.mask === undefined;
+    const base =
+      last !== null && !isRewriteDue() && !isFirstMasked && canExtend(last, moment) ? last : null;
     const name = randomFileName("index");
     const releases = [retention.hold(), retention.keep([name])];
     try {
-      const manifest = yield* writeFiles(name, { store, moment, base });
+      const manifest = yield* writeFiles(name, { store, moment, base, mask });
       options.onWritten(null);
       if (manifest === null || resets !== resetsBefore) return null;
       const state = sealManifest(manifest, position, options.sealKeys.current());

@@ -11,7 +11,13 @@ import type { ValueFile } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import type { DiskFile } from "../disk.ts";
 import { writeRecord } from "./indexRecords.ts";
-import { countIndexBytes, type IndexFile, type Manifest, type PieceKind } from "./manifest.ts";
+import {
+  applyPieceMask,
+  countIndexBytes,
+  type IndexFile,
+  type Manifest,
+  type PieceKind,
+} from "./manifest.ts";
 
 const pieceBytes = 1_048_576;
 /** Records written per step, which takes about 0.1 ms. */
@@ -33,6 +39,7 @@ export type WriteIndexOptions = {
   readonly moment: Moment;
   /** The snapshot to extend; null to write all keys. */
   readonly base: Manifest | null;
+  readonly mask: IndexFile["mask"];
 };
 
 export type WrittenIndex = {
@@ -44,7 +51,7 @@ export type WrittenIndex = {
 /** The store may change meanwhile, but must not be compacted. @throws the error of a write */
 export function* writeIndex(
   file: DiskFile,
-  { store: { data, system }, moment, base }: WriteIndexOptions,
+  { store: { data, system }, moment, base, mask }: WriteIndexOptions,
 ): Steps<WrittenIndex> {
   const fileNumbers = new Map(base?.values.map(({ name }, number) => [name, number]));
   const pieces: IndexFile["pieces"] = [];
@@ -60,6 +67,7 @@ export function* writeIndex(
 
   function* endPiece(kind: PieceKind): Steps<void> {
     const bytes = writtenSoFar(output);
+    applyPieceMask(bytes, mask, offset);
     pieces.push([kind, bytes.length, hash("sha256", bytes, "base64")]);
     yield* waitFor(file.write(bytes, offset));
     offset += bytes.length;

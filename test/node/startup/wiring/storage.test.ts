@@ -15,8 +15,10 @@ import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { realDisk } from "../../../../node/src/storage/disk.ts";
 import { findLostSignedIndex } from "../../../../node/src/storage/lastSignedFile.ts";
 import { readLog } from "../../../../node/src/storage/recovery.ts";
+import { listSegments, segmentPath } from "../../../../node/src/storage/scan.ts";
 import { readSnapshot } from "../../../../node/src/storage/snapshots.ts";
 import { isManifest } from "../../../../node/src/store/snapshot.ts";
+import { readUnmasked } from "../../../support/searchFiles.ts";
 import { toPut } from "./request.ts";
 import { createTestBed, linuxTest, type TestNode, until, useSimulator } from "./testBed.ts";
 
@@ -148,8 +150,8 @@ test("a log that is cut before the last signed checkpoint blocks a cold start, u
   const { lastIndex } = (await first.request("GET /status")).body as { lastIndex: number };
   await until(() => expect(findLostSignedIndex(dataDir, { index: lastIndex - 3 })).not.toBeNull());
   await first.stop();
-  const segment = join(dataDir, "00000001.segment");
-  truncateSync(segment, readFileSync(segment).indexOf("cut here"));
+  const segment = segmentPath(dataDir, listSegments(dataDir).at(-1) ?? 0);
+  truncateSync(segment, readUnmasked(segment).indexOf("cut here"));
 
   const refusing = await start();
   const id = readDamageId(dataDir) ?? expect.unreachable();

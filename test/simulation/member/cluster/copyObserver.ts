@@ -9,6 +9,7 @@ import { parseManifest } from "../../../../node/src/storage/storeFiles/manifest.
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { historyBegin, type Moment, type Store } from "../../../../node/src/store/store.ts";
 import type { StoredVersion } from "../../../../node/src/store/storedValues.ts";
+import { unmaskContent } from "../../../support/searchFiles.ts";
 import { isOnDisk, listVersionsInFiles, requireExcuse } from "../oracle/fileChecks.ts";
 import { dataDirectory } from "../system/fs.ts";
 import { outside, post } from "../system/scheduler.ts";
@@ -34,8 +35,8 @@ function noteDurable({ copies, disk }: Machine, writes: readonly Write[]): void 
     if (!("snapshot" in write)) continue;
     const { state } = write.snapshot;
     // The journal skips a snapshot that a later one has overtaken.
-    if (disk.files.get(`${dataDirectory}/snapshot`)?.bytes.includes(Buffer.from(state)))
-      copies.noteDurableSnapshot(state);
+    const file = Buffer.from(disk.files.get(`${dataDirectory}/snapshot`)?.bytes ?? []);
+    if (unmaskContent(file).includes(Buffer.from(state))) copies.noteDurableSnapshot(state);
   }
 }
 
