@@ -172,9 +172,7 @@ async function upgradeFromFirstRelease(context: TestContext): Promise<void> {
   const converted = hashFiles(getDataDir(third));
   builds[third] = lastRelease;
   await cluster.restart(third);
-  await expect(cluster.waitUntilServing(120_000, [third])).rejects.toThrow(
-    "cannot be read: is it a later version's?",
-  );
+  await expect(cluster.waitUntilServing(120_000, [third])).rejects.toThrow("has format version 5");
   expect(hashFiles(getDataDir(third))).toEqual(converted);
 
   // Today's launcher resumes the folder that the released one made.
