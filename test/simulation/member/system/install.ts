@@ -83,6 +83,8 @@ export function installSimulatedSystem(removed: Fix | null): void {
     resolve(specifier, context, next) {
       const file = pathInSources(context.parentURL ?? "");
       if (file === null) return next(specifier, context);
+      if (file === "storage/mask.ts" && specifier === "node:crypto")
+        return next(new URL("maskCrypto.ts", import.meta.url).href, context);
       const isStorage = file.startsWith("storage/") || file === "lib/folder.ts";
       const replacement = (isStorage ? replacedInStorage : replacedEverywhere)[specifier];
       return next(replacement ? new URL(replacement, import.meta.url).href : specifier, context);

@@ -1,0 +1,6 @@
+/** Replaces `node:crypto` for the masks of files. Their keys decide nothing in a run, so they use none of the seed's numbers. */
+export { createCipheriv } from "node:crypto";
+
+export function randomBytes(length: number): Buffer {
+  return Buffer.alloc(length, 1);
+}
