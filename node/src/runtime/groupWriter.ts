@@ -69,8 +69,10 @@ export function createGroupWriter(
   }
 
   function persistSnapshot(snapshot: Snapshot, writes: readonly Write[], log: Replica["log"]) {
+    // A queued `install` would overwrite this snapshot, after which its own files may be deleted already.
     const isOutdated = (pending: Write) =>
-      pending.kind === "entries" && pending.after < log.before.index;
+      pending.kind === "install" ||
+      (pending.kind === "entries" && pending.after < log.before.index);
     if (nextGroup === null || !nextGroup.writes.some(isOutdated)) {
       // Write the snapshot outside the groups: no message depends on it, and a large snapshot takes time.
       journal.write(writes).catch(onFailure);

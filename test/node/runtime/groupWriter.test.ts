@@ -125,3 +125,15 @@ test("a snapshot that is abandoned because the journal closes is not an internal
   }
   await expect.poll(() => defects).toEqual([other]);
 });
+
+test("a snapshot that waits in the next group does not overwrite a later one", async () => {
+  const { persist, release } = await stalledWriter();
+  persist([makeEntriesWrite(1, 90)], 0, 90);
+  persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 70 }], 70, 90);
+  persist([{ kind: "snapshot", snapshot: makeSnapshot(85), keepAfter: 75 }], 75, 90);
+
+  expect(await release(90)).toMatchObject({
+    snapshot: makeSnapshot(85),
+    entries: entries.slice(85, 90),
+  });
+});
