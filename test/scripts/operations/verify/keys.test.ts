@@ -20,5 +20,5 @@ test.each([
   ["a member behind an unlisted relay", other.id, "http://relay.example", "lists no member at"],
 ])("the key of %s is refused", async (_, member, url, reason) => {
   const check = checkKeysBy({ rpc: "http://127.0.0.1:1", contract: onChain.contract });
-  await expect(check({ member } as KeyStatement, url)).rejects.toThrow(reason);
+  await expect(check({ member } as unknown as KeyStatement, url)).rejects.toThrow(reason);
 });
