@@ -9,9 +9,9 @@ import {
   submitAnchor,
   submitConflicting,
 } from "./contract.ts";
-import { emptyLog, type Member, noRoster } from "./log.ts";
+import { emptyLog, noRoster } from "./log.ts";
 import { certify, rejoin, replicate, respond, suspend, write } from "./replication.ts";
-import type { Boot, Disk, Label, Model, Settings } from "./state.ts";
+import type { Boot, Disk, Label, Member, Model, Settings } from "./state.ts";
 import { ask, read } from "./takeover.ts";
 
 /** These have a boot as their subject. */

@@ -1,14 +1,7 @@
 /** The rules that a boot follows in any role: its status, its commits, its signatures and its snapshots. */
 import { isOvertaken } from "./contract.ts";
-import { type Beginning, type Entry, emptyLog, entryAt, isGreater, listAfter } from "./log.ts";
-import {
-  type Block,
-  type Boot,
-  checkCommitted,
-  type Disk,
-  type Label,
-  type Model,
-} from "./state.ts";
+import { checkCommitted, emptyLog, entryAt, isGreater, listAfter } from "./log.ts";
+import type { Beginning, Block, Boot, Disk, Entry, Label, Model } from "./state.ts";
 
 /** Sets of boots and of beginnings are the bits of one number. */
 export const bitsMax = 30;

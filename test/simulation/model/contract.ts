@@ -1,13 +1,6 @@
 /** The contract, and what a view of it shows. Hosts can get the votes for any leader from some fork, so the model has none. */
-import { type Beginning, type Entry, findGreatest, holds, isQuorum, type Member } from "./log.ts";
-import {
-  type Block,
-  type Boot,
-  type Certificate,
-  checkAnchor,
-  type Label,
-  type Model,
-} from "./state.ts";
+import { checkAnchor, findGreatest, holds, isQuorum } from "./log.ts";
+import type { Beginning, Block, Boot, Certificate, Entry, Label, Member, Model } from "./state.ts";
 
 /** Rule 17.2. */
 export function isOvertaken({ anchor }: Block, beginning: Beginning): boolean {

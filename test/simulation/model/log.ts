@@ -1,54 +1,15 @@
 /** All entries form one tree, so a log is just its last entry. Each entry carries what the log says up to there (3.3 to 3.5). */
-import type { Boot } from "./state.ts";
-
-/** A member is its position in the arrays below. A beginning is its position on the contract. */
-export type Member = number;
-export type Beginning = number;
-
-/** A boot, or the reason why the member has none. Undefined for a member that is not listed. */
-export type Seat = Boot | "omitted" | "suspending" | "suspended" | undefined;
-export type Roster = readonly Seat[];
-
-export const membersMax = 5;
-
-export type Membership = {
-  readonly beginning: Beginning;
-  /** The contract's newest beginning, as the last `term-start` names it. */
-  readonly newest: Beginning;
-  readonly coldIndex: number;
-  /** Sets of beginnings as bits (10.12). The second joins the first with the next entry that is not a `term-start`. */
-  readonly superseded: number;
-  readonly superseding: number;
-  readonly rosters: readonly { readonly index: number; readonly roster: Roster }[];
-  readonly valid: Roster;
-  /** Like `valid`, but with the members whose removal is not settled. */
-  readonly known: Roster;
-  /** The bits of all boots that the log has named. */
-  readonly named: number;
-  readonly namedAt: readonly number[];
-  readonly succeededAt: readonly number[];
-};
-
-export type Body =
-  | { readonly kind: "write" | "mark" | "checkpoint" }
-  | { readonly kind: "rejoin"; readonly member: Member; readonly seat: Seat }
-  | {
-      readonly kind: "term-start";
-      readonly roster: Roster;
-      readonly isCold: boolean;
-      readonly newest: Beginning;
-    };
-
-export type Entry = {
-  readonly parent: Entry | null;
-  readonly index: number;
-  readonly term: number;
-  readonly kind: Body["kind"];
-  /** The last mark before this entry, and whether this entry or an earlier one is the checkpoint of the last mark. */
-  readonly mark: Entry | null;
-  readonly isCovered: boolean;
-  readonly membership: Membership;
-};
+import {
+  type Body,
+  type Boot,
+  type Certificate,
+  type Entry,
+  type Member,
+  type Membership,
+  type Model,
+  membersMax,
+  type Roster,
+} from "./state.ts";
 
 export const noRoster: Roster = Array.from({ length: membersMax });
 const zeros = noRoster.map(() => 0);
@@ -202,4 +163,19 @@ export function isQuorum(roster: Roster, counts: (member: Member) => boolean): b
 
 export function isSameRoster(a: Roster, b: Roster): boolean {
   return a === b || a.every((seat, member) => seat === b[member]);
+}
+
+/** Call this with each entry that a leader commits, and with the end of each snapshot. */
+export function checkCommitted(model: Model, entry: Entry): void {
+  const { beginning } = entry.membership;
+  const tip = model.tips[beginning] ?? entry;
+  if (holds(entry, tip)) model.tips[beginning] = entry;
+  else if (!holds(tip, entry))
+    model.harm ??= "all that is committed under one beginning lies on one chain";
+}
+
+export function checkAnchor(model: Model, { mark }: Certificate): void {
+  const { anchor } = model.head;
+  if (anchor !== null && !holds(mark, anchor.mark))
+    model.harm ??= "each anchor extends the one before";
 }

@@ -1,6 +1,6 @@
 /** The hosts' random moves. Each is a few actions that often lead somewhere, and none knows which clause is missing. */
-import { entryAt, holds, listAfter, listLiving, listMembers, membersMax } from "./log.ts";
-import type { Block, Boot } from "./state.ts";
+import { entryAt, holds, listAfter, listLiving, listMembers } from "./log.ts";
+import { type Block, type Boot, membersMax } from "./state.ts";
 import {
   act,
   backUp,

@@ -11,9 +11,7 @@ import {
 } from "./boot.ts";
 import { isOvertaken, lacksAnchor } from "./contract.ts";
 import {
-  type Beginning,
-  type Body,
-  type Entry,
+  checkCommitted,
   entryAt,
   extend,
   findLastMark,
@@ -22,16 +20,18 @@ import {
   isSameRoster,
   listAfter,
   listMembers,
-  type Member,
-  type Roster,
 } from "./log.ts";
-import {
-  type Boot,
-  checkCommitted,
-  type Label,
-  type Leadership,
-  type Model,
-  type Write,
+import type {
+  Beginning,
+  Body,
+  Boot,
+  Entry,
+  Label,
+  Leadership,
+  Member,
+  Model,
+  Roster,
+  Write,
 } from "./state.ts";
 
 /** Rule 4.2. Otherwise the boot would refuse the leader, or keep its message for later. */

@@ -8,10 +8,9 @@
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { type Action, play, type Walk } from "./actions.ts";
 import type { Clause } from "./clauses.ts";
-import { membersMax } from "./log.ts";
 import { found, type Move, weights } from "./moves.ts";
 import { findSubject, listSituations, topics } from "./situation.ts";
-import type { Model } from "./state.ts";
+import { type Model, membersMax } from "./state.ts";
 import type { Walker } from "./walker.ts";
 
 type Waypoint = {

@@ -4,7 +4,6 @@
  */
 import type { Action } from "./actions.ts";
 import {
-  type Entry,
   entryAt,
   holds,
   isGreater,
@@ -12,10 +11,9 @@ import {
   isSameRoster,
   listLiving,
   listMembers,
-  type Member,
   supersedes,
 } from "./log.ts";
-import type { Block, Boot, Model } from "./state.ts";
+import type { Block, Boot, Entry, Member, Model } from "./state.ts";
 
 /** Returns the answers to its questions, or none if the topic does not concern the boot. */
 type Topic = (model: Model, boot: Boot) => readonly boolean[];

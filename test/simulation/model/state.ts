@@ -2,12 +2,60 @@
  * An abstract model of protocol.md for section 17: all hosts are bad, and each view is true but of any age. It has no hashes,
  * messages or clocks, and shares no code with the core.
  *
- * - `log.ts`, `state.ts`: the state. `boot.ts`, `takeover.ts`, `replication.ts`, `contract.ts`: the rules.
+ * - `state.ts`, `log.ts`: the state. `boot.ts`, `takeover.ts`, `replication.ts`, `contract.ts`: the rules.
  * - `actions.ts`: what hosts can do. `replay.ts` does the same to the real core.
  * - `moves.ts`, `search.ts`: random walks, and the search for one that does harm.
  */
 import type { Clause } from "./clauses.ts";
-import { type Beginning, type Entry, holds, type Member, type Roster } from "./log.ts";
+
+/** A member is its position in the arrays below. A beginning is its position on the contract. */
+export type Member = number;
+export type Beginning = number;
+
+/** A boot, or the reason why the member has none. Undefined for a member that is not listed. */
+export type Seat = Boot | "omitted" | "suspending" | "suspended" | undefined;
+export type Roster = readonly Seat[];
+
+export const membersMax = 5;
+
+export type Membership = {
+  readonly beginning: Beginning;
+  /** The contract's newest beginning, as the last `term-start` names it. */
+  readonly newest: Beginning;
+  readonly coldIndex: number;
+  /** Sets of beginnings as bits (10.12). The second joins the first with the next entry that is not a `term-start`. */
+  readonly superseded: number;
+  readonly superseding: number;
+  readonly rosters: readonly { readonly index: number; readonly roster: Roster }[];
+  readonly valid: Roster;
+  /** Like `valid`, but with the members whose removal is not settled. */
+  readonly known: Roster;
+  /** The bits of all boots that the log has named. */
+  readonly named: number;
+  readonly namedAt: readonly number[];
+  readonly succeededAt: readonly number[];
+};
+
+export type Body =
+  | { readonly kind: "write" | "mark" | "checkpoint" }
+  | { readonly kind: "rejoin"; readonly member: Member; readonly seat: Seat }
+  | {
+      readonly kind: "term-start";
+      readonly roster: Roster;
+      readonly isCold: boolean;
+      readonly newest: Beginning;
+    };
+
+export type Entry = {
+  readonly parent: Entry | null;
+  readonly index: number;
+  readonly term: number;
+  readonly kind: Body["kind"];
+  /** The last mark before this entry, and whether this entry or an earlier one is the checkpoint of the last mark. */
+  readonly mark: Entry | null;
+  readonly isCovered: boolean;
+  readonly membership: Membership;
+};
 
 /** Names a boot, a block, a backup or a write by the action that made it. So it stays the same if other actions are removed. */
 export type Label = number;
@@ -123,18 +171,3 @@ export type Model = {
   /** The first invariant that broke, in the words of `allHosts/oracle.ts`. */
   harm: string | null;
 };
-
-/** Call this with each entry that a leader commits, and with the end of each snapshot. */
-export function checkCommitted(model: Model, entry: Entry): void {
-  const { beginning } = entry.membership;
-  const tip = model.tips[beginning] ?? entry;
-  if (holds(entry, tip)) model.tips[beginning] = entry;
-  else if (!holds(tip, entry))
-    model.harm ??= "all that is committed under one beginning lies on one chain";
-}
-
-export function checkAnchor(model: Model, { mark }: Certificate): void {
-  const { anchor } = model.head;
-  if (anchor !== null && !holds(mark, anchor.mark))
-    model.harm ??= "each anchor extends the one before";
-}

@@ -2,7 +2,6 @@
 import { isVoid, makeVoid, maybeSign, mayCount, promise, turnTo, updateStatus } from "./boot.ts";
 import { isOvertaken, lacksAnchor } from "./contract.ts";
 import {
-  type Entry,
   emptyLog,
   entryAt,
   extend,
@@ -12,12 +11,10 @@ import {
   isQuorum,
   isSameRoster,
   listMembers,
-  type Member,
-  type Roster,
   supersedes,
 } from "./log.ts";
 import { isAddressable, isNamed, isRefusedForTerm, maybeCommit } from "./replication.ts";
-import type { Block, Boot, Leadership, Model, Promised } from "./state.ts";
+import type { Block, Boot, Entry, Leadership, Member, Model, Promised, Roster } from "./state.ts";
 
 export function read(model: Model, boot: Boot, view: Block): boolean {
   if (boot.view === view) return false;

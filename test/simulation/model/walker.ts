@@ -1,8 +1,8 @@
 /** A walk that is being made, and the steps that its random moves share. */
 import type { Random } from "../../../scripts/lib/random.ts";
 import { type Action, apply } from "./actions.ts";
-import { listMembers, type Member, membersMax } from "./log.ts";
-import type { Block, Boot, Label, Model } from "./state.ts";
+import { listMembers } from "./log.ts";
+import { type Block, type Boot, type Label, type Member, type Model, membersMax } from "./state.ts";
 
 export type Walker = {
   readonly model: Model;
