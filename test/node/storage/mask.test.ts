@@ -1,3 +1,4 @@
+import { createHmac } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -110,6 +111,22 @@ test("a member that installs a masked snapshot masks its copy and its log, also 
   expect(await restarted.read("other")).toBe("short");
   for (const text of ["short", "later"]) expect(isReadable(follower.directory, text)).toBe(false);
 });
+
+test.each([
+  [masksVersion - 1, true],
+  [masksVersion, false],
+])(
+  "a snapshot of cluster version %i has a seal that 0.6.0 accepts: %s",
+  async (version, isAccepted) => {
+    const sealKey = Buffer.alloc(32, 7);
+    const { at, state } = await (await openMember({ version, sealKey })).snapshot();
+    const expectedByRelease = createHmac("sha256", sealKey)
+      .update(`3 ${at.index} ${at.term} ${at.hash}\n`)
+      .update(state.subarray(33))
+      .digest();
+    expect(expectedByRelease.equals(state.subarray(1, 33))).toBe(isAccepted);
+  },
+);
 
 test("the frozen files of journal 5 open with the state hash that their last-signed names", async () => {
   const directory = temporaryFolder();

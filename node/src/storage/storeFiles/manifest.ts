@@ -4,6 +4,9 @@
  * Layout: version 3 (1 byte); the seal (32); JSON. The seal is the HMAC-SHA-256 of the snapshot's position in the log
  * and the JSON, under a key that only the members' enclaves have. The manifest has the hash of each piece of the index,
  * and the index has the hash of each value. So the seal covers the whole state, with its history.
+ *
+ * The seal also covers whether the index is masked. So earlier releases refuse such a manifest. They would otherwise
+ * copy the index without its key, and install a snapshot that no release can read.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
@@ -76,7 +79,8 @@ const headBytes = 1 + sealBytes;
 
 export function sealManifest(manifest: Manifest, position: Position, key: Uint8Array): Uint8Array {
   const json = Buffer.from(JSON.stringify(manifest));
-  return Buffer.concat([Buffer.of(manifestVersion), computeSeal(json, position, key), json]);
+  const seal = computeSeal(formatSealLine(position, isMasked(manifest)), json, key);
+  return Buffer.concat([Buffer.of(manifestVersion), seal, json]);
 }
 
 /** @param state a state for which `parseManifest` succeeds */
@@ -86,12 +90,16 @@ export function isSealed(
   keys: readonly Uint8Array[],
 ): boolean {
   const [seal, json] = [state.subarray(1, headBytes), state.subarray(headBytes)];
-  return keys.some((key) => timingSafeEqual(computeSeal(json, position, key), seal));
+  const line = formatSealLine(position, hasMaskedIndex(state));
+  return keys.some((key) => timingSafeEqual(computeSeal(line, json, key), seal));
 }
 
-function computeSeal(json: Uint8Array, { index, term, hash }: Position, key: Uint8Array): Buffer {
-  const positionLine = `${manifestVersion} ${index} ${term} ${hash}\n`;
-  return createHmac("sha256", key).update(positionLine).update(json).digest();
+function formatSealLine({ index, term, hash }: Position, hasMask: boolean): string {
+  return `${manifestVersion} ${index} ${term} ${hash}${hasMask ? " masked" : ""}\n`;
+}
+
+function computeSeal(line: string, json: Uint8Array, key: Uint8Array): Buffer {
+  return createHmac("sha256", key).update(line).update(json).digest();
 }
 
 /** Does not check the seal. @returns null if the state is not a manifest */
@@ -106,7 +114,11 @@ export function parseManifest(state: Uint8Array): Manifest | null {
 
 /** Whether the state is from a cluster version with masks. */
 export function hasMaskedIndex(state: Uint8Array): boolean {
-  return parseManifest(state)?.index.at(-1)?.mask !== undefined;
+  return isMasked(parseManifest(state));
+}
+
+function isMasked(manifest: Manifest | null): boolean {
+  return manifest?.index.at(-1)?.mask !== undefined;
 }
 
 /** Masks or unmasks the piece at `offset` in place, if its file has a mask. */
