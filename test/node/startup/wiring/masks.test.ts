@@ -30,9 +30,10 @@ test.each(["right", "wrong"])(
     const { dataDir } = first.config;
     await store(first, "name-of-secret", secret);
     await store(first, "name-of-guess", guess);
-    const { lastIndex } = await first.status();
+    // The log's last entry may be a checkpoint, for which an idle member gets no receipt.
+    const { index } = (await first.request("POST /increment")).body as { index: number };
     await until(async () =>
-      expect((await first.request(`GET /receipts/${lastIndex}`)).status).toBe(200),
+      expect((await first.request(`GET /receipts/${index}`)).status).toBe(200),
     );
     await first.stop();
 
