@@ -1,13 +1,8 @@
-/** Anchored commands under each kind of route. The name is as long as a name can be. */
-import { service, table, z } from "../../../node/src/framework/service.ts";
+/** Makes a quote for anyone who asks. */
+import { service } from "../../../node/src/framework/service.ts";
 
-const anchored = { open: true, anchored: 0 };
-
-export const notary = service("notary".padEnd(63, "y"), { deeds: table(z.int()) })
-  .command("POST /deeds", anchored, (c) => c.deeds.set(`${c.index}`, 1))
-  .command("PUT /deeds/:id", anchored, (c) => c.deeds.set(c.params.id, 1))
-  .command("PUT /lenient/:id", { open: true, anchored: 1 }, (c) => c.deeds.set(c.params.id, 1))
-  .query("GET /deeds", { open: true }, (c) => c.deeds.size)
-  .raw("POST /through-member", { open: true }, (_request, at) =>
-    at.serve(new Request(`${at.endpoint}/deeds`, { method: "POST" })),
-  );
+export const notary = service("notary", {}).raw(
+  "GET /notary",
+  { open: true },
+  async (_, { quote }) => Response.json(await quote("a statement")),
+);

@@ -13,9 +13,9 @@ import { createTestBed, type TestNode, until, useSimulator, type Variables } fro
 type Owner = { readonly owner: string; readonly usedBytes: number };
 
 const simulator = await useSimulator();
-const notaryPath = join(import.meta.dirname, "../../../support/services/notary.ts");
+const deedsPath = join(import.meta.dirname, "../../../support/services/deeds.ts");
 const defaults = {
-  SERVICES: [notaryPath, copyVault(sharedFolder())].join(),
+  SERVICES: [deedsPath, copyVault(sharedFolder())].join(),
   ROOT_PASSWORD: await hashPassword("secret"),
   ANCHOR_EVERY_MS: "2592000000",
   CHECKPOINT_MS: "3600000",
