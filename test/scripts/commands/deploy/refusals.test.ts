@@ -17,6 +17,20 @@ import { copyFolder, restoreFolder } from "./bed/process.ts";
 const bed = await useDeployBed();
 const creation = bed.listCreationArguments();
 
+test.each([
+  ["--share-machines", "--share-machines: expected --phala or --vmm as well"],
+  ["--vmm LOG_LEVEL=debug", "expected the URL of at least one VMM"],
+  ["--vmm http://127.0.0.1:1/api", "without a path"],
+  ["--vmm http://127.0.0.1:1 http://127.0.0.1:1/", "Expected different URLs"],
+  ["--vmm http://127.0.0.1:1", "was deployed with --phala"],
+  ["--phala --recovery-number 1", "expected --recover as well"],
+])("deploy %s exits with 2, and changes nothing", async (line, complaint) => {
+  await bed.reset({ members: 1 });
+  const run = await bed.run(["deploy", "--dir", bed.dir, ...line.split(" ")]);
+  expectExit(run, 2, complaint);
+  expect(run.changeCount).toBe(0);
+});
+
 describe("the provider", () => {
   test("a provider that offers something else than the release gets no transaction and no CVM", async () => {
     await bed.reset({ members: 0 });

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { Encrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, expect, test } from "vitest";
+import { leaseRecordKey } from "../../../../node/src/stateMachine/etcd/leases.ts";
 import { createInternalRecord } from "../../../../node/src/stateMachine/etcd/snapshotKeys.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeListing, type Listing } from "../../../../node/src/store/snapshot.ts";
@@ -30,7 +31,10 @@ function encodeSnapshot(listing: Listing): Buffer {
       yield;
     }),
   );
-  const state = Buffer.concat(chunks);
+  return addChecksum(Buffer.concat(chunks));
+}
+
+function addChecksum(state: Buffer): Buffer {
   const padded = Buffer.concat([state], Math.ceil(state.length / 512) * 512);
   return Buffer.concat([padded, createHash("sha256").update(padded).digest()]);
 }
@@ -168,6 +172,21 @@ test("a snapshot with a matching checksum is refused for a record that no store 
     await expect(readNotes(await saveRecords([change]))).rejects.toThrow(/revision \d+ is invalid/);
   const key = toBytes("k".repeat(1_600_000));
   await expect(readNotes(await saveRecords([{ key }]))).rejects.toThrow("is too large");
+});
+
+test("a snapshot with a matching checksum is refused for a list or a lease that cannot be parsed", async () => {
+  const at = { data: 1, system: 1, compacted: 0 };
+  const record = createInternalRecord(leaseRecordKey(toBytes("12345678")), toBytes("soon"));
+  const snapshot = encodeSnapshot({ at, lists: [[record], [], []], bytes: 0 });
+  await expect(readNotes(await toFile(snapshot))).rejects.toThrow("an internal key is invalid");
+  // After the head, a byte says whether a record follows.
+  const headBytes = 19;
+  const unknownMark = Buffer.from(snapshot.subarray(0, -32)).fill(2, headBytes, headBytes + 1);
+  const endlessRecord = Buffer.from(snapshot.subarray(0, -32)).fill(255, headBytes + 1);
+  for (const state of [unknownMark, endlessRecord])
+    await expect(readNotes(await toFile(addChecksum(state)))).rejects.toThrow(
+      "a record is invalid",
+    );
 });
 
 test.for([

@@ -160,6 +160,8 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     ["authRoles", "authRolez", 'lacks etcd\'s bucket "authRoles"'],
     ["authRoles", "zuthRoles", /the page at byte \d+ is invalid/],
     ["\0\x03_", "\0\x03-", "a revision is invalid"],
+    ["\0\xff\x10\x03\x18\x03", "\0\xff\x10\x03\x18\x04", "the record of revision 3 is invalid"],
+    ["\x08\x05\x10\xd8\x04", "\x08\0\x10\xd8\x04", "a lease is invalid"],
   ] as const)("without a checksum, %j as %j is refused", async ([from, to, problem]) => {
     const text = (await saveSnapshot()).toString("latin1").slice(0, -32);
     const damaged = Buffer.from(text.replaceAll(from, to), "latin1");
@@ -182,6 +184,16 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
         /the page at byte \d+ is invalid/,
       );
     }
+  });
+
+  test("a leaf that has lost its keys is refused", async () => {
+    const content = (await saveSnapshot()).subarray(0, -32);
+    for (let page = 0; page < content.length; page += pageBytes) {
+      if (content.readUInt16LE(page + 8) !== 1) continue;
+      const firstChild = Number(content.readBigUInt64LE(page + 24)) * pageBytes;
+      content.writeUInt16LE(0, firstChild + 10);
+    }
+    await expect(readNotes(content)).rejects.toThrow(/the page at byte \d+ is invalid/);
   });
 
   test("a branch page that is its own child is refused", async () => {

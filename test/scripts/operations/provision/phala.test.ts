@@ -12,7 +12,9 @@ import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.
 import { createSimulatedPhala } from "../../../../scripts/local/rehearsal/simulatedPhala.ts";
 import { rootKeyToAddress } from "../../../../scripts/operations/deploy/kms.ts";
 import { findSizeProblems } from "../../../../scripts/operations/provision/memberProblems.ts";
+import { withOtherMachines } from "../../../../scripts/operations/provision/offers.ts";
 import { openPhala, type PhalaOptions } from "../../../../scripts/operations/provision/phala.ts";
+import { PhalaError } from "../../../../scripts/operations/provision/phalaApi.ts";
 import type {
   App,
   Cvm,
@@ -418,4 +420,48 @@ test.each([
   const listing = provider.listCvms(contract);
   if (states === null) await expect(listing).rejects.toThrow("try again later");
   else expect((await listing).map(({ state }) => state)).toEqual(states);
+});
+
+test.each([
+  { change: { compose_hash: "ee".repeat(32) }, kmsChange: {}, error: "with the compose hash" },
+  { change: { os_image_hash: "ee".repeat(32) }, kmsChange: {}, error: "with the OS image" },
+  { change: {}, kmsChange: { chain_id: 1 }, error: "from another KMS" },
+  { change: {}, kmsChange: { kms_contract_address: contract }, error: "from another KMS" },
+])(
+  "no CVM is created if it is prepared with $change and the KMS $kmsChange",
+  async ({ change, kmsChange, error }) => {
+    const { cvms, create, intercept } = await createCloud();
+    intercept(async ({ path }, forward) => {
+      if (path !== "/cvms") return await forward();
+      const prepared = JSON.parse(await (await forward()).text());
+      return Response.json({
+        ...prepared,
+        ...change,
+        kms_info: { ...prepared.kms_info, ...kmsChange },
+      });
+    });
+    await expect(create(1)).rejects.toThrow(error);
+    expect(cvms.all).toEqual([]);
+  },
+);
+
+test("a chain, a KMS or an instance type that Phala Cloud lacks is refused", async () => {
+  await expect(createCloud({ chainId: 10 })).rejects.toThrow("--rpc is on chain 10");
+  await expect(createCloud({ kms: contract })).rejects.toThrow("check --kms");
+  const { provider, intercept } = await createCloud();
+  intercept(async ({ path }, forward) =>
+    path === "/instance-types" ? Response.json({ result: [] }) : await forward(),
+  );
+  await expect(provider.describeCvm()).rejects.toThrow("does not offer the instance type");
+});
+
+test("a refusal suggests other machines only if the machine may be its cause", async () => {
+  const { provider, place } = await createCloud();
+  const machines = await provider.listMachines();
+  const explain = (code: string) => {
+    const refusal = new PhalaError("create a CVM", { status: 400, code, reason: "refused" });
+    return String(withOtherMachines(refusal, place(1), machines));
+  };
+  expect(explain("ERR-02-002")).toContain("--device");
+  expect(explain("ERR-04-001")).not.toContain("--device");
 });

@@ -172,3 +172,17 @@ test("the log of an unknown VM is not blamed on the VMM's URL", async () => {
   responses.set("GetMeta", new Response("", { status: 404 }));
   await expect(provider.listMachines()).rejects.toThrow("expected the URL of a VMM");
 });
+
+test("a VMM that does not respond is named, with the way to go on without it", async () => {
+  const provider = openVmm({
+    urls: ["http://localhost"],
+    values: {},
+    osImages: [image.hash],
+    dir: temporaryFolder(),
+    environment: {},
+    fetch: () => Promise.reject(new Error("the connection was refused")),
+  });
+  await expect(provider.listMachines()).rejects.toThrow(
+    /http:\/\/localhost does not respond: .*leave it out of --vmm/,
+  );
+});

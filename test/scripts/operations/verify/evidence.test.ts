@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
@@ -11,6 +12,10 @@ import type { Certificate } from "../../../../node/src/tee/quote/certificates.ts
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { unverifiable } from "../../../../node/src/tee/quote/quote.ts";
+import {
+  DisprovedError,
+  requireAttested,
+} from "../../../../scripts/operations/verify/attestedStatement.ts";
 import { appraise } from "../../../../scripts/operations/verify/evidence.ts";
 import type {
   AttestationPolicy,
@@ -338,6 +343,24 @@ test("collateral that is unavailable, or from another root, leaves the chain of 
       "TCB status by contract: skipped",
     ]);
   }
+});
+
+test("a statement is attested only by a valid quote over it, and missing collateral disproves nothing", async () => {
+  const { quote, eventLog } = await enclave.quote(createHash("sha256").update("mine").digest());
+  const check = async (statement: string, { wallet, instanceId }: Enclave, change: Change = {}) =>
+    requireAttested(
+      statement,
+      { member: { id: wallet.address, instanceId }, quote, eventLog },
+      await createAttestationPolicy(chain, { root, collateral }, change),
+    );
+  await check("mine", enclave);
+  await expect(check("another", enclave)).rejects.toThrow("attests a different statement");
+  await expect(check("mine", other)).rejects.toThrow(DisprovedError);
+  const offline = { collateralFor: () => Promise.reject(unverifiable("the service is down")) };
+  await expect(check("mine", other, offline)).rejects.toThrow(DisprovedError);
+  const undecided = check("mine", enclave, offline);
+  await expect(undecided).rejects.toThrow("the service is down");
+  await expect(undecided).rejects.not.toBeInstanceOf(DisprovedError);
 });
 
 test("collateral expiry is checked against the time that the caller gives", async () => {

@@ -17,8 +17,10 @@ test.each([
   ["a revoked member", revoked.id, relay.endpoint, "lists no such member"],
   ["a stranger", stranger, relay.endpoint, "lists no such member"],
   ["the relay", relay.id, relay.endpoint, "it is the relay's"],
+  ["a member that has not signed it", other.id, relay.endpoint, "expected that member's signature"],
   ["a member behind an unlisted relay", other.id, "http://relay.example", "lists no member at"],
 ])("the key of %s is refused", async (_, member, url, reason) => {
   const check = checkKeysBy({ rpc: "http://127.0.0.1:1", contract: onChain.contract });
-  await expect(check({ member } as unknown as KeyStatement, url)).rejects.toThrow(reason);
+  const key = { member, config: "00", signature: `0x${"11".repeat(64)}1b` };
+  await expect(check(key as unknown as KeyStatement, url)).rejects.toThrow(reason);
 });
