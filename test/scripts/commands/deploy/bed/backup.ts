@@ -11,7 +11,6 @@ import {
   type PrivateSeal,
 } from "../../../../../node/src/runtime/backup/privateSeal.ts";
 import { writeBackup } from "../../../../../node/src/runtime/backup/writeBackup.ts";
-import { newestVersion } from "../../../../../node/src/stateMachine/clusterVersion.ts";
 import { createKeyListHasher } from "../../../../../node/src/store/stateHash.ts";
 import { createWallet } from "../../../../../node/src/tee/own/wallet.ts";
 import { readRoster } from "../../../../../scripts/operations/receipts/roster.ts";
@@ -43,7 +42,8 @@ export async function writeModelBackup(model: Model, file: string): Promise<void
   const header: BackupHeader = {
     time: await model.chain.readTimeMs(),
     version: "1.0.0",
-    clusterVersion: newestVersion,
+    // The commands of 0.5.0 read this backup too.
+    clusterVersion: 7,
     revision: 1,
     compacted: 0,
     index,
