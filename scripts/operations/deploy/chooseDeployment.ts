@@ -60,6 +60,7 @@ export function chooseDeployment(
     contracts: isSameContract ? (previous?.contracts ?? {}) : {},
     lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
     ...(previous?.delayedTokens && { delayedTokens: previous.delayedTokens }),
+    ...(isSameContract && previous?.invited ? { invited: previous.invited } : {}),
     ...(hosting === undefined ? {} : { hosting }),
     ...(isSameContract && previous?.recovery ? { recovery: previous.recovery } : {}),
   };

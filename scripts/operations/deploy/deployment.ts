@@ -66,6 +66,15 @@ const unfinishedRecovery = z.strictObject({
   operation: z.strictObject({ address, id: bytes32 }).optional(),
 });
 
+const invitation = z.strictObject({
+  /** The account for which the token is minted. Once the token exists, the chain says who holds it. */
+  holder: address,
+  /** The machines on which the holder may run the member. */
+  devices: z.array(bytes32),
+  /** Present once the owner has asked to revoke the token. */
+  revoked: z.literal(true).optional(),
+});
+
 const schema = z.strictObject({
   chainId: z.number().int(),
   /** dstack's KMS contract. */
@@ -122,6 +131,8 @@ const schema = z.strictObject({
   lost: z.array(address),
   /** The names of the tokens whose minting waits for the owner. They stay if the members change meanwhile. */
   delayedTokens: z.array(z.string()).optional(),
+  /** The seats of other holders, by the names of their tokens; absent until somebody is invited. */
+  invited: z.record(z.string(), invitation).optional(),
   /** Absent if the operator starts the CVMs. */
   hosting: hosting.optional(),
   /** The recovery that `members` belong to; absent if there was none. */
@@ -134,6 +145,7 @@ export type Address = z.infer<typeof address>;
 export type Bytes32 = z.infer<typeof bytes32>;
 export type Creation = Readonly<z.infer<typeof creation>>;
 export type Hosting = Readonly<z.infer<typeof hosting>>;
+export type Invitation = Readonly<z.infer<typeof invitation>>;
 export type UnfinishedRecovery = Readonly<z.infer<typeof unfinishedRecovery>>;
 export type Deployment = Readonly<z.infer<typeof schema>>;
 

@@ -22,6 +22,8 @@ test.each([
   const deployment = (await readDeployment(dir)) ?? expect.fail();
   const stored = JSON.parse(readFileSync(join(dir, fileNames.deployment), "utf8"));
   expect(deployment).toMatchObject(stored);
+  // Earlier releases refuse a folder with this field.
+  expect(deployment).not.toHaveProperty("invited");
   expect([...listMemberAddresses(dir, deployment).keys()]).toEqual(members);
   expect(readSharedRecord(dir, "node2")?.composeHash).toBe(stored.composeHashes[0]);
 });
