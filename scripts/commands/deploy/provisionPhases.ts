@@ -3,7 +3,7 @@ import { membershipReader } from "../../contracts/membership.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { finishImageMove } from "../../operations/deploy/apps.ts";
-import { type Address, type Bytes32, memberName } from "../../operations/deploy/deployment.ts";
+import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import { storeSecrets } from "../../operations/provision/defaults.ts";
 import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
@@ -73,7 +73,7 @@ export async function repairEarly(
     return states.every(({ wallet }) => wallet !== null);
   }
   if (outdated.some(({ name }) => name in placed)) printLine("\nRepair");
-  await updateMembers(rollout, placed, () => fetchUnlisted(chain));
+  await updateMembers(rollout, placed);
   if (!isDelayed) await awaitRemovals(plan);
   return true;
 }
@@ -139,7 +139,7 @@ export async function admitNewcomers(
   return await sendTransactions(progress, { name: "admission" });
 }
 
-export async function upgradeMembers({ plan, choices, chain }: Progress): Promise<void> {
+export async function upgradeMembers({ plan, choices }: Progress): Promise<void> {
   const { rollout, newcomers, outdated } = plan;
   const imageChanges = new Map(
     [...plan.imageChanges].filter(([name]) => !newcomers.includes(name)),
@@ -147,7 +147,7 @@ export async function upgradeMembers({ plan, choices, chain }: Progress): Promis
   if (imageChanges.size === 0 && outdated.every(({ name }) => newcomers.includes(name))) return;
   printLine("\nUpgrade");
   await awaitRemovals(plan);
-  await updateMembers(rollout, choices.hosting.members, () => fetchUnlisted(chain), imageChanges);
+  await updateMembers(rollout, choices.hosting.members, imageChanges);
 }
 
 export async function awaitService({ plan, choices }: Progress): Promise<void> {
@@ -187,18 +187,6 @@ async function updateNewcomers(
     if (image !== undefined && isDue(image)) await changeImage(rollout, placed, member, image);
     if (member.isOutdated) await updateMember(rollout, placed, member);
   }
-}
-
-/** A member may have been added from another copy of the folder or by hand, or may not have been removed yet. */
-async function fetchUnlisted({ run, deployment }: Progress["chain"]) {
-  const { members } = await membershipReader(run.rpc, deployment.contract).membership();
-  const unlisted = members.filter(({ wallet }) => !memberName(deployment.members, wallet));
-  return await Promise.all(
-    unlisted.map(async ({ wallet, endpoint }) => {
-      const name = `${wallet}, a member that this folder does not list,`;
-      return [name, await fetchMemberState(endpoint)] as const;
-    }),
-  );
 }
 
 /** A member that is being removed still has its token and counts for the quorum, so no other one may restart yet. */

@@ -15,6 +15,7 @@ import {
   type Deployment,
   fileNames,
   type Hosting,
+  readDeployment,
 } from "../../operations/deploy/deployment.ts";
 import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
@@ -37,6 +38,7 @@ import {
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
+import { createOthersObserver } from "../../operations/provision/otherMembers.ts";
 import { claimCvms, isRemoved, placeMembers } from "../../operations/provision/placement.ts";
 import type { Cvm, Image, Machine, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
@@ -176,6 +178,7 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
       bootableHashes: chain.allowed.composeHashes.filter((hash) => !retiredHashes.includes(hash)),
       owner,
       kmsRoot: hosting.kmsRoot,
+      fetchOthers: createOthersFetcher(run, source),
       wayBack: await findWayBack(given.record, { ...deployment, hosting }, previous, formerHashes),
     },
     chain,
@@ -198,6 +201,18 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
 }
 
 type Draft = Awaited<ReturnType<typeof draftPlan>>;
+
+/** It reads the folder each time, because the run records the wallets of new members there. */
+function createOthersFetcher(
+  { rpc }: Run,
+  { dir, contract, members }: Draft["source"],
+): Rollout["fetchOthers"] {
+  const observe = createOthersObserver(rpc, contract);
+  return async () => {
+    const wallets = (await readDeployment(dir))?.members ?? {};
+    return await observe(members.map((name) => wallets[name] ?? null));
+  };
+}
 
 async function requireEnvironmentKey(
   { rpc, options }: Run,

@@ -98,15 +98,16 @@ function addReasons(
 }
 
 /**
- * A healthy member may restart only while all others are healthy. One that is not healthy adds no fault by restarting
- * if a quorum serves without it. The same holds if nobody serves and all respond, because a cold start then has them all.
+ * A healthy member may restart while all others are healthy. Other holders' members may be down, if the healthy others are
+ * still a quorum. One that is not healthy adds no fault by restarting if a quorum serves without it. The same holds if
+ * nobody serves and all respond, because a cold start then has them all.
  * A node that cannot start has nothing to lose.
  *
  * If nobody serves and some are silent, the cluster may be in an election, or only this machine may be cut off. Once that
  * has lasted, the cluster counts as down, and no restart can make it worse. If no member responds at all, only one
  * restarts: it has to respond afterwards, which shows that the network is not the cause.
  *
- * @param states by the members' names
+ * @param states all members of the contract, by unique names. `isForeign` marks those that `member`'s folder does not run.
  * @param outageMs for how long no member has been seen to serve
  * @returns null if `member` may restart now
  */
@@ -114,15 +115,19 @@ export function findRestartObstacle(
   member: string,
   states: ReadonlyMap<
     string,
-    Pick<MemberState, "problem" | "bootKey" | "cannotStart"> & { readonly isOutdated: boolean }
+    Pick<MemberState, "problem" | "bootKey" | "cannotStart"> & {
+      readonly isOutdated: boolean;
+      readonly isForeign?: boolean;
+    }
   >,
   outageMs: number,
 ): string | null {
   const others = [...states].filter(([name]) => name !== member);
   const unhealthy = others.filter(([, { problem }]) => problem !== null);
-  const [first] = unhealthy;
+  const first = unhealthy.find(([, { isForeign }]) => !isForeign) ?? unhealthy[0];
   if (first === undefined || states.get(member)?.cannotStart) return null;
   const hasQuorum = others.length - unhealthy.length >= quorumSize(states.size);
+  if (hasQuorum && first[1].isForeign) return null;
   const isStandstill = others.every(
     ([, { problem, bootKey }]) => problem !== null && bootKey !== null,
   );

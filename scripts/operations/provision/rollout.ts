@@ -31,6 +31,7 @@ import {
   type MemberState,
 } from "./memberState.ts";
 import { withOtherMachines } from "./offers.ts";
+import type { OtherMember } from "./otherMembers.ts";
 import { claimCvms } from "./placement.ts";
 import type { App, Cvm, Image, Machine, Placement, Provider } from "./provider.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
@@ -41,6 +42,10 @@ export type Rollout = App &
     readonly machines: readonly Machine[];
     /** The gateway of a member whose CVM and machine name none. */
     readonly gateway: string;
+    /** The contract's members that are not among `members`. */
+    readonly fetchOthers: () => Promise<readonly OtherMember[]>;
+    /** What the operator can do if these keep a member from restarting. */
+    readonly adviseOnOthers?: (unhealthy: readonly OtherMember[]) => string;
     readonly loss?: Loss | null;
     readonly retiredHashes?: readonly Bytes32[];
     /** How to return to the earlier release, while an upgrade is under way. */
@@ -48,13 +53,15 @@ export type Rollout = App &
   };
 
 type Placed = Hosting["members"];
-type MemberSource = Omit<Rollout, "appCompose" | "owner" | "kmsRoot">;
+type MemberSource = Omit<Rollout, "appCompose" | "owner" | "kmsRoot" | "fetchOthers">;
 type LocatedMember = Omit<Member, "isOutdated">;
 
 /** A provider may go on reporting a CVM as stopped for this long after it was started. */
 const startMsMax = 20_000;
 /** An earlier run may have restarted a CVM, whose guest then needs this long to respond. */
 const unreachableMsMax = 60_000;
+/** Another holder may be restarting its member. */
+const otherMemberMsMax = 60_000;
 /** A request for a CVM that has had no effect after this time counts as lost. */
 const requestMsMax = 120_000;
 
@@ -185,13 +192,11 @@ export async function awaitResponse(
 /**
  * Restarts the outdated members one at a time: first those that do not serve anyway, and the leader last.
  *
- * @param fetchOthers the states of the contract's other members, which count for the quorum too
  * @param imageChanges by the members' names. The image changes before the file, because the old image may no longer boot.
  */
 export async function updateMembers(
   rollout: Rollout,
   placed: Placed,
-  fetchOthers: () => Promise<readonly (readonly [name: string, MemberState])[]>,
   imageChanges: ReadonlyMap<string, Image> = new Map(),
 ): Promise<void> {
   const images = new Map(imageChanges);
@@ -211,46 +216,46 @@ export async function updateMembers(
     let silent: readonly string[] = [];
     const advice = createAdvice(rollout, placed, () => silent);
     await waitUntilSolved({ subject: "the next member to restart", ...advice }, async () => {
-      const observed = await observeMembers(rollout, placed);
-      if (isServing(observed)) servedMs = performance.now();
+      const cluster = await observeCluster(rollout, placed);
+      const { own } = cluster;
+      if (isServing(cluster)) servedMs = performance.now();
       // A CVM on a dead host cannot restart, and must not keep the others from their repair.
       const rank = (one: Observed) =>
-        one.member.cvm.state === "unreachable" && !isServing(observed) ? 4 : rankForRestart(one);
-      next = observed
+        one.member.cvm.state === "unreachable" && !isServing(cluster) ? 4 : rankForRestart(one);
+      next = own
         .filter(({ member }) => mustRestart(member))
         .toSorted((a, b) => rank(a) - rank(b))[0]?.member;
       if (next === undefined) return null;
-      silent = observed
-        .filter(({ state }) => state.bootKey === null)
-        .map(({ member }) => member.name);
-      for (const { member } of observed) {
+      silent = own.filter(({ state }) => state.bootKey === null).map(({ member }) => member.name);
+      for (const { member } of own) {
         const problem = findCvmProblem(rollout, member, startedMs);
         if (problem !== null && member === next) return `${next.name} is next, but ${problem}`;
       }
-      canRejoin = isServing(observed) && !isQuorumBlind(observed);
-      if (needsColdStart(observed)) {
+      canRejoin = isServing(cluster) && !isQuorumBlind(cluster);
+      if (needsColdStart(cluster)) {
         printLine(
           "  The old members cannot read the chain, so they cannot accept the new file. Writes pause until all have restarted.",
         );
         return null;
       }
-      // Only a member that is up to date shows by its silence that the network may be at fault.
-      const states = new Map(
-        (await fetchOthers()).map(([name, state]) => [name, { ...state, isOutdated: true }]),
-      );
-      for (const { member, state } of observed)
-        states.set(member.name, { ...state, isOutdated: mustRestart(member) });
+      const states = listRestartStates(cluster, mustRestart);
       const obstacle = findRestartObstacle(next.name, states, performance.now() - servedMs);
       if (obstacle === null) return null;
-      for (const other of observed) requireStart(rollout, other);
+      for (const other of own) requireStart(rollout, other);
       // This run has started these, so their errors are new.
-      const failed = observed.find(
+      const failed = own.find(
         ({ member }) =>
           member.cvm.state === "stopped" && member.cvm.bootError !== null && !mustRestart(member),
       );
       if (failed !== undefined && performance.now() - startedMs >= startMsMax)
         throw createBootError(failed.member);
-      return `${next.name} is next, but ${obstacle}`;
+      const problem = `${next.name} is next, but ${obstacle}`;
+      const down = cluster.others.filter(({ state }) => state.problem !== null);
+      // This run can do nothing for them, so it waits no longer than for a restart.
+      const isBlockedByOthers = down.length > 0 && own.every(({ state }) => state.problem === null);
+      if (isBlockedByOthers && performance.now() - startedMs >= otherMemberMsMax)
+        throw new HopelessError(`${problem}; ${adviseOnOthers(rollout, down)}`);
+      return problem;
     });
     if (next === undefined) return;
     const image = images.get(next.name);
@@ -263,34 +268,56 @@ export async function updateMembers(
   }
 }
 
+function listRestartStates(
+  { own, others }: Cluster,
+  mustRestart: (member: Member) => boolean,
+): Parameters<typeof findRestartObstacle>[1] {
+  return new Map([
+    ...own.map(
+      ({ member, state }) => [member.name, { ...state, isOutdated: mustRestart(member) }] as const,
+    ),
+    // Only a member that is up to date shows by its silence that the network may be at fault.
+    ...others.map(({ name, tokenId, state }) => {
+      const label = `${name} (token ${tokenId}), a member that this folder does not list,`;
+      return [label, { ...state, isOutdated: true, isForeign: true }] as const;
+    }),
+  ]);
+}
+
+function adviseOnOthers(rollout: Rollout, down: readonly OtherMember[]): string {
+  const repair = `whoever runs ${down.map(({ name }) => name).join(", ")} must repair that, which a holder does with \`dstack-cluster join\``;
+  return [repair, rollout.adviseOnOthers?.(down)].filter(Boolean).join(", or ");
+}
+
 /** The old version may stop the others meanwhile. Then nobody can let the member rejoin until they have restarted too. */
 async function awaitRejoin(rollout: Rollout, placed: Placed, name: string): Promise<void> {
   const { state } = await awaitMember(rollout, placed, name, async (_, state) => {
     if (state.problem === null || state.bootKey === null || state.cannotStart) return state.problem;
-    return isServing(await observeMembers(rollout, placed)) ? state.problem : null;
+    return isServing(await observeCluster(rollout, placed)) ? state.problem : null;
   });
   if (state.problem === null) printLine(`  ${name} is healthy again`);
 }
 
-/** @returns the members' states if none serves for longer than an election takes; null otherwise */
+/** @returns the states of the folder's members, if no member of the contract serves for longer than an election takes */
 export async function observeOutage(
   rollout: Rollout,
   placed: Placed,
 ): Promise<readonly MemberState[] | null> {
   const sinceMs = performance.now();
-  let observed: readonly Observed[] = [];
+  let cluster: Cluster = { own: [], others: [] };
   await waitUntilSolved("the cluster", async () => {
-    observed = await observeMembers(rollout, placed);
-    const isDecided = isServing(observed) || performance.now() - sinceMs >= downAfterMs;
+    cluster = await observeCluster(rollout, placed);
+    const isDecided = isServing(cluster) || performance.now() - sinceMs >= downAfterMs;
     return isDecided ? null : "no member serves";
   });
-  return isServing(observed) ? null : observed.map(({ state }) => state);
+  return isServing(cluster) ? null : cluster.own.map(({ state }) => state);
 }
 
 type Observed = { readonly member: Member; readonly state: MemberState };
+type Cluster = { readonly own: readonly Observed[]; readonly others: readonly OtherMember[] };
 
-function isServing(observed: readonly Observed[]): boolean {
-  return observed.some(({ state }) => state.problem === null);
+function isServing({ own, others }: Cluster): boolean {
+  return [...own, ...others].some(({ state }) => state.problem === null);
 }
 
 /** A member that hangs or keeps exiting goes first, because a cold start would wait for it. */
@@ -301,22 +328,32 @@ function rankForRestart({ state }: Observed): number {
 }
 
 /** Such a quorum cannot learn that the contract allows the new file, so no restarted member can rejoin. */
-function isQuorumBlind(observed: readonly Observed[]): boolean {
-  const blind = observed.filter(
-    ({ member, state }) => member.hasOtherFile && state.chain === "lost",
-  );
-  return blind.length >= quorumSize(observed.length);
+function isQuorumBlind({ own, others }: Cluster): boolean {
+  const old = [...own.filter(({ member }) => member.hasOtherFile), ...others];
+  const blind = old.filter(({ state }) => state.chain === "lost");
+  return blind.length >= quorumSize(own.length + others.length);
 }
 
 /**
  * Endpoints that are gone for good can only be replaced by a cold start. The serving members restart only once another
  * one has shown that the new endpoints work, and while all are there for that cold start.
  */
-function needsColdStart(observed: readonly Observed[]): boolean {
+function needsColdStart(cluster: Cluster): boolean {
+  const { own, others } = cluster;
   const isReady = ({ member, state }: Observed) =>
     member.hasOtherFile ? state.problem === null : state.chain === "read";
-  const hasTried = observed.some(({ member }) => !member.hasOtherFile);
-  return isQuorumBlind(observed) && hasTried && observed.every(isReady);
+  const hasTried =
+    own.some(({ member }) => !member.hasOtherFile) ||
+    others.some(({ state }) => state.chain === "read");
+  const areOthersReady = others.every(
+    ({ state }) => state.problem === null || state.chain === "read",
+  );
+  return isQuorumBlind(cluster) && hasTried && own.every(isReady) && areOthersReady;
+}
+
+async function observeCluster(rollout: Rollout, placed: Placed): Promise<Cluster> {
+  const [own, others] = await Promise.all([observeMembers(rollout, placed), rollout.fetchOthers()]);
+  return { own, others };
 }
 
 async function observeMembers(rollout: Rollout, placed: Placed): Promise<readonly Observed[]> {
@@ -410,7 +447,8 @@ function findCvmProblem(
 
 function createAdvice(rollout: Rollout, placed: Placed, listSilent: () => readonly string[]) {
   return {
-    advise: () => adviseOnTimeout(rollout, listSilent()),
+    advise: async () =>
+      adviseOnTimeout(rollout, listSilent(), await rollout.fetchOthers().catch(() => [])),
     findWarning: () => warnOfHang(rollout, placed),
   };
 }
@@ -418,23 +456,29 @@ function createAdvice(rollout: Rollout, placed: Placed, listSilent: () => readon
 /** The members blame a silent one's machine, and recommend a cold start without it, which would not help here. */
 async function warnOfHang(rollout: Rollout, placed: Placed): Promise<string | null> {
   if (!rollout.wayBack) return null;
-  const observed = await observeMembers(rollout, placed);
-  const silent = observed.find(
+  const cluster = await observeCluster(rollout, placed);
+  const silent = cluster.own.find(
     ({ member, state }) =>
       !member.hasOtherFile && member.cvm.state === "running" && state.bootKey === null,
   );
-  if (silent === undefined || isServing(observed)) return null;
+  if (silent === undefined || isServing(cluster)) return null;
   return `no member serves, and the new release may hang at ${silent.member.name}. If this lasts, stop this run; ${rollout.wayBack}`;
 }
 
 /** The provider may report any state for a CVM on a dead host, so a member's silence is the only sure sign. */
-function adviseOnTimeout({ members, wayBack }: Rollout, silent: readonly string[]): string {
+function adviseOnTimeout(
+  { members, wayBack }: Rollout,
+  silent: readonly string[],
+  others: readonly OtherMember[],
+): string {
   // The caller adds `wayBack` to every failure.
   const undo = wayBack
     ? "if a value is at fault, deploy the earlier one"
     : "if the release or a value is at fault, deploy the earlier release or value";
   if (silent.length === 0) return undo;
-  const hasQuorum = members.length - silent.length >= quorumSize(members.length);
+  const responding = others.filter(({ state }) => state.bootKey !== null);
+  const left = members.length - silent.length + responding.length;
+  const hasQuorum = left >= quorumSize(members.length + others.length);
   const loss = hasQuorum ? `; ${adviseReplacement(silent, members.length)}` : "";
   return `check that this machine can reach ${silent.join(", ")}; ${undo}${loss}`;
 }

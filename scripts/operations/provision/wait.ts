@@ -12,7 +12,7 @@ export class HopelessError extends Error {
 type AdvisedWait = {
   readonly subject: string;
   /** What to do after the timeout, if that is known. */
-  readonly advise: () => string | null;
+  readonly advise: () => string | null | Promise<string | null>;
   /** Advice that cannot wait for the timeout. It follows each report. */
   readonly findWarning?: () => Promise<string | null>;
 };
@@ -51,7 +51,7 @@ async function poll(
     if (problem === null) return;
     const nowMs = performance.now();
     if (nowMs - startMs >= timeoutMs) {
-      const details = [problem, advise()].filter(Boolean).join("; ");
+      const details = [problem, await advise()].filter(Boolean).join("; ");
       throw new Error(`${subject} is not ready after ${timeoutMs / 60_000} minutes: ${details}`);
     }
     if (nowMs - reportedMs >= reportEveryMs) {

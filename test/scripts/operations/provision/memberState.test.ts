@@ -3,24 +3,25 @@ import { findRestartObstacle } from "../../../../scripts/operations/provision/me
 
 /**
  * The first member is the one to restart. `x` is a member that is silent, `X` is silent although it is up to date, `f` cannot
- * start, and `u` responds but is not healthy.
+ * start, and `u` responds but is not healthy. Another holder runs `o`, which is healthy, and `d`, which is silent.
  */
 function canRestart(members: string, outageMs: number): boolean {
   const states = new Map(
     [...members].map((mark, at) => [
       `node${at}`,
       {
-        problem: mark === "." ? null : "unhealthy",
-        bootKey: "xX".includes(mark) ? null : "1",
+        problem: ".o".includes(mark) ? null : "unhealthy",
+        bootKey: "xXd".includes(mark) ? null : "1",
         cannotStart: mark === "f",
         isOutdated: mark !== "X",
+        isForeign: "od".includes(mark),
       },
     ]),
   );
   return findRestartObstacle("node0", states, outageMs) === null;
 }
 
-test.each(["...", "x..", "x...x", "x", "uuu", "xuu", "fxx", "uff"])(
+test.each(["...", "x..", "x...x", "x", "uuu", "xuu", "fxx", "uff", "..ood", ".ooo", "xxooo"])(
   "the first of %s may restart at once",
   (members) => expect(canRestart(members, 0)).toBe(true),
 );
@@ -33,7 +34,19 @@ test.each(["xxu", "xxx", "xx", "uux", "uuX", "xXu", "xxxuu"])(
   },
 );
 
-test.each(["..x", "x.x", "....x", "x..xx", ".uu", "u.u", "..f", "xxX"])(
-  "the first of %s may not restart",
-  (members) => expect(canRestart(members, 3_600_000)).toBe(false),
+test.each([
+  "..x",
+  "x.x",
+  "....x",
+  "x..xx",
+  ".uu",
+  "u.u",
+  "..f",
+  "xxX",
+  "...d",
+  "..odd",
+  ".xooo",
+  "xxood",
+])("the first of %s may not restart", (members) =>
+  expect(canRestart(members, 3_600_000)).toBe(false),
 );

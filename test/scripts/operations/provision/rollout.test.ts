@@ -68,6 +68,7 @@ function makeRollout(provider: Partial<Provider>): Rollout {
     contract: address,
     owner: address,
     kmsRoot: address,
+    fetchOthers: async () => [],
     appCompose: "{}",
     composeHash,
   };
@@ -158,7 +159,7 @@ test("the leader restarts last, so that a rollout causes one election", async ()
   }
   const placed = Object.fromEntries(members.map((name) => [name, { machine: "m1", cvm: name }]));
   for (const { url } of await listMembers(rollout, placed)) expect(url).toMatch("//127.0.0.1:");
-  await updateMembers(rollout, placed, async () => []);
+  await updateMembers(rollout, placed);
   expect(restarted).toEqual(["node1", "node3", "node2"]);
 });
 
@@ -193,7 +194,7 @@ test("members that have lost the chain all restart, but only once the new endpoi
     writeFileSync(join(rollout.dir, `${name}.env`), `ENDPOINT=${ENDPOINT}\n`);
   }
   const placed = Object.fromEntries(members.map((name) => [name, { machine: "m1", cvm: name }]));
-  const updating = updateMembers(rollout, placed, async () => []);
+  const updating = updateMembers(rollout, placed);
   await expect.poll(() => newEndpoints.checkCount).toBeGreaterThan(4);
   expect(restarted).toEqual(["node1"]);
   newEndpoints.areWorking = true;
