@@ -152,3 +152,20 @@ export function variable(text: string, previous: Variables): Variables {
     "Expected NAME=VALUE, or the name of a variable that is set in the environment.",
   );
 }
+
+export function collectVmmUrls(text: string, previous: readonly string[] = []): readonly string[] {
+  const url = isHttpUrl(text) ? new URL(text) : null;
+  if (url === null || url.href !== `${url.origin}/`) {
+    throw new InvalidArgumentError(
+      "Expected a URL such as http://host:9080, without a path. Credentials belong in DSTACK_VMM_TOKEN.",
+    );
+  }
+  if (previous.includes(url.origin)) throw new InvalidArgumentError("Expected different URLs.");
+  return [...previous, url.origin];
+}
+
+/** @returns wei */
+export function parseEther(text: string): bigint {
+  if (/^\d{1,6}(?:\.\d{1,18})?$/.test(text)) return Value.fromEther(text);
+  throw new InvalidArgumentError("Expected an amount of ether, such as 0.01.");
+}

@@ -2,7 +2,6 @@
 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
-import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Allowlists } from "../../operations/deploy/allowlists.ts";
 import { type Apps, chooseRemovedImages, noApps, readApps } from "../../operations/deploy/apps.ts";
@@ -11,15 +10,13 @@ import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
 import { type Routing, routeAroundScheduled } from "../../operations/deploy/earlierOperations.ts";
 import { buildAppCompose } from "../../operations/deploy/files.ts";
+import { chooseFunds, findFundProblems } from "../../operations/deploy/funds.ts";
 import {
   addDataFees,
   adjustGas,
-  estimateWalletFunds,
-  type Prices,
   readPrices,
   readStateCosts,
   requireAffordable,
-  transactionCostMax,
 } from "../../operations/deploy/gas.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
@@ -38,7 +35,6 @@ import {
   describeRemovedDevices,
   withDeviceStates,
 } from "../../operations/deploy/removedDevices.ts";
-import { formatEther } from "../../operations/deploy/report.ts";
 import {
   isUnlocked,
   openSigner,
@@ -55,7 +51,7 @@ import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
 import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import { type Lending, listWaitingMembers, planLending } from "../../operations/deploy/tokens.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
-import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
+import { findSecrets } from "../../operations/release/appCompose.ts";
 import { buildRequest, type ChainPhase, chooseRemovals } from "./chainPhase.ts";
 import { checkSettings } from "./checkSettings.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
@@ -87,8 +83,6 @@ export type ChainPlan = Omit<Plan, "delayedTokens"> &
     readonly voter: Voter;
     readonly warnings: readonly string[];
   };
-
-const fundedDays = 90;
 
 /** @throws UsageError; Error if the chain cannot be read, or its gas is too expensive */
 export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan> {
@@ -268,43 +262,4 @@ async function findFounderSigner(
   // The founder's account is unlocked in a rehearsal, where there are no keystores.
   const isFounderUnlocked = options.unlocked !== undefined && (await isUnlocked(rpc, founder));
   return isFounderUnlocked ? { unlocked: founder } : null;
-}
-
-/**
- * The amount for each node's wallet, in wei. The default is capped at a node's maximum cost per transaction; --fund can
- * exceed that cap.
- */
-function chooseFunds(
-  fund: bigint | undefined,
-  values: ClusterValues,
-  prices: Prices,
-  costs: StateCosts,
-): { readonly funds: bigint; readonly fundWarnings: readonly string[] } {
-  if (fund !== undefined) return { funds: fund, fundWarnings: [] };
-  const { ANCHOR_EVERY_MS = "" } = values;
-  const requiredFunds = estimateWalletFunds(
-    fundedDays,
-    Number(ANCHOR_EVERY_MS) || null,
-    costs,
-    prices,
-  );
-  const fundsMax = transactionCostMax(values);
-  if (requiredFunds <= fundsMax) return { funds: requiredFunds, fundWarnings: [] };
-  const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];
-  const warning = `wallets get ${capped}; ${fundedDays} days require ${wanted}: set the amount with --fund`;
-  return { funds: fundsMax, fundWarnings: [warning] };
-}
-
-/** With `--fund 0`, the operator funds the wallets. */
-function findFundProblems(
-  { fund = 0n }: DeployOptions,
-  prices: Prices,
-  costs: StateCosts,
-): readonly string[] {
-  // The chain demands a balance for the node's whole bid: up to twice the price, for more gas than it uses.
-  const needed = 3n * estimateWalletFunds(0, null, costs, prices);
-  if (fund === 0n || fund >= needed) return [];
-  return [
-    `--fund is too little for a node to register at the present gas price: expected at least ${formatEther(needed)}`,
-  ];
 }

@@ -3,6 +3,7 @@
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
+import { withFolderLock } from "../../operations/deploy/folderLock.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { rehearseTransactions } from "../../operations/deploy/rehearse.ts";
@@ -25,7 +26,6 @@ import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { findAppEffects, formatAppEffects } from "./appsReport.ts";
 import { type ChainPlan, listLaterSteps, planChain } from "./chainPlan.ts";
 import { parseDeployOptions } from "./cli.ts";
-import { withFolderLock } from "./folderLock.ts";
 import { withRecovery } from "./recovery.ts";
 import { formatRestoreHint, recoveryToJson } from "./recoveryReport.ts";
 import { createRun, type Run } from "./run.ts";

@@ -1,6 +1,6 @@
 /** The options with which `deploy` also runs the CVMs. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { isHttpUrl, listOf } from "../../lib/arguments.ts";
+import { collectVmmUrls, listOf } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Deployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
@@ -10,7 +10,9 @@ export function withProviderOptions(deploy: Command): Command {
     .option("--phala", "run the CVMs on Phala Cloud, with the key in PHALA_CLOUD_API_KEY")
     .addOption(
       new Option("--vmm <url...>", "run the CVMs on your own hosts, by the URLs of their VMMs")
-        .argParser(collectVmmUrls)
+        .argParser((text, previous: readonly string[] = []) =>
+          isValue(text) ? [...previous, text] : collectVmmUrls(text, previous),
+        )
         .conflicts("phala"),
     )
     .option("--full", "with --phala or --vmm: run the release's full image")
@@ -105,16 +107,4 @@ function parseClearable(name: string): string {
 
 function isValue(text: string): boolean {
   return /^\w+=/.test(text);
-}
-
-function collectVmmUrls(text: string, previous: readonly string[] = []): readonly string[] {
-  if (isValue(text)) return [...previous, text];
-  const url = isHttpUrl(text) ? new URL(text) : null;
-  if (url === null || url.href !== `${url.origin}/`) {
-    throw new InvalidArgumentError(
-      "Expected a URL such as http://host:9080, without a path. Credentials belong in DSTACK_VMM_TOKEN.",
-    );
-  }
-  if (previous.includes(url.origin)) throw new InvalidArgumentError("Expected different URLs.");
-  return [...previous, url.origin];
 }

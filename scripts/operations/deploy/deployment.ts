@@ -22,7 +22,7 @@ const creation = z.strictObject({
 });
 
 /** Where `deploy --phala` or `deploy --vmm` runs the members. */
-const hosting = z.strictObject({
+export const hosting = z.strictObject({
   provider: z.enum(["phala", "vmm"]),
   /**
    * By the names of present and former members: a machine of Phala Cloud or the URL of a VMM, and the provider's id for

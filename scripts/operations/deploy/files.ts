@@ -126,7 +126,7 @@ function gatewayValues(gateway: string | null): Readonly<Record<string, string>>
  * generate a different `allowed_envs`, and so a different compose hash. A new release adds its variables at the end of
  * the list. A line that the release does not allow is removed only if it has no value.
  */
-function withAllowedVariables(environment: string, appCompose: string): string {
+export function withAllowedVariables(environment: string, appCompose: string): string {
   const { allowed_envs } = parseAppCompose(Buffer.from(appCompose));
   const names = z.array(z.string()).parse(allowed_envs);
   const kept = environment.replace(/^(\w+)=$\n?/gm, (line, name: string) =>

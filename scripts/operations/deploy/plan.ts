@@ -12,6 +12,7 @@ import type { TimelockContract } from "../../contracts/plainTimelock.ts";
 import { applyToAllowlists, findMembersAtRisk, type RunningMember } from "./allowlists.ts";
 import { encodeMembershipCreation } from "./creation.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
+import { fundSteps } from "./funds.ts";
 import { gasLimits } from "./gas.ts";
 import { encodeRegisterApp } from "./kms.ts";
 import { planKmsRoots } from "./kmsRoots.ts";
@@ -177,17 +178,6 @@ function findOutdatedHashes(
   allowed: Membership,
 ): readonly Bytes32[] {
   return prune ? allowed.composeHashes.filter((hash) => !composeHashes.includes(hash)) : [];
-}
-
-function fundSteps({ deployment, funds }: DesiredState, { balances }: ChainState): readonly Step[] {
-  return Object.entries(deployment.members).flatMap(([name, wallet]) => {
-    if (wallet === null) return [];
-    const balance = balances.get(wallet) ?? 0n;
-    if (balance * 3n >= funds) return [];
-    const what = `fund ${name}'s wallet`;
-    const value = funds - balance;
-    return [{ what, by: "anyone", to: wallet, data: "0x", value, gas: gasLimits.transfer }];
-  });
 }
 
 const contractNames = {

@@ -277,8 +277,9 @@ export function claimCvms(
   const entries = Object.entries(placed).map(([member, record]) => {
     const isFree = ({ id, name = "", machine }: Cvm) =>
       members.includes(member) &&
-      (/^cluster-\w+-node\d+$/.test(name)
-        ? name.endsWith(`-${member}`)
+      // A VMM keeps the name that it is given, and may also run another holder's member.
+      ((URL.canParse(machine) ? /^cluster-\w+-/ : /^cluster-\w+-node\d+$/).test(name)
+        ? name.replace(/^cluster-\w+-/, "") === member
         : machine === record.machine) &&
       !claimed.has(id);
     const cvm = cvms.find(record.cvm === null ? isFree : ({ id }) => id === record.cvm);

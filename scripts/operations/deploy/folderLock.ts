@@ -4,13 +4,14 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
-import { fileNames } from "../../operations/deploy/deployment.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { fileNames } from "./deployment.ts";
+import type { DeployOptions } from "./options.ts";
 
-/** A dry run takes no lock. A run that saves no deployment leaves no new folder behind. */
+/** A dry run takes no lock. A run that saves no record leaves no new folder behind. */
 export async function withFolderLock<Value>(
   { dir, dryRun }: Pick<DeployOptions, "dir" | "dryRun">,
   work: () => Promise<Value>,
+  recordName: string = fileNames.deployment,
 ): Promise<Value> {
   if (dryRun) return await work();
   const [createdFolder] = await makeFolder(dir);
@@ -19,7 +20,7 @@ export async function withFolderLock<Value>(
     return await work();
   } finally {
     lock.release();
-    const isSaved = existsSync(join(dir, fileNames.deployment));
+    const isSaved = existsSync(join(dir, recordName));
     if (createdFolder !== undefined && !isSaved) await rm(createdFolder, { recursive: true });
   }
 }
