@@ -39,11 +39,12 @@ export function adaptCommand(file: string, invocation: Invocation): readonly str
   if (problem !== null)
     throw new UsageError(`this terminal is in a rehearsal, ${problem}. ${leaveHint}`);
   printError("This is a rehearsal: its chain, its account and its quotes are simulated.");
+  const holders = new Map(Object.entries(rehearsal.holders));
   const signed = own.args.map((arg, at) => {
     if (arg === "--account") return "--unlocked";
     // Only the chain's own endpoint signs for that account, and a sidecar's advice names a provider.
     if (own.args[at - 1] === "--rpc" && own.args.includes("--account")) return rehearsal.rpc;
-    return own.args[at - 1] === "--account" ? rehearsal.operator : arg;
+    return own.args[at - 1] === "--account" ? (holders.get(arg) ?? rehearsal.operator) : arg;
   });
   return [...signed, ...listAdditions(rehearsal, own), ...args.slice(end)];
 }
@@ -69,13 +70,16 @@ function findArgumentProblem(
   const refused = args.find((arg) => options.includes(arg) || /^DOCKER_SOCKET=/.test(arg));
   if (refused !== undefined) return `which cannot use ${refused}: leave it out`;
   const { workspace, vmmUrls } = rehearsal;
-  const folder = listValues(args, "--dir").find((dir) => !isWithin(workspace, resolve(cwd, dir)));
-  if (folder !== undefined) return `but --dir ${folder} is not: expected a folder in ${workspace}`;
+  for (const option of ["--dir", "--member-dir"]) {
+    const folder = listValues(args, option).find((dir) => !isWithin(workspace, resolve(cwd, dir)));
+    if (folder !== undefined)
+      return `but ${option} ${folder} is not: expected a folder in ${workspace}`;
+  }
   // A port on this machine may be a tunnel to a real host, so these must match exactly.
   const known = [...vmmUrls, ...listValues(args, "--rpc")];
   const isOtherHost = (arg: string) => /^https?:/i.test(arg) && !known.includes(arg);
   const isOtherProvider = args.includes(vmmUrls.length === 0 ? "--vmm" : "--phala");
-  if (name === "deploy" && (isOtherProvider || args.some(isOtherHost)))
+  if (["deploy", "join"].includes(name) && (isOtherProvider || args.some(isOtherHost)))
     return `which has its own machines: expected ${formatProvider(vmmUrls)}`;
   return findForeignUrl(rehearsal, args);
 }
@@ -98,6 +102,8 @@ function listAdditions(
   const trust = [...add("--root", root), ...add("--kms", kms)];
   const consent = isInteractive ? [] : add("--yes");
   if (name === "guardian" || name === "workload") return consent;
+  if (name === "join" && args.includes("--vmm")) return [...add("--root", root), ...consent];
+  if (name === "leave" && args.includes("--account")) return consent;
   if (name === "verify") return trust;
   // The release is only recorded. Its members run the commit's files.
   if (name === "release") return ["--rehearsed", project, "--record", join(dir, "releases.json")];

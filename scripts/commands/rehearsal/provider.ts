@@ -52,6 +52,7 @@ type Provision = (
 
 /** The real command creates root's password, and refuses other kinds of TLS. */
 const usableValues = ["TLS", "ROOT_PASSWORD"];
+const hostCountMin = 9;
 
 export async function rehearseProvider(
   options: DeployOptions,
@@ -75,7 +76,7 @@ export async function rehearseProvider(
   await requireUnused(join(dir, "logs"));
   await rm(dir, { recursive: true, force: true });
   const signal = abortOnStopRequest();
-  const providers = await startSimulatedProviders(join(dir, "logs"), options.vmm?.length ?? 0, {
+  const providers = await startSimulatedProviders(join(dir, "logs"), countHosts(options), {
     furtherImages: replay?.options.osImage,
     machineCount: options.cloudMachines,
     records: [join(dir, placeholderRecord)],
@@ -121,7 +122,7 @@ export async function rehearseProvider(
       };
     }
     const { closing } = result;
-    const provider = formatProvider(providers.vmmUrls).split(" ");
+    const provider = formatProvider(adapted.vmm ?? []).split(" ");
     return {
       ...result,
       text: await keepRehearsal(adapted, providers, result),
@@ -133,6 +134,11 @@ export async function rehearseProvider(
     await close();
     throw error;
   }
+}
+
+/** The hosts beyond those of `--vmm` are for other holders, and for replacements. */
+function countHosts({ vmm }: DeployOptions): number {
+  return vmm === undefined ? 0 : Math.max(vmm.length, hostCountMin);
 }
 
 function withRecordedOptions(
@@ -173,7 +179,7 @@ async function adaptOptions(
   return {
     ...rest,
     ...releases,
-    ...(options.vmm === undefined ? {} : { vmm: vmmUrls }),
+    ...(options.vmm === undefined ? {} : { vmm: vmmUrls.slice(0, options.vmm.length) }),
     ...(options.phala === true && options.cloudMachines === undefined && { shareMachines: true }),
     values: {
       // Members see a grant soon, and together stay within the providers' plans.
@@ -277,6 +283,6 @@ async function keepRehearsal(
     `  . ${shellWord(script)}`,
     "There the commands of docs/dstack.md and the other guides work on the rehearsal, for example:",
     '  npx dstack-cluster verify "$CONTRACT" --rpc "$ETH_RPC_URL"',
-    `  npx dstack-cluster deploy ${formatProvider(providers.vmmUrls)} --account operator --release "$RELEASE"`,
+    `  npx dstack-cluster deploy ${formatProvider(options.vmm ?? [])} --account operator --release "$RELEASE"`,
   ].join("\n");
 }

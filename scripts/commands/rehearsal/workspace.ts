@@ -11,6 +11,7 @@ import { foundryProgram } from "../../lib/foundry.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { Bucket } from "../../local/rehearsal/bucket.ts";
+import { getDeviceId } from "../../local/rehearsal/kms.ts";
 import type { SimulatedProviders } from "../../local/rehearsal/providers.ts";
 import type { RunningRehearsal } from "../../local/rehearsal/running.ts";
 import { newerImage } from "../../local/rehearsal/simulatedImages.ts";
@@ -61,6 +62,8 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
 
   const { rpc, kms, operator, root, vmmUrls, values, environment } = options.providers;
   const { basePort, accounts, machinesUrl } = options.providers;
+  const holders = { bob: accounts.BOB, carol: accounts.CAROL };
+  if (vmmUrls.length > 0) for (const name of Object.keys(holders)) await linkClone(workspace, name);
   const running: RunningRehearsal = {
     dir,
     workspace,
@@ -69,6 +72,7 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
     rpc,
     kms,
     operator,
+    holders,
     appOwner: accounts.APP_OWNER,
     basePort,
     machinesUrl,
@@ -100,6 +104,13 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
     `# Takes a machine's name or "machines" to kill hosts, a gateway's domain to stop it, or "images" to delist the OS images.\n${fault}\n`,
   );
   return running.script;
+}
+
+/** Stands in for a holder's clone of the owner's repository, and needs no `git pull`. */
+async function linkClone(workspace: string, holder: string): Promise<void> {
+  await makeFolder(join(workspace, holder));
+  for (const name of ["deployment", "compose", "node_modules"])
+    await symlink(join("..", name), join(workspace, holder, name));
 }
 
 /** From now on, the terminals that have entered the workspace refuse all commands. Its files stay. */
@@ -150,7 +161,12 @@ function formatScript(
     ...providers.environment,
     ...(bucket && { BACKUP_S3_CREDENTIALS: bucket.credentials }),
   };
+  const hosts = providers.vmmUrls.flatMap((url, at) => [
+    [`HOST${at + 1}`, url],
+    [`DEVICE${at + 1}`, getDeviceId(`host${at + 1}`)],
+  ]);
   const ofGuides = {
+    ...Object.fromEntries(hosts),
     RPC_URLS: providers.values.RPC_URLS,
     CONTRACT: contract,
     RELEASE: nextRelease,

@@ -45,7 +45,9 @@ export type SimulatedProviders = {
   /** An unlocked account with ether. */
   readonly operator: Address;
   /** Further such accounts, by their variables in the guides. */
-  readonly accounts: Readonly<Record<"MULTISIG" | "GUARDIAN" | "APP_OWNER", Address>>;
+  readonly accounts: Readonly<
+    Record<"MULTISIG" | "GUARDIAN" | "APP_OWNER" | "BOB" | "CAROL", Address>
+  >;
   readonly appOwnerKey: string;
   /** The file with the root certificate of the machines' quotes. */
   readonly root: string;
@@ -164,15 +166,11 @@ export async function startSimulatedProviders(
       });
     }
     const cloud = vmmCount === 0 ? conditions : null;
-    const accounts = await createViemActions(endpoint).getAddresses();
-    const getAccount = (at: number) => accounts[at]?.toLowerCase() as Address;
     return {
       basePort,
       rpc,
       kms,
-      operator: getAccount(1),
-      accounts: { MULTISIG: getAccount(2), GUARDIAN: getAccount(3), APP_OWNER: getAccount(4) },
-      appOwnerKey: deriveAccountKey(4),
+      ...assignAccounts(await createViemActions(endpoint).getAddresses()),
       root: attestationRoot(scratch),
       gatewayPort: gateway.port,
       gatewayCa,
@@ -198,4 +196,21 @@ export async function startSimulatedProviders(
     await close();
     throw error;
   }
+}
+
+function assignAccounts(
+  unlocked: readonly string[],
+): Pick<SimulatedProviders, "operator" | "accounts" | "appOwnerKey"> {
+  const getAccount = (at: number) => unlocked[at]?.toLowerCase() as Address;
+  return {
+    operator: getAccount(1),
+    accounts: {
+      MULTISIG: getAccount(2),
+      GUARDIAN: getAccount(3),
+      APP_OWNER: getAccount(4),
+      BOB: getAccount(5),
+      CAROL: getAccount(6),
+    },
+    appOwnerKey: deriveAccountKey(4),
+  };
 }

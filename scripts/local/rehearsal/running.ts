@@ -21,6 +21,8 @@ const runningSchema = z.object({
   rpc: z.string(),
   kms: hex,
   operator: z.string(),
+  /** The accounts of the other holders, by the names of their keystores in the guide. */
+  holders: z.record(z.string(), z.string()),
   /** The account that owns the contracts of apps. */
   appOwner: hex,
   root: z.string(),
