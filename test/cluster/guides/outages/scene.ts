@@ -37,9 +37,11 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
   /** Waits until the sidecar has verified the members, and each member has tried to read the chain. */
   async function hop(minutes: number): Promise<void> {
     const logLength = cvm.terminal.output().length;
-    // A member would take a write in flight for one that has timed out.
-    await shop.betweenWrites(() => clock.hop(minutes));
-    await expect.poll(() => clock.listEvents(url)).toContain("verified");
+    // A member would take a write in flight for one that has timed out. And the gateway cuts connections that the hop has made five hours old.
+    await shop.betweenWrites(async () => {
+      await clock.hop(minutes);
+      await expect.poll(() => clock.listEvents(url)).toContain("verified");
+    });
     const countChecks = () => clock.listEvents(url).filter((event) => event === "checked").length;
     await expect.poll(countChecks).toBeGreaterThan(0);
     for (const member of members) {
