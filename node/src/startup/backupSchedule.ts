@@ -37,9 +37,9 @@ export async function runBackupSchedule(
   };
   onChange({ schedule });
   if (credentials === null) {
+    // This is no failure: other holders lack the owner's credentials. An alert fires if no member writes a backup.
     const reason = "BACKUP_S3_CREDENTIALS is not set at this member";
-    log.warn({ reason }, "this member cannot write scheduled backups");
-    return noteFailure(reason);
+    return log.warn({ reason }, "this member leaves scheduled backups to the others");
   }
   const calendar = parseCalendar(schedule);
   const nowMs = () => Math.round(service.timeMs());

@@ -151,3 +151,21 @@ test("the mirror does not touch another cluster's tables", async () => {
   );
   expect(await select("cluster FROM dstack_cluster.mirror")).toEqual([{ cluster: "0x01" }]);
 });
+
+test.each([
+  ["without the password leaves the copy to the others", "", null],
+  ["with a wrong password reports an outage", ":wrong", expect.stringContaining("password")],
+])("a member %s", async (_, password, expected) => {
+  const mirror = createMirrorService(server.url.replace(":hunter2", password));
+  const stop = new AbortController();
+  const problem = Promise.withResolvers<string | null>();
+  const context = {
+    ...market.cluster.at(mirror, "0x", () => Promise.reject(new Error("no chain"))),
+    signal: stop.signal,
+    dependsOn: () => problem.resolve,
+  };
+  const running = new Map(mirror.daemons).get("copy")?.(context);
+  expect(await problem.promise).toEqual(expected);
+  stop.abort();
+  await expect(running).rejects.toThrow("aborted");
+});
