@@ -306,6 +306,14 @@ groups:
         annotations:
           summary: "Attestations that {{ $labels.instance }} rejects: {{ $value }}"
           description: Its /members lists them with the reasons. Run `dstack-cluster verify` to check them yourself.
+      # Members have run different compose hashes for a day, for example because a holder is late with an upgrade.
+      - alert: MembersRunDifferentCode
+        expr: max by (job) (dstack_cluster_members_on_other_code) > 0
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: Members have run different code for a day
+          description: "`dstack-cluster doctor` names who is behind. A holder runs `git pull` and `join --vmm`, or the owner evicts it with `deploy --prune`."
       # The [certificate in `TLS_CERT`](docs/reference/access.md#an-ordinary-certificate) expires within a week. Lower this limit if your
       # certificates are short-lived.
       - alert: CertificateExpiring

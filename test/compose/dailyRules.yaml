@@ -70,3 +70,18 @@ tests:
             exp_annotations:
               summary: The wallet of node1 will be empty within a week
               description: Send funds to `node.wallet` in its /status. If apps' anchors spend too much, lower APP_ANCHORS_PER_DAY.
+  - interval: 5m
+    input_series:
+      # Only the holder's member is scraped. The holder catches up after 25 hours.
+      - series: dstack_cluster_members_on_other_code{job="c", instance="bob1"}
+        values: 4x300 0x24
+    alert_rule_test:
+      - { eval_time: 23h, alertname: MembersRunDifferentCode, exp_alerts: [] }
+      - eval_time: 24h30m
+        alertname: MembersRunDifferentCode
+        exp_alerts:
+          - exp_labels: { severity: warning, job: c }
+            exp_annotations:
+              summary: Members have run different code for a day
+              description: "`dstack-cluster doctor` names who is behind. A holder runs `git pull` and `join --vmm`, or the owner evicts it with `deploy --prune`."
+      - { eval_time: 26h, alertname: MembersRunDifferentCode, exp_alerts: [] }

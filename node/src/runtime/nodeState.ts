@@ -64,6 +64,7 @@ export type NodeIdentity = {
   readonly wallet: MemberId;
   readonly instanceId: string;
   readonly endpoint: string;
+  readonly composeHash: string;
   /** The measured app-compose.json; null if it is private. */
   readonly appCompose: string | null;
 };

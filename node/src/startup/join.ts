@@ -49,6 +49,7 @@ export async function join(
     wallet: enclave.wallet.address,
     instanceId: enclave.instanceId,
     endpoint: fillPlaceholders(config.endpoint, enclave),
+    composeHash: enclave.composeHash,
     appCompose: enclave.publicAppCompose,
   };
   if (isControlledByHost(context, enclave)) return;

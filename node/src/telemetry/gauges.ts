@@ -5,7 +5,7 @@ import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeStatus } from "../runtime/nodeApi.ts";
 import { getClusterTime, listServiceFailures, type NodeState } from "../runtime/nodeState.ts";
 import { measureAnchorOverdueMs } from "../runtime/report/anchors.ts";
-import { attestedCounts } from "../runtime/report/memberReport.ts";
+import { attestedCounts, countMembersOnOtherCode } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, getHealth, getNodeStatus, hasLeader } from "../runtime/report/report.ts";
 import { readClusterVersion } from "../stateMachine/clusterVersion.ts";
 import { readAlarmedMembers } from "../stateMachine/etcd/alarms.ts";
@@ -45,6 +45,7 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
   gauge("members", () => status().members);
   gauge("attested_members", () => attestedCounts(nodeState, now())?.attested ?? null);
   gauge("refused_members", () => attestedCounts(nodeState, now())?.refused ?? null);
+  gauge("members_on_other_code", () => countMembersOnOtherCode(nodeState, now()));
   gauge("last_index", () => status().lastIndex);
   gauge("anchored_index", () => status().anchor?.index ?? null);
   gauge("anchor_overdue_seconds", () => {

@@ -76,6 +76,15 @@ export function attestedCounts(
   return { attested: attested.length, refused: refused.length };
 }
 
+/** Counts the members whose verified boot has another compose hash than this node. */
+export function countMembersOnOtherCode(nodeState: NodeState, nowMs: number): number | null {
+  const own = nodeState.identity?.composeHash;
+  const others = memberStatuses(nodeState, nowMs)?.filter(
+    ({ attested }) => attested && "composeHash" in attested && attested.composeHash !== own,
+  );
+  return others?.length ?? null;
+}
+
 type MemberStatusInput = {
   readonly record: MemberRecord;
   readonly name: string;

@@ -417,7 +417,7 @@ test("the measured file is served once it is known, unless it is private", () =>
     loopDelayMs: () => null,
   });
   expect(appCompose).toThrow("the guest agent has not responded yet");
-  const identity = { wallet: a.member, instanceId: "ab", endpoint: "" };
+  const identity = { wallet: a.member, instanceId: "ab", endpoint: "", composeHash: "c0" };
   nodeState.identity = { ...identity, appCompose: null };
   expect(appCompose).toThrow("its public_tcbinfo is false");
   nodeState.identity = { ...identity, appCompose: "{}" };

@@ -17,6 +17,7 @@ import type {
 } from "../../../../node/src/runtime/ports.ts";
 import {
   attestedCounts,
+  countMembersOnOtherCode,
   leaderHeardAgoMs,
   memberStatuses,
   peerStatuses,
@@ -103,7 +104,13 @@ function createNodeState(
       startedMs: 0,
       attestationRoot: "intel",
     }),
-    identity: { wallet: addressForSlot(0), instanceId: "ab", endpoint: "", appCompose: null },
+    identity: {
+      wallet: addressForSlot(0),
+      instanceId: "ab",
+      endpoint: "",
+      composeHash: "c0",
+      appCompose: null,
+    },
     member: member as Member,
     parts: known && ({ attestation: { verdicts: known } } as MemberParts),
     names,
@@ -170,4 +177,11 @@ test.each([
 test("the leader's age is null while no leader is known", () => {
   expect(leaderHeardAgoMs(stateWithVerdicts)).toBeNull();
   expect(leaderHeardAgoMs({ ...stateWithVerdicts, member: null })).toBeNull();
+});
+
+test("a verified member counts as running other code only if its compose hash is not this node's", () => {
+  const { identity } = stateWithVerdicts;
+  const upgraded = identity && { ...identity, composeHash: appraisal.composeHash };
+  expect(countMembersOnOtherCode(stateWithVerdicts, nowMs)).toBe(1);
+  expect(countMembersOnOtherCode({ ...stateWithVerdicts, identity: upgraded }, nowMs)).toBe(0);
 });

@@ -97,7 +97,13 @@ function createNodeState(
       startedMs: 0,
       attestationRoot: "intel",
     }),
-    identity: { wallet: addressForSlot(0), instanceId: "ab", endpoint, appCompose: null },
+    identity: {
+      wallet: addressForSlot(0),
+      instanceId: "ab",
+      endpoint,
+      composeHash: "c0",
+      appCompose: null,
+    },
     chain: {
       chainId: 31_337,
       callContract: async () => null,

@@ -153,6 +153,7 @@ async function join(
     wallet: boot.member,
     instanceId: boot.member.slice(2),
     endpoint: "",
+    composeHash: "c0",
     appCompose: null,
   };
   const chain = connectChain(options.chain, boot.member);
