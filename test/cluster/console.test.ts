@@ -99,6 +99,9 @@ test("the overview shows each member's name, token and wallet, and that its quot
     const svg = await (await fetch((await picture.getAttribute("src")) ?? "")).text();
     expect(svg).toMatch(new RegExp(`>${name}<.*>Active<`));
   }
+  await page.getByText(/^0x\w{40} holds 3 of the 3 members, which is a quorum\.$/).waitFor();
+  const holders = await rows.locator('[data-name="Holder"]').allTextContents();
+  expect(holders).toEqual(members.map(() => expect.stringMatching(/^0x/)));
   // This rejects if the browser blocked a picture, or could not parse it.
   await page.evaluate("Promise.all([...document.images].map((image) => image.decode()))");
   await page.getByText("simulated TEE").waitFor();

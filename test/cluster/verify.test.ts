@@ -112,6 +112,9 @@ test("the command prints one line per member, and exits with 0", async () => {
   expect(output).toMatch(/^root +"Simulated SGX Root CA": not Intel's, /m);
   expect(output.match(/^node\d(, leader)?: 0x[0-9a-f]{40} at http:.*: ok$/gm)).toHaveLength(3);
   expect(output).toMatch(/^warning: simulator: /m);
+  expect(output).toMatch(
+    /\nholders +0x\w{40} holds 3 of the 3 members, which is a quorum\.\nroot /,
+  );
   expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
 });
 

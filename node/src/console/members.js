@@ -2,8 +2,9 @@
 import { summarizeAttestation } from "./attestation.js";
 import { entriesBehind, isHealthy, isReachable } from "./clusterState.js";
 import { h, setAttribute, setText, shortHash, syncList } from "./dom.js";
-import { ago, count, hostOf, webUrl } from "./format.js";
+import { abbreviate, ago, count, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
+import { request } from "./request.js";
 import { isBehindConnect } from "./source.js";
 import { tokenPicture } from "./tokenPicture.js";
 
@@ -12,12 +13,17 @@ import { tokenPicture } from "./tokenPicture.js";
 /** @import { Component, Panel } from "./dom.js" */
 
 /**
- * @typedef {{ member: Member, contract: Report["contract"], own: Report | null | undefined, verdict: Verdict, wallet: string }} MemberRow
+ * @typedef {{ member: Member, contract: Report["contract"], own: Report | null | undefined, verdict: Verdict, wallet: string, holder: string }} MemberRow
+ * @typedef {{ tokens: { tokenId: string, holder: string }[], summary: string }} Holders
  */
+
+/** The node has the holders in its cache, so asking again costs no request to the chain. */
+const holdersRefreshMs = 30_000;
 
 const columns = [
   "Member",
   "Token",
+  "Holder",
   "Wallet",
   "Role",
   "On the contract",
@@ -36,16 +42,34 @@ export function membersTable(reports) {
   /** @type {(rows: readonly MemberRow[]) => void} */
   const show = syncList(body, ({ wallet }) => wallet, memberRow);
   const heads = columns.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
+  const summary = h("caption", { class: "quiet" });
   const table = h(
     "table",
     { class: "members cards", role: "table", "aria-label": "Members" },
+    summary,
     h("thead", { role: "rowgroup" }, h("tr", { role: "row" }, ...heads)),
     body,
   );
+  /** @type {Holders | null} */
+  let holders = null;
+  let asked = { roster: "", timeMs: 0 };
+
+  /** @param {string} roster */
+  async function refreshHolders(roster) {
+    if (roster === asked.roster && performance.now() < asked.timeMs + holdersRefreshMs) return;
+    asked = { roster, timeMs: performance.now() };
+    const response = await request("@cluster/holders")
+      .then((found) => found.json())
+      .catch(() => null);
+    if (roster === asked.roster) holders = response?.holders ?? null;
+  }
+
   return {
     element: table,
     update(report) {
       const { members, contract } = report;
+      void refreshHolders(String(members?.map(({ wallet, role }) => [wallet, role === "pending"])));
+      setText(summary, holders?.summary ?? "");
       show(
         (members ?? []).map((member) => ({
           member,
@@ -53,6 +77,7 @@ export function membersTable(reports) {
           own: member.attestation === "self" ? report : reports.get(member.wallet),
           verdict: summarizeAttestation(member.wallet, report, reports),
           wallet: member.wallet,
+          holder: holders?.tokens.find(({ tokenId }) => tokenId === member.tokenId)?.holder ?? "",
         })),
       );
       table.hidden = members === null;
@@ -67,7 +92,8 @@ export function membersTable(reports) {
 function memberRow({ member: { wallet } }) {
   // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const cells = columns.slice(1).map((name) => h("td", { role: "cell", "data-name": name }));
-  const [token, walletCell, role, contract, own, lastHeardCell, lag, attestation] = cells;
+  const [token, holderCell, walletCell, role, contract, own, lastHeardCell, lag, attestation] =
+    cells;
   const link = h("a", { rel: "noreferrer" });
   const name = h("strong");
   // In a narrow window a member takes one line, until the user expands it.
@@ -90,10 +116,12 @@ function memberRow({ member: { wallet } }) {
   const showVerdict = attestationCell(attestation);
   return {
     element: h("tr", { role: "row" }, head, ...cells),
-    update({ member, contract: listed, own: report, verdict }) {
+    update({ member, contract: listed, own: report, verdict, holder }) {
       setText(name, member.name);
       const standing = contractStatus(member, listed);
       setText(tokenId, `#${member.tokenId}`);
+      setText(holderCell, holder === "" ? "–" : abbreviate(holder));
+      setAttribute(holderCell, "title", holder);
       void picture.update({ tokenId: member.tokenId, standing });
       setText(slot, member.role === "pending" ? "" : `Slot ${member.slot} on the contract`);
       setAttribute(link, "href", webUrl(member.endpoint));

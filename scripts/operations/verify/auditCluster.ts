@@ -6,6 +6,7 @@ import type { Audit, MeasuredMember } from "./audit/facts.ts";
 import type { MemberVerdict } from "./examine.ts";
 import { findGrantWarnings } from "./grants/describeGrants.ts";
 import { listPrivateGrants } from "./grants/listPrivateGrants.ts";
+import { readHolders } from "./holders.ts";
 import type { VerifyOptions } from "./options.ts";
 import { listRecoveries } from "./recoveries/listRecoveries.ts";
 import { isAccepted, memberName, type Report } from "./report.ts";
@@ -45,6 +46,7 @@ export async function auditCluster(
   const pending = await listPending(endpoints, { contract }).catch(toUnreadOperations);
   const report = {
     ...verified,
+    holders: await readHolders(endpoints, cluster, (wallet) => memberName(wallet, verified)),
     pendingOperations: pending,
     recoveries: await listRecoveries(endpoints, cluster, pending),
     ...(delayPolicy && { minDelay: checkMinDelay(pending, delayPolicy) }),

@@ -1,15 +1,17 @@
 /** Formats a verdict as text and as JSON. */
 
+import type { Holders } from "../../../node/src/runtime/contract/holders.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import { findGatewayDomain } from "../../clusterAccess/gatewayDomain.ts";
 import { columns } from "../../lib/columns.ts";
-import type { Audit } from "./audit/facts.ts";
+import type { Audit, Unknown } from "./audit/facts.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
 import { callerCheckName, type Finding, groups, judge } from "./finding.ts";
 import type { Trust, VerifyTarget } from "./findTarget.ts";
 import { formatGrants } from "./grants/describeGrants.ts";
 import type { PrivateGrants } from "./grants/listPrivateGrants.ts";
+import { formatHolders } from "./holders.ts";
 import type { Fork } from "./logRoot.ts";
 import { describeUnfinishedRecovery } from "./recoveries/completion.ts";
 import { formatRecoveries } from "./recoveries/describeRecoveries.ts";
@@ -36,6 +38,8 @@ export type Report = {
   readonly recoveries?: Recoveries;
   /** Present together with `recoveries`. */
   readonly pendingOperations?: PendingOperations;
+  /** Present together with `recoveries`. */
+  readonly holders?: Holders | Unknown;
   /** Absent without `--min-delay`. */
   readonly minDelay?: DelayCheck;
   /** Whether the caller refuses a cluster with a warning. */
@@ -105,6 +109,7 @@ function formatHeader(report: Report): readonly string[] {
   const origin = target.pinned ? "" : `, as ${target.nodeUrl} names it: not pinned`;
   const waiting = pending.length === 0 ? "" : `, ${pending.length} pending and not verified`;
   const anchor = view.anchor === null ? "none" : `index ${view.anchor.index}`;
+  const holders = report.holders === undefined ? [] : formatHolders(report.holders);
   const details = [
     ["code", cluster.codeHash],
     ["chain", `block ${block.number}, by ${target.endpoints.map(({ name }) => name).join(", ")}`],
@@ -117,6 +122,7 @@ function formatHeader(report: Report): readonly string[] {
     ["contract", `${cluster.contract} on chain ${cluster.chainId}${origin}`],
     ...(isVerbose ? details : []),
     ["members", `${members.length}, a quorum is ${verdict.quorum}${waiting}`],
+    ...holders.map((line, index) => [index === 0 ? "holders" : "", line]),
     ["root", formatRoot(trust)],
   ]);
 }
@@ -383,6 +389,7 @@ export function reportToJson(report: Report): object {
       judgement: judge(member.findings),
       node: target.nodeNames.get(member.wallet) ?? null,
     })),
+    holders: report.holders ?? null,
     given,
     commonCheckpoint: logs.common,
     behind: logs.laggards,

@@ -11,6 +11,7 @@ const differentRoutes = {
     ...[
       "/@cluster/app-compose",
       "/@cluster/effects",
+      "/@cluster/holders",
       "/@cluster/logs/*",
       "/wallet-info",
       "/api/dashboard/stats",

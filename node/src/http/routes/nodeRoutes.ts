@@ -84,6 +84,13 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
   {
     method: "GET",
+    path: "/@cluster/holders",
+    about: "who holds each member's token, and whether one address holds a quorum",
+    details: "`holders` is null if the contract cannot be read.",
+    handle: async ({ getHolders }) => jsonResponse({ holders: await getHolders() }),
+  },
+  {
+    method: "GET",
     path: "/peers",
     about: "latency and traffic between this node and each other member",
     handle: peers,

@@ -99,6 +99,7 @@ export const uncompared: Readonly<Record<string, string>> = {
   "GET /api/v1/deployments/{name}/image": "needs a container engine",
   "POST /api/v1/jobs/{id}/description": "needs a chain",
   "GET /@cluster/tokens/{id}": "needs a chain",
+  "GET /@cluster/holders": "needs a chain",
   "POST /@cluster/admission/secret": "needs a workload's certificate",
   "POST /@cluster/admission/connections": "needs a workload's certificate",
   "POST /@cluster/logs": "needs root's password",
