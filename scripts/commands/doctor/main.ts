@@ -34,6 +34,7 @@ import type { ProviderQuery } from "../../operations/doctor/provider.ts";
 import {
   type DoctorOptions,
   findTarget,
+  isCheckout,
   type OnDstack,
   type Target,
 } from "../../operations/doctor/target.ts";
@@ -111,6 +112,7 @@ async function checkDstackCluster(
   const composeHash = deployment === null ? null : await readComposeHash(dir);
   const rpc = withReadRetries(await findResponsiveEndpoint(endpoints), timeoutMs);
   const isInCvm = deployment === null;
+  const mayLackPassword = !isInCvm && isCheckout(dir, deployment);
   const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
   if (wait && app !== null) {
@@ -149,7 +151,7 @@ async function checkDstackCluster(
     ...(isInCvm && dockerSocket !== null ? [checkEngine(dockerSocket)] : []),
     ...(databaseUrl === null
       ? []
-      : [checkDatabase(databaseUrl, { timeoutMs, isBesideNodes: isInCvm })]),
+      : [checkDatabase(databaseUrl, { timeoutMs, isBesideNodes: isInCvm, mayLackPassword })]),
     catchAsFailure(
       checkPccs(config, timeoutMs),
       "PCCS",
@@ -169,7 +171,7 @@ async function checkDstackCluster(
     checkMembers(rpc, {
       contract,
       otherEndpoints: patient.filter(({ name }) => name !== rpc.name),
-      names: deployment?.members ?? {},
+      deployment,
       addresses,
       composeHash,
       composeHashes: deployment?.composeHashes ?? [],

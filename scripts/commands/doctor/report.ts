@@ -11,7 +11,7 @@ import { setRunObserver } from "../../lib/runObserver.ts";
 import { printError } from "../../lib/terminal.ts";
 import { fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
 import { checkProvider } from "../../operations/doctor/provider.ts";
-import type { DoctorOptions } from "../../operations/doctor/target.ts";
+import { type DoctorOptions, isCheckout } from "../../operations/doctor/target.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
 import { listHomes } from "../../operations/provision/readiness.ts";
 import { type RecordedRun, readDeployRun } from "../../operations/report/format.ts";
@@ -38,7 +38,7 @@ async function withReport(options: DoctorOptions, check: () => Promise<Result>):
   setRunObserver(createObserver(recorder));
   const result = await catchToResult(check);
   const { hosting } = deployment;
-  if (hosting !== undefined) {
+  if (hosting !== undefined && !(hosting.provider === "vmm" && isCheckout(dir, deployment))) {
     const hosts = hosting.provider === "vmm" ? { vmm: [...new Set(listHomes(deployment))] } : {};
     await openProvider(deployment, { dir, recorder, ...hosts }, process.env).catch(
       (error: unknown) => printError(`warning: the report lacks the CVMs: ${describeError(error)}`),

@@ -15,6 +15,7 @@ export async function checkWeaknesses(
   // The audit has sorted them by name.
   const { members } = facts ?? options;
   const names = members.flatMap(({ name, composeHash }) => (composeHash === ownHash ? name : []));
+  const memberCount = members.length + options.otherMembers.length;
   const isReleaseKnown = !warnings.some(({ topic }) => topic === "release");
   return [
     ...(names.length === 0
@@ -24,7 +25,7 @@ export async function checkWeaknesses(
       topic === "release" && isReleaseKnown ? healthy(topic, text) : [],
     ),
     ...warnings.map(({ topic, found, remedy }) => doubtful(topic, found, remedy)),
-    ...describeSharedMachines(members, (count) => isCrowded(count, members.length)).map((found) =>
+    ...describeSharedMachines(members, (count) => isCrowded(count, memberCount)).map((found) =>
       doubtful("machines", found, "keep backups, and spread the members if you get more machines"),
     ),
   ];

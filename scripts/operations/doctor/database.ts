@@ -1,12 +1,15 @@
 /** Checks the PostgreSQL database in which members keep a mirror of events and jobs. It changes nothing there. */
+import { connect, MissingPasswordError } from "../../../node/src/services/mirror/connect.ts";
 import { schema } from "../../../node/src/services/mirror/layout.ts";
 import { describeError } from "../../lib/failure.ts";
-import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, healthy, unjudged } from "./diagnosis.ts";
 
 export type DatabaseOptions = {
   readonly timeoutMs: number;
   /** Whether this machine is on the nodes' network. From elsewhere, the database may be unreachable by design. */
   readonly isBesideNodes: boolean;
+  /** Whether the caller may be a holder, who does not have the owner's password. */
+  readonly mayLackPassword?: boolean;
 };
 
 const check = "database";
@@ -20,7 +23,7 @@ const privilegesQuery = `SELECT
 /** @param url may include the password, so only its host and port appear in messages */
 export async function checkDatabase(
   url: string,
-  { timeoutMs, isBesideNodes }: DatabaseOptions,
+  { timeoutMs, isBesideNodes, mayLackPassword }: DatabaseOptions,
 ): Promise<readonly Diagnosis[]> {
   const { Client, DatabaseError } = await import("pg");
   const client = new Client({
@@ -32,7 +35,7 @@ export async function checkDatabase(
   client.on("error", () => undefined);
   const hostAndPort = `${client.host}:${client.port}`;
   try {
-    await client.connect();
+    await connect(client);
     const [{ isReadOnly, mayCreate, mayWrite }] = (await client.query(privilegesQuery)).rows;
     if (isReadOnly)
       return [failure(check, `${hostAndPort} is read-only`, "name the primary in DATABASE_URL")];
@@ -46,7 +49,10 @@ export async function checkDatabase(
     return [healthy(check, `${hostAndPort} has the mirror up to revision ${row?.revision ?? 0}`)];
   } catch (error) {
     const problem = `${hostAndPort}: ${describeError(error)}`;
-    if (error instanceof DatabaseError || isBesideNodes) {
+    const lacksPassword = error instanceof MissingPasswordError;
+    if (lacksPassword && mayLackPassword)
+      return [unjudged(check, problem, "only the owner's members need it")];
+    if (error instanceof DatabaseError || lacksPassword || isBesideNodes) {
       return [failure(check, problem, "check DATABASE_URL and DATABASE_PASSWORD")];
     }
     return [doubtful(check, problem, "that is fine if only the members can reach it")];

@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { listNames } from "../../../node/src/runtime/contract/memberNames.ts";
 import { get } from "../../clusterAccess/request.ts";
+import { findRestartObstacle } from "../provision/memberState.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
@@ -16,8 +17,17 @@ const filesSchema = z.object({
 const healthSchema = z.object({ files: filesSchema.nullish(), condition: z.string().optional() });
 
 type Files = z.infer<typeof filesSchema>;
-type Report = {
+type Member = {
   readonly name: string;
+  readonly member: {
+    readonly endpoint: string;
+    readonly departing?: boolean;
+    readonly revoked?: boolean;
+  };
+  /** Present for another holder's member. Members with the same holder count as one folder's. */
+  readonly otherHolder?: string | undefined;
+};
+type Report = Member & {
   readonly isHealthy: boolean;
   readonly files: Files | null;
   readonly isRestoring?: boolean;
@@ -28,14 +38,14 @@ const rescueRemedy =
   "if most members are lost for good, `dstack-cluster backup FILE --last-signed` backs up any that is left, and `deploy --recover FILE` brings the cluster back: see docs/recover.md";
 
 export async function checkFiles(
-  members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],
+  members: readonly Member[],
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
   if (members.length === 0) return [];
   const reports = await Promise.all(
-    members.map(async ({ name, member }) => ({
-      name,
-      ...(await fetchHealth(member.endpoint, timeoutMs)),
+    members.map(async (each) => ({
+      ...each,
+      ...(await fetchHealth(each.member.endpoint, timeoutMs)),
     })),
   );
   return [
@@ -46,7 +56,10 @@ export async function checkFiles(
 }
 
 /** A member that does not serve reports its files too, and they may be the last copies. */
-async function fetchHealth(endpoint: string, timeoutMs: number): Promise<Omit<Report, "name">> {
+async function fetchHealth(
+  endpoint: string,
+  timeoutMs: number,
+): Promise<Omit<Report, keyof Member>> {
   let isServing = false;
   const client = createNodeClient(endpoint, timeoutMs, async (...request) => {
     const response = await get(...request);
@@ -80,11 +93,19 @@ function diagnoseRestart(reports: readonly Report[]): Diagnosis {
   if (!reports.some(({ isHealthy }) => isHealthy))
     return doubtful("restart", "not safe, because no member serves", rescueRemedy);
   const nameAll = (selected: readonly Report[]) => listNames(selected.map(({ name }) => name));
-  const notReady = reports.filter(({ isHealthy, files }) => !isHealthy || files?.ok === false);
-  if (notReady.length > 0) {
-    const found = `not safe yet, because of ${nameAll(notReady)}`;
+  const notReady = reports.filter((report) => !isReady(report));
+  const safe = reports.filter((report) => isReady(report) && mayRestart(report, reports));
+  const blocked = reports.filter((report) => isReady(report) && !safe.includes(report));
+  if (safe.length === 0 || blocked.some(({ otherHolder }) => otherHolder === undefined)) {
+    const exception = safe.length === 0 ? "" : `; only one of ${nameAll(safe)} may restart`;
+    const found = `not safe yet, because of ${nameAll(notReady)}${exception}`;
     return doubtful("restart", found, "keep the running members up until that has changed");
   }
+  if (notReady.length > 0)
+    return healthy(
+      "restart",
+      `a quorum remains without ${nameAll(notReady)}, so it is safe to restart one of ${nameAll(safe)}`,
+    );
   const unknown = reports.filter(({ files }) => files === null);
   const notes = [
     reports.length < 3
@@ -95,4 +116,20 @@ function diagnoseRestart(reports: readonly Report[]): Diagnosis {
       : [`the release of ${nameAll(unknown)} does not report its files`]),
   ];
   return healthy("restart", notes.join("; "));
+}
+
+function isReady({ isHealthy, files, member, otherHolder }: Report): boolean {
+  const isLeaving = otherHolder !== undefined && (member.departing || member.revoked);
+  return isHealthy && files?.ok !== false && !isLeaving;
+}
+
+/** Applies the rule of `deploy` and `join`, as this member's holder would. Names need not be unique, so positions stand in. */
+function mayRestart(own: Report, reports: readonly Report[]): boolean {
+  const states = reports.map((report, position) => {
+    const problem = isReady(report) ? null : "it is not ready";
+    const isForeign = report.otherHolder !== own.otherHolder;
+    const state = { problem, bootKey: null, cannotStart: false, isOutdated: true, isForeign };
+    return [`${position}`, state] as const;
+  });
+  return findRestartObstacle(`${reports.indexOf(own)}`, new Map(states), 0) === null;
 }

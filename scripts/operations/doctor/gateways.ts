@@ -2,6 +2,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findGatewayDomain } from "../../clusterAccess/gatewayDomain.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { readTokenNames } from "../../lib/memberNames.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { findCrowdedGateways } from "../provision/readiness.ts";
 import { type Diagnosis, doubtful } from "./diagnosis.ts";
@@ -12,8 +13,11 @@ export async function checkGateways(
   deployment: Deployment | null,
 ): Promise<readonly Diagnosis[]> {
   const { members } = await membershipReader(rpc, contract).membership();
-  const sites = members.map(({ wallet, endpoint }) => {
-    const name = memberName(deployment?.members ?? {}, wallet) ?? wallet;
+  const tokenIds = members.map(({ tokenId }) => tokenId);
+  const tokenNames = await readTokenNames(rpc, contract, tokenIds).catch(() => null);
+  const sites = members.map(({ wallet, endpoint, tokenId }) => {
+    const name =
+      memberName(deployment?.members ?? {}, wallet) ?? tokenNames?.get(tokenId) ?? wallet;
     const gateway = findGatewayDomain(endpoint);
     return { name, gateway, machine: deployment?.hosting?.members[name]?.machine };
   });

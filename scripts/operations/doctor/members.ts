@@ -10,10 +10,9 @@ import { exitReportSchema } from "../../../node/src/runtime/report/memberLog.ts"
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
 import { anyKey, connectTls } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
-import { readMemberNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { findMissingEntries, type Measurements } from "../deploy/allowlists.ts";
-import { type Address, type Bytes32, type Deployment, memberName } from "../deploy/deployment.ts";
+import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { estimateDailyCost, readPrices } from "../deploy/gas.ts";
 import { earlyRemovalRemedy } from "../deploy/kmsRoots.ts";
 import { readAllowlists } from "../deploy/membership.ts";
@@ -30,6 +29,7 @@ import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkAppOs } from "./appOs.ts";
 import { checkWeaknesses } from "./audit.ts";
+import { checkBehind, holderUpdate } from "./behind.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { checkChainGrace, readOwnerDelayMs } from "./chainGrace.ts";
 import { checkDeadlines } from "./deadlines.ts";
@@ -37,6 +37,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
+import { type NamedMember, nameMembers } from "./holders.ts";
 import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
@@ -50,11 +51,17 @@ const fundedDaysMin = 30;
 const recentExitMs = 24 * 3_600_000;
 const recoveryRemedy = "run `dstack-cluster deploy` again, with that backup in --recover";
 const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
+const foreignRemedies = {
+  gas: "send it ether, or its holder runs `dstack-cluster join --vmm`",
+  lists: `${holderUpdate}; the owner allows a new machine with \`deploy --invite\``,
+  unreachable:
+    "its holder checks its CVM and its gateway, and replaces a lost CVM with `dstack-cluster join --vmm HOST --replace`",
+};
 
 export type MembersOptions = AuditSources & {
   readonly contract: Address;
-  /** Wallets by the members' names, if a deployment lists them. */
-  readonly names: Deployment["members"];
+  /** null inside a CVM. */
+  readonly deployment: Pick<Deployment, "members" | "lost" | "osImages"> | null;
   /** By name. They lead to the members that have not registered. */
   readonly addresses?: ReadonlyMap<string, MemberAddress> | null;
   /** The hash of the deployment's app-compose.json; null if there is none. */
@@ -70,44 +77,41 @@ export type MembersOptions = AuditSources & {
   readonly timeoutMs: number;
 };
 
-type NamedMember = { readonly name: string; readonly member: MemberRecord };
-
 export async function checkMembers(
   rpc: Endpoint,
-  { contract, names, addresses, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
+  { contract, deployment, addresses, composeHash, anchorEveryMs, ...auditOptions }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
   const { timeoutMs, formatCommand, otherEndpoints, attestation } = auditOptions;
   const cluster = await openContract([rpc], contract).read();
-  const { members, pending } = cluster;
-  const tokenNames = await readMemberNames(rpc, contract, cluster);
+  const { members } = cluster;
   const issuers = await readAllowedIssuers(rpc, contract);
   const dailyCost = estimateDailyCost(anchorEveryMs, await readPrices(rpc));
-  const namedMembers = [...members, ...pending].map((member) => ({
-    name: memberName(names, member.id) ?? tokenNames.get(member.id) ?? member.id,
-    member,
-  }));
+  const { namedMembers, holders } = await nameMembers(rpc, cluster, deployment);
+  const folder = { composeHash, osImages: deployment?.osImages ?? [] };
   const delayMs = await readOwnerDelayMs(rpc, contract);
   const checks = namedMembers.map(async (namedMember) => {
-    const { member } = namedMember;
+    const { name, member } = namedMember;
+    const isForeign = namedMember.otherHolder !== undefined;
+    const ifUnreachable = isForeign ? foreignRemedies.unreachable : unreachableRemedy;
     const { id: wallet, endpoint } = member;
     const { measurements, kmsRoot, quote } = await fetchAttestation(member, issuers);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
-    const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
+    const reported = "unknown" in measurements ? [] : [{ ...measurements, name }];
     const diagnoses = [
       checkGas(
         namedMember,
         await createViemActions(rpc).getBalance({ address: wallet as Address }),
         dailyCost,
+        isForeign ? foreignRemedies.gas : fundRemedy,
       ),
-      await checkClientEndpoint(namedMember, timeoutMs),
-      await checkPeerEndpoint(namedMember, timeoutMs),
-      ...(await Promise.all(reported.map((each) => checkAllowlists(rpc, contract, each)))),
-      ...(quote ? await checkIntelUpdates(namedMember.name, quote, attestation, timeoutMs) : []),
-      ...checkMemberRoot(
-        namedMember.name,
-        kmsRoot,
-        issuers.roots.length === 0 ? null : issuers.roots,
-      ),
+      await checkClientEndpoint(namedMember, timeoutMs, ifUnreachable),
+      await checkPeerEndpoint(namedMember, timeoutMs, ifUnreachable),
+      ...(await Promise.all(
+        reported.map((each) => checkAllowlists(rpc, contract, each, isForeign)),
+      )),
+      ...reported.flatMap((each) => checkBehind({ ...each, isForeign }, folder)),
+      ...(quote ? await checkIntelUpdates(name, quote, attestation, timeoutMs) : []),
+      ...checkMemberRoot(name, kmsRoot, issuers.roots.length === 0 ? null : issuers.roots),
     ];
     const measured = reported.map((each) => ({ ...each, endpoint, kmsRoot: kmsRoot ?? "" }));
     return { diagnoses, measured };
@@ -123,7 +127,11 @@ export async function checkMembers(
     checkAppOs(namedMembers, timeoutMs),
     checkChainGrace(namedMembers, { delayMs, formatCommand, timeoutMs }),
     checkSpeed(namedMembers, timeoutMs),
-    checkFiles(namedMembers, timeoutMs),
+    // Another holder's node that waits for admission is in no quorum.
+    checkFiles(
+      namedMembers.filter((each) => !each.otherHolder || members.includes(each.member)),
+      timeoutMs,
+    ),
     checkShares(namedMembers, timeoutMs),
     checkEffects(namedMembers, timeoutMs),
     checkStandby(namedMembers, timeoutMs),
@@ -140,6 +148,7 @@ export async function checkMembers(
   return [
     ...(await checkTimelock([rpc, ...otherEndpoints], contract, { members, timeoutMs })),
     ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
+    ...holders,
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
     ...others.flat(),
@@ -244,6 +253,7 @@ async function checkAllowlists(
   rpc: Endpoint,
   contract: Address,
   { name, ...measurements }: Measurements & { readonly name: string },
+  isForeign: boolean,
 ): Promise<Diagnosis> {
   const { composeHash, deviceId, osImageHash } = measurements;
   const lists = await readAllowlists(rpc, contract, {
@@ -254,7 +264,9 @@ async function checkAllowlists(
   const missingEntries = findMissingEntries(measurements, lists);
   const check = `${name}: lists`;
   if (missingEntries.length === 0) return healthy(check, "the contract allows what it runs");
-  const remedy = `\`dstack-cluster deploy ${missingEntries.join(" ")}\` fixes it`;
+  const remedy = isForeign
+    ? foreignRemedies.lists
+    : `\`dstack-cluster deploy ${missingEntries.join(" ")}\` fixes it`;
   return failure(check, "the contract does not allow what it runs, so it will be removed", remedy);
 }
 
@@ -281,6 +293,7 @@ const bootSchema = z.object({ node: z.object({ bootKey: z.string() }) });
 async function checkPeerEndpoint(
   { name, member }: NamedMember,
   timeoutMs: number,
+  ifUnreachable: string,
 ): Promise<Diagnosis> {
   const { endpoint, peerEndpoint } = member;
   const status = await createNodeClient(endpoint, timeoutMs).fetchJson(bootSchema, "/status");
@@ -297,6 +310,6 @@ async function checkPeerEndpoint(
       "another machine has this address, or the member has just restarted: run `doctor` again";
     return failure(check, `${peerEndpoint} does not have the member's boot key`, remedy);
   } catch (error) {
-    return failure(check, `${peerEndpoint}: ${describeError(error)}`, unreachableRemedy);
+    return failure(check, `${peerEndpoint}: ${describeError(error)}`, ifUnreachable);
   }
 }

@@ -1,6 +1,7 @@
 /** Asks the provider whether it could replace a member, or run a recovery, today. All requests are free. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { membershipReader } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Address, Deployment } from "../deploy/deployment.ts";
 import { readAllowlists } from "../deploy/membership.ts";
@@ -21,6 +22,7 @@ import {
 } from "../provision/readiness.ts";
 import { readOwnerDelayMs } from "./chainGrace.ts";
 import { type Diagnosis, doubtful, healthy, unjudged } from "./diagnosis.ts";
+import { isCheckout } from "./target.ts";
 
 export type ProviderQuery = {
   readonly deployment: Deployment & { readonly contract: Address };
@@ -42,6 +44,11 @@ export async function checkProvider(
   const { hosting, recovery } = query.deployment;
   // During a recovery the folder describes the new members, which `deploy` checks.
   if (hosting === undefined || recovery?.unfinished !== undefined) return [];
+  // A holder's DSTACK_VMM_TOKEN must not be sent to the owner's hosts.
+  if (hosting.provider === "vmm" && isCheckout(query.dir, query.deployment)) {
+    const reason = "this folder has no .env files, so the owner's hosts were not asked";
+    return [unjudged("provider", reason, "the owner's `doctor` checks them")];
+  }
   const missing = findMissingKey(hosting.provider, query.environment);
   if (missing !== null)
     return [unjudged("provider", `without a key, it was not asked ${subject}`, `set ${missing}`)];
@@ -88,12 +95,13 @@ async function askProvider(
     devices: [...new Set(devices)],
     osImages: [],
   });
+  const memberCount = (await membershipReader(rpc, contract).membership()).members.length;
   const query = { deployment, machines, allowed, command: formatDeployCommand(dir, deployment) };
   const image = toDiagnosis("offered image", judgeImage(query));
   const problems = await provider.findLimitProblems(names.length, cvms);
   const isDelayed = (await readOwnerDelayMs(rpc, contract)) > 0;
   return [
-    ...checkLost(lost, names.length, query.command),
+    ...checkLost(lost, { own: names.length, all: memberCount }, query.command),
     image,
     toDiagnosis("room to recover", judgeRecoveryRoom(query, problems)),
     ...(isDelayed ? [toDiagnosis("replacement", judgeReplacement(query))] : []),
@@ -102,16 +110,16 @@ async function askProvider(
 
 function checkLost(
   lost: readonly LostMember[],
-  count: number,
+  count: { readonly own: number; readonly all: number },
   command: string,
 ): readonly Diagnosis[] {
   if (lost.length === 0) return [];
   const options =
-    count - lost.length < quorumSize(count)
+    count.all - lost.length < quorumSize(count.all)
       ? "--recover FILE"
       : formatReplacement(
           lost.map(({ name }) => name),
-          count,
+          count.own,
         );
   const found = lost.map(({ description }) => description).join("; ");
   return [doubtful("CVMs", found, `if that is permanent, run \`${command} ${options}\``)];

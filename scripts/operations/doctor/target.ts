@@ -2,6 +2,8 @@
  * Finds the cluster to check. On a laptop, a deployment's folder names it. In a CVM, a node's
  * environment does, and the guest agent can be asked as well. Without either, it is the local cluster.
  */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
 import type { ComposeCluster } from "../../clusterAccess/cluster.ts";
 import { locateLocalCluster } from "../../clusterAccess/find.ts";
@@ -10,6 +12,7 @@ import type { LocalOptions } from "../../clusterAccess/options.ts";
 import { UsageError } from "../../lib/command.ts";
 import { type Deployment, readDeployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
+import { listUsedSecrets } from "../provision/memberEnvironment.ts";
 
 export type Target = OnDstack | { readonly local: Layout } | { readonly compose: ComposeCluster };
 
@@ -48,21 +51,31 @@ export async function findTarget(
   }
   // The file of a member that was removed keeps its old secrets.
   const [member = "node1"] = Object.keys(deployment.members);
-  const { RPC_KEYS, DATABASE_PASSWORD } = await readEnvironment(folder, member);
+  const stored = await readEnvironment(folder, member);
   const { values, contract } = deployment;
+  const secrets = listUsedSecrets(values)
+    .filter((name) => name !== "BACKUP_S3_CREDENTIALS")
+    .map((name) => [name, stored[name] || environment[name]]);
   // These are placeholders, because each member has its own addresses, which are in the contract.
   const addresses = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
   const variables = {
     ...values,
     ...addresses,
-    RPC_KEYS,
-    DATABASE_PASSWORD,
+    ...Object.fromEntries(secrets),
     CONTRACT_ADDRESS: contract ?? "",
   };
   return {
-    config: requireConfig(variables, `${folder} (API keys: RPC_KEYS in ${member}.env)`),
+    config: requireConfig(
+      variables,
+      `${folder} (API keys: RPC_KEYS in ${member}.env or the environment)`,
+    ),
     deployment,
   };
+}
+
+/** Whether the folder has only what git publishes. Its reader may be a holder, without the owner's secrets and hosts. */
+export function isCheckout(folder: string, { members }: Deployment): boolean {
+  return !Object.keys(members).some((name) => existsSync(join(folder, `${name}.env`)));
 }
 
 function requireConfig(environment: Environment, sourceName: string): Config {

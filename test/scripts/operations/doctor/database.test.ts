@@ -25,6 +25,10 @@ test("a database fails the check if members could not write their mirror there",
   expect(await diagnose(server.url.replace("hunter2", "wrong"))).toMatch(
     /^ill: .*password authentication failed/,
   );
+  const withoutPassword = server.url.replace(":hunter2", "");
+  expect(await diagnose(withoutPassword)).toMatch(/^ill: .*DATABASE_PASSWORD is not set$/);
+  const asHolder = { timeoutMs: 30_000, isBesideNodes: false, mayLackPassword: true };
+  expect(await checkDatabase(withoutPassword, asHolder)).toMatchObject([{ isUnjudged: true }]);
 
   await server.query(`${createTablesSql}; INSERT INTO dstack_cluster.mirror VALUES ('0x1', 42)`);
   expect(await diagnose(server.url)).toMatch(

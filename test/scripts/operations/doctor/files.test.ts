@@ -82,3 +82,30 @@ test("doctor names the permit and the survivor's backup when no member serves", 
     { check: "restart", remedy: expect.stringMatching(/permit-cold-start.*--last-signed/) },
   ]);
 });
+
+test.each([
+  [
+    "node1 node2 bob1! bob2 carol",
+    "well: a quorum remains without bob1, so it is safe to restart one of node1, node2 and carol",
+  ],
+  [
+    "node1! node2 bob1 bob2 carol",
+    "doubtful: not safe yet, because of node1; only one of bob1, bob2 and carol may restart",
+  ],
+  ["node1 node2 node3 carol!", "doubtful: not safe yet, because of carol"],
+  ["node1 node2 bob1! bob2 carol!", "doubtful: not safe yet, because of bob1 and carol"],
+])(
+  "doctor judges a restart by all holders' members: %s, where ! is down",
+  async (names, expected) => {
+    const serve = (code: number) =>
+      serveHttp((_request, response) => response.writeHead(code).end("{}"));
+    const [up, down] = [await serve(200), await serve(503)];
+    const members = names.split(" ").map((name) => ({
+      name: name.replace("!", ""),
+      member: { endpoint: name.endsWith("!") ? down : up },
+      otherHolder: /bob|carol/.exec(name)?.[0],
+    }));
+    const diagnoses = await checkFiles(members, patienceMs);
+    expect(diagnoses.map(({ result, found }) => `${result}: ${found}`)).toEqual([expected]);
+  },
+);

@@ -6,7 +6,7 @@ import { findTarget } from "../../../../scripts/operations/doctor/target.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { blankDeployment } from "../../commands/deploy/samples.ts";
 
-test("doctor takes the API keys from a present member after node1 was replaced", async () => {
+async function createFolder(): Promise<string> {
   const dir = temporaryFolder();
   await writeDeployment(dir, {
     ...blankDeployment,
@@ -16,9 +16,25 @@ test("doctor takes the API keys from a present member after node1 was replaced",
     values: { RPC_URLS: "https://rpc.example/{key}" },
     members: { node2: null },
   });
+  return dir;
+}
+
+test("doctor takes the API keys from the environment in a checkout without .env files", async () => {
+  const dir = await createFolder();
+  const options = { dir, dataDir: dir, selectedBy: "dir" } as const;
+  expect(await findTarget(options, { RPC_KEYS: "holder" })).toMatchObject({
+    config: { rpcUrls: ["https://rpc.example/holder"] },
+  });
+  await expect(findTarget(options, {})).rejects.toThrow("node2.env or the environment");
+});
+
+test("doctor takes the API keys from a present member after node1 was replaced", async () => {
+  const dir = await createFolder();
   writeFileSync(join(dir, "node1.env"), "RPC_KEYS=former\n");
   writeFileSync(join(dir, "node2.env"), "RPC_KEYS=present\n");
-  expect(await findTarget({ dir, dataDir: dir, selectedBy: "dir" }, {})).toMatchObject({
+  expect(
+    await findTarget({ dir, dataDir: dir, selectedBy: "dir" }, { RPC_KEYS: "other" }),
+  ).toMatchObject({
     config: { rpcUrls: ["https://rpc.example/present"] },
   });
 });

@@ -1,0 +1,26 @@
+/** Warns of a member that runs other code than the folder describes. The owner and the holder read the same words. */
+import type { Measurements } from "../deploy/allowlists.ts";
+import type { Bytes32 } from "../deploy/deployment.ts";
+import { type Diagnosis, doubtful } from "./diagnosis.ts";
+
+export const holderUpdate = "its holder runs `git pull` and `dstack-cluster join --vmm`";
+
+export function checkBehind(
+  member: Measurements & { readonly name: string; readonly isForeign?: boolean },
+  folder: { readonly composeHash: Bytes32 | null; readonly osImages: readonly Bytes32[] },
+): readonly Diagnosis[] {
+  const { name, isForeign, composeHash, osImageHash } = member;
+  if (folder.composeHash === null) return [];
+  const hasImage =
+    folder.osImages.length === 0 || folder.osImages.some((hash) => hash === osImageHash);
+  const differences = [
+    ...(composeHash === folder.composeHash ? [] : [`the compose hash ${composeHash}`]),
+    ...(hasImage ? [] : [`the OS image ${osImageHash ?? "(not measured)"}`]),
+  ];
+  if (differences.length === 0) return [];
+  const remedy = isForeign
+    ? `${holderUpdate}, or the owner evicts it with \`dstack-cluster deploy --prune\``
+    : "if `git pull` brings no newer folder, the owner finishes the change with `dstack-cluster deploy`";
+  const found = `it runs ${differences.join(" and ")}, which this folder does not describe`;
+  return [doubtful(`${name}: code`, found, remedy)];
+}

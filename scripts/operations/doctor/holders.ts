@@ -1,0 +1,44 @@
+/** Names the contract's members, and finds out which of them other holders run. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
+import { type Deployment, memberName } from "../deploy/deployment.ts";
+import type { ClusterOnChain } from "../verify/contract.ts";
+import { formatHolders, readHolders } from "../verify/holders.ts";
+import { type Diagnosis, healthy, unjudged } from "./diagnosis.ts";
+
+export type NamedMember = {
+  readonly name: string;
+  readonly member: MemberRecord;
+  /** Present if the folder does not run it, so that `deploy` cannot repair it. "unknown" if the holder was not read. */
+  readonly otherHolder?: string | undefined;
+};
+
+/** @param deployment null inside a CVM */
+export async function nameMembers(
+  rpc: Endpoint,
+  cluster: ClusterOnChain,
+  deployment: Pick<Deployment, "members" | "lost"> | null,
+): Promise<{
+  readonly namedMembers: readonly NamedMember[];
+  readonly holders: readonly Diagnosis[];
+}> {
+  const { members: wallets = {}, lost = [] } = deployment ?? {};
+  const tokenNames = await readMemberNames(rpc, cluster.contract, cluster);
+  const getName = (wallet: string) =>
+    memberName(wallets, wallet) ?? tokenNames.get(wallet) ?? wallet;
+  const holders = await readHolders([rpc], cluster, getName);
+  const tokens = "unknown" in holders ? [] : holders.tokens;
+  const ownWallets: readonly (string | null)[] = [...Object.values(wallets), ...lost];
+  const namedMembers = [...cluster.members, ...cluster.pending].map((member) => {
+    const name = getName(member.id);
+    // The folder may not know a new member's wallet yet.
+    if (deployment === null || ownWallets.includes(member.id) || wallets[name] === null)
+      return { name, member };
+    const token = tokens.find(({ tokenId }) => tokenId === `${member.tokenId}`);
+    return { name, member, otherHolder: token?.holder ?? "unknown" };
+  });
+  if ("unknown" in holders)
+    return { namedMembers, holders: [unjudged("holders", holders.unknown, "run this again")] };
+  return { namedMembers, holders: formatHolders(holders).map((line) => healthy("holders", line)) };
+}

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import type { Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
+import { checkBehind } from "../../../../scripts/operations/doctor/behind.ts";
+
+const current: Bytes32 = `0x${"11".repeat(32)}`;
+const old: Bytes32 = `0x${"22".repeat(32)}`;
+const folder = { composeHash: current, osImages: [current] };
+const member = { name: "bob1", composeHash: current, osImageHash: current, deviceId: current };
+
+test("a member that runs the folder's code gets no warning, whatever its image if the folder pins none", () => {
+  expect(checkBehind(member, folder)).toEqual([]);
+  expect(checkBehind({ ...member, osImageHash: old }, { ...folder, osImages: [] })).toEqual([]);
+});
+
+test.each([{ composeHash: old }, { osImageHash: old }])(
+  "a holder's member with %o is named, with what each side can do",
+  (change) => {
+    expect(checkBehind({ ...member, ...change, isForeign: true }, folder)).toEqual([
+      {
+        check: "bob1: code",
+        result: "doubtful",
+        found: expect.stringContaining(old),
+        remedy: expect.stringMatching(/git pull.*join --vmm.*deploy --prune/),
+      },
+    ]);
+  },
+);
+
+test("the owner's member that is behind is left to deploy, and not evicted", () => {
+  const [warning] = checkBehind({ ...member, composeHash: old }, folder);
+  expect(warning?.remedy).toMatch(/`dstack-cluster deploy`$/);
+});
