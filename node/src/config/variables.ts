@@ -563,7 +563,8 @@ export const variables = {
       "The database's password, if the URL has none. Use it on dstack, where the URL is public.",
     setBy: "host",
     position: 6,
-    threat: "The SQL mirror stops working.",
+    threat:
+      "This member does not write the SQL mirror, and another member does. A wrong password raises `PartAway`, but a missing one is only logged, because holders lack it.",
   },
   IPFS_API_URL: {
     schema: url("an http URL without a path", readOriginWithLogin).optional(),
