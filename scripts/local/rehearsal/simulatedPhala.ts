@@ -100,19 +100,18 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
 }
 
 function createStateRoutes(service: Service): Hono {
-  const { all } = service.cvms;
   return new Hono()
     .get("/cvms/paginated", ({ req, json }) => {
       const { page, page_size } = requestSchemas.listCvms.parse(req.query());
-      const items = all
+      const items = service.cvms.all
         .slice((page - 1) * page_size, page * page_size)
         .map((cvm) => describeCvm(service, cvm, req.url));
       return json({
         items,
-        total: all.length,
+        total: service.cvms.all.length,
         page,
         page_size,
-        pages: Math.ceil(all.length / page_size),
+        pages: Math.ceil(service.cvms.all.length / page_size),
       });
     })
     .get("/cvms/:id", (context) =>
@@ -134,7 +133,7 @@ function createStateRoutes(service: Service): Hono {
     })
     .post("/status/batch", async ({ req, json }) => {
       const { vm_uuids } = requestSchemas.listStatuses.parse(await req.json());
-      const entries = all
+      const entries = service.cvms.all
         .filter(({ id }) => vm_uuids.includes(id))
         .map((cvm) => [
           cvm.id,

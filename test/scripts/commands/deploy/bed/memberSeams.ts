@@ -3,6 +3,7 @@ import assert from "node:assert";
 import { hash } from "node:crypto";
 import { vi } from "vitest";
 import { readRecoveries } from "../../../../../node/src/chain/contract/recoveries.ts";
+import { quorumSize } from "../../../../../node/src/consensus/state/quorum.ts";
 import type { parseEvidence } from "../../../../../node/src/tee/verifyBoot.ts";
 import { getDeviceId } from "../../../../../scripts/local/rehearsal/kms.ts";
 import { hashFile } from "../../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
@@ -141,6 +142,8 @@ function verify(model: Model, options: VerifyOptions): Report {
   const members = model.roster.members.map((seat) => {
     const cvm = listServing(model).find((one) => findSeat([seat], one));
     return {
+      wallet: seat.wallet.toLowerCase(),
+      findings: [{ check: "compose hash", actual: cvm && hashFile(cvm.appCompose) }],
       endpoint: cvm?.node?.url,
       pin: `sha256//${cvm?.node?.bootKey}`,
       passes: cvm !== undefined && passes(cvm, options),
@@ -150,8 +153,9 @@ function verify(model: Model, options: VerifyOptions): Report {
     cluster: { view: { mandate: model.roster.mandate } },
     members,
     given: null,
+    quorum: quorumSize(members.length),
     logs: { forks: [] },
     passing: members.filter((member) => member.passes).length,
   };
-  return { verdict, target: { pinned: true } } as unknown as Report;
+  return { verdict, target: { pinned: true }, quorumIsEnough: options.quorum } as unknown as Report;
 }

@@ -28,6 +28,8 @@ export type ModelCvm = SimulatedCvm & {
     readonly proof: KeyProof;
     readonly kmsRoot: string;
   };
+  /** Present if another holder runs it: see holders.ts. */
+  readonly tokenId?: bigint;
   /** null while no node runs in it. */
   node: ModelNode | null;
 };
@@ -48,7 +50,7 @@ type ModelNode = {
 export type World = {
   readonly conditions: PhalaConditions;
   readonly dishonesty: Set<Dishonesty>;
-  /** Those that the cloud lists. */
+  /** Those that the cloud lists, and those of other holders. */
   readonly cvms: ModelCvm[];
   /** The names of all CVMs that were ever created. */
   readonly created: string[];
@@ -87,7 +89,9 @@ export function copyWorld({ cvms, ...rest }: World): World {
 /** The world's CVMs, as the simulated Phala Cloud needs them. */
 export function toCvms({ cvms, created }: World): Cvms {
   return {
-    all: cvms,
+    get all() {
+      return cvms.filter(({ tokenId }) => tokenId === undefined);
+    },
     readRootEpoch: async () => 0,
     async create(settings) {
       const cvm = createCvm(settings, created.push(settings.name));
@@ -101,7 +105,7 @@ export function toCvms({ cvms, created }: World): Cvms {
   };
 }
 
-function createCvm(settings: CvmSettings, number: number): ModelCvm {
+export function createCvm(settings: CvmSettings, number: number): ModelCvm {
   return {
     ...settings,
     id: randomUUID(),
