@@ -55,7 +55,11 @@ export async function retire(outbox: Outbox, contract: string, tokenId: bigint):
  * Encodes the call that unassigns a lent token. The token's holder makes it, once no node is registered with the token.
  */
 export function encodeTakeBack(tokenId: bigint): `0x${string}` {
-  return AbiFunction.encodeData(functions.assign, [tokenId, noWallet]);
+  return encodeAssign(tokenId, noWallet);
+}
+
+export function encodeAssign(tokenId: bigint, wallet: `0x${string}`): `0x${string}` {
+  return AbiFunction.encodeData(functions.assign, [tokenId, wallet]);
 }
 
 /** Takes back a lent token, so that a node that has left cannot register with it again. */

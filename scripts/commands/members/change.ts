@@ -30,13 +30,12 @@ export function changeCommand(help: Omit<CommandHelp, "exitMeanings">): Command 
     );
 }
 
-/** @param buildRequest builds the request from the parsed command */
+/** @param command has parsed its arguments */
 export async function runChange(
   command: Command,
-  args: readonly string[],
   buildRequest: (timeoutMs: number | null) => ChangeRequest,
 ): Promise<Result> {
-  const { dataDir, timeout } = command.parse(args, { from: "user" }).opts<ParsedOptions>();
+  const { dataDir, timeout } = command.opts<ParsedOptions>();
   const request = buildRequest(timeout === undefined ? null : timeout * 1_000);
   const cluster = await findLocalCluster({ dataDir });
   if (cluster.kind === "compose") {

@@ -46,6 +46,8 @@ export type Rollout = App &
     readonly fetchOthers: () => Promise<readonly OtherMember[]>;
     /** What the operator can do if these keep a member from restarting. */
     readonly adviseOnOthers?: (unhealthy: readonly OtherMember[]) => string;
+    /** How to replace a silent member, if not with `deploy`. */
+    readonly replacementAdvice?: string;
     readonly loss?: Loss | null;
     readonly retiredHashes?: readonly Bytes32[];
     /** How to return to the earlier release, while an upgrade is under way. */
@@ -467,7 +469,7 @@ async function warnOfHang(rollout: Rollout, placed: Placed): Promise<string | nu
 
 /** The provider may report any state for a CVM on a dead host, so a member's silence is the only sure sign. */
 function adviseOnTimeout(
-  { members, wayBack }: Rollout,
+  { members, wayBack, replacementAdvice }: Rollout,
   silent: readonly string[],
   others: readonly OtherMember[],
 ): string {
@@ -479,7 +481,9 @@ function adviseOnTimeout(
   const responding = others.filter(({ state }) => state.bootKey !== null);
   const left = members.length - silent.length + responding.length;
   const hasQuorum = left >= quorumSize(members.length + others.length);
-  const loss = hasQuorum ? `; ${adviseReplacement(silent, members.length)}` : "";
+  const loss = hasQuorum
+    ? `; ${replacementAdvice ?? adviseReplacement(silent, members.length)}`
+    : "";
   return `check that this machine can reach ${silent.join(", ")}; ${undo}${loss}`;
 }
 
