@@ -26,6 +26,7 @@ import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { readStartingDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
+import { requireNoHolder } from "../../operations/holder/accounts.ts";
 import {
   chooseDefaults,
   chooseRelease,
@@ -285,6 +286,9 @@ async function draftPlan(run: Run, { attempt }: Mismatches) {
   const machines = listed ?? [];
   const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
   const placed = claimCvms(previous?.hosting?.members ?? {}, cvms, members);
+  const signer = await openSigner(given, { rpc, priceMax: 0n });
+  if (given.vmm && signer && previous?.contract && previous.creation === undefined)
+    await requireNoHolder(rpc, { ...previous, contract: previous.contract }, signer.address);
   const loss = await checkLoss(run, { previous, members, placed, cvms, provider });
   const request = await buildPlacementRequest(run, draft, { machines, placed, cvms });
   const placements =
@@ -294,7 +298,6 @@ async function draftPlan(run: Run, { attempt }: Mismatches) {
   const gateway =
     previous?.gateway ?? placements[0]?.machine.gateway.split(":")[0] ?? unknownGateway;
 
-  const signer = await openSigner(given, { rpc, priceMax: 0n });
   const { deployment, isDeployed } = await resolveOptions(
     rpc,
     { ...given, ...choices, gateway },

@@ -18,6 +18,7 @@ import { openSigner, type SignerOptions } from "../deploy/signer.ts";
 import { lossSteps } from "../deploy/tokens.ts";
 import { createOthersObserver } from "../provision/otherMembers.ts";
 import { waitUntilSolved } from "../provision/wait.ts";
+import { isOwnerAccount, noEntries } from "./accounts.ts";
 import { readMemberRecord, recordName } from "./memberFolder.ts";
 
 export type HolderOptions = Omit<SignerOptions, "calldata"> & {
@@ -35,7 +36,6 @@ export type Holding = Awaited<ReturnType<typeof openHolding>>;
 export type HeldToken = Token & { readonly name: string };
 
 const callTimeoutMs = 30_000;
-const noEntries = { composeHashes: [], devices: [], osImages: [] };
 
 export function withHolding<Value>(
   options: HolderOptions,
@@ -92,9 +92,7 @@ async function openHolding(options: HolderOptions) {
     const name = names.get(token.id) ?? "";
     return { ...token, name: /^[a-z][a-z0-9-]{0,31}$/.test(name) ? name : `token-${token.id}` };
   });
-  const owners = [membership.owner, published.founder, published.recovery?.unfinished?.holder];
-  const wallets: readonly unknown[] = Object.values(published.members);
-  if (owners.includes(signer.address) || held.some(({ wallet }) => wallets.includes(wallet)))
+  if (await isOwnerAccount(rpc, chain.deployment, signer.address))
     throw new UsageError(
       `${signer.address} is the owner's account, whose members \`deploy\` runs: expected an invited holder's`,
     );
