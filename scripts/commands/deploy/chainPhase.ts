@@ -31,7 +31,7 @@ type Budget = { readonly priceMax: bigint; readonly funds: bigint };
 
 export function buildRequest({ options, hasSaved }: Run, phase: ChainPhase): DeploymentRequest {
   const request = phase.name === "by-hand" ? options : { ...options, ...phase.choices };
-  return hasSaved ? { ...request, remove: [] } : request;
+  return hasSaved ? { ...request, remove: [], revoke: [] } : request;
 }
 
 /** What the phase removes from the allowlists. */

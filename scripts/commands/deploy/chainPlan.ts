@@ -5,6 +5,11 @@ import type { DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Allowlists } from "../../operations/deploy/allowlists.ts";
 import { type Apps, chooseRemovedImages, noApps, readApps } from "../../operations/deploy/apps.ts";
+import {
+  findInvitationRefusals,
+  findRevocationRefusals,
+  withSingleMints,
+} from "../../operations/deploy/checkInvitations.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
@@ -18,6 +23,7 @@ import {
   readStateCosts,
   requireAffordable,
 } from "../../operations/deploy/gas.ts";
+import { formatInvitationHint } from "../../operations/deploy/invitations.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
@@ -72,6 +78,8 @@ export type ChainPlan = Omit<Plan, "delayedTokens"> &
     /** The contract's lists before any step is sent. */
     readonly allowed: Allowlists;
     readonly apps: Apps;
+    /** What the owner and the invited holders do after the run. */
+    readonly holderHint: readonly string[];
     /** The contract's owner before any step is sent. */
     readonly owner: Address;
     /** The steps that a timelock delays; null if there are none. */
@@ -114,20 +122,20 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const wanted = { deployment, composeHashes, prune, removedImages, despiteSilence, funds };
   const status = { isDeployed, owner: deployment.creation?.owner };
   const chainState = await readChain(rpc, wanted, status);
-  const desiredState = await withDeviceStates(rpc, wanted, chainState.membership, request.device);
+  const named = [
+    ...request.device,
+    ...Object.values(options.invite ?? {}).flatMap(({ devices }) => devices),
+  ];
+  const desiredState = await withDeviceStates(rpc, wanted, chainState.membership, named);
   const { owner } = chainState.membership;
   if ((options.owner ?? owner) !== owner && owner !== deployment.contracts.timelock)
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
   const planned = await planSteps(run, desiredState, chainState, { phase, signer: payer });
   const rootRefusals = await confirmKmsRoot(desiredState, chainState, options);
-  const former = phase.name === "plan" ? phase.former : undefined;
-  const goal = deploymentGoal(desiredState, chainState.membership, former);
-  const earlierIds = planned.earlier.flatMap(({ operation }) => operation?.id ?? []);
-  const review = isDeployed
-    ? await reviewPending(rpc, goal, planned.operation?.id, earlierIds)
-    : nothingToReview;
+  const review = await reviewOperations(run, phase, desiredState, chainState, planned);
   const checked = await checkSettings(run, phase, resolved);
   const refusals = [...rootRefusals, ...review.conflicts, ...planned.refusals, ...checked.refusals];
+  refusals.push(...(await checkHolders(run, deployment, chainState, planned)));
   const steps = addDataFees(adjustGas(planned.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const waiting = listWaitingMembers(deployment, chainState.membership, chainState.spareTokens);
@@ -152,6 +160,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     desiredState,
     allowed: chainState.membership,
     apps,
+    holderHint: formatInvitationHint(options.dir, deployment, chainState.membership),
     owner,
     steps,
     admissions,
@@ -168,6 +177,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
       ...review.warnings,
       ...(isByHand ? findForgottenProvider(options, deployment) : []),
       ...describeRemovedDevices(desiredState),
+      ...findHostWarnings(options),
       ...checked.warnings,
       ...findSecrets(deployment.values, deployment.furtherServices),
       ...findMissingProtections({
@@ -221,6 +231,46 @@ async function planSteps(
     ...recorded,
     refusals: [...planned.refusals, ...recorded.refusals],
   };
+}
+
+async function reviewOperations(
+  { rpc }: Run,
+  phase: ChainPhase,
+  desired: DesiredState,
+  { isDeployed, membership }: ChainState,
+  { operation, earlier }: Routing,
+): Promise<PendingReview> {
+  if (!isDeployed) return nothingToReview;
+  const goal = deploymentGoal(
+    desired,
+    membership,
+    phase.name === "plan" ? phase.former : undefined,
+  );
+  // A trial leaves out the recovery's operation, which has the invitations' mints.
+  const fullGoal = phase.name === "trial" ? goal : withSingleMints(goal, desired.deployment);
+  const earlierIds = earlier.flatMap((one) => one.operation?.id ?? []);
+  return await reviewPending(rpc, fullGoal, operation?.id, earlierIds);
+}
+
+async function checkHolders(
+  { rpc, options }: Run,
+  deployment: DesiredState["deployment"],
+  { membership }: ChainState,
+  { operation }: Routing,
+): Promise<readonly string[]> {
+  // While a revocation waits, the owner must be able to repair the cluster.
+  const isWaiting = operation?.state === "waiting";
+  return [
+    ...(await findInvitationRefusals(rpc, deployment, membership, options)),
+    ...(isWaiting ? [] : await findRevocationRefusals(rpc, deployment, membership)),
+  ];
+}
+
+function findHostWarnings({ phala, invite = {} }: DeployOptions): readonly string[] {
+  if (phala !== true || Object.keys(invite).length === 0) return [];
+  return [
+    "each invited holder needs a dstack host of their own that uses this cluster's KMS: `join` cannot use another Phala Cloud account",
+  ];
 }
 
 /** Only a warning about `--compose-hash` depends on it, and a KMS of your own need not publish it. */

@@ -105,7 +105,13 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
   const result = {
     exitCode: isDone ? exitCode : exitCodes.failure,
     document: { ...document, left: stepsToJson(left, price), members: membersToJson(state) },
-    text: [nextSteps ?? formatNextSteps(state), ...restoreHint, ...later, ...proposal].join("\n"),
+    text: [
+      nextSteps ?? formatNextSteps(state),
+      ...restoreHint,
+      ...(isDone ? plan.holderHint : []),
+      ...later,
+      ...proposal,
+    ].join("\n"),
   };
   // The text ends with the proposal already.
   if (waitsOnlyForVote(plan, outcome)) return withVoteWait(result, []);

@@ -128,6 +128,7 @@ export function formatClosing(
       ...leftOver,
       `The cluster ${deployment.contract} is recovered, and serves. Its users and passwords are those of the backup.`,
       `Stop any old CVM that still runs, take a new backup, and replace your copies of the folder ${dir}.`,
+      ...plan.chain.holderHint,
     ].join("\n");
   }
   return [
@@ -136,6 +137,7 @@ export function formatClosing(
     `  npx dstack-cluster connect ${deployment.contract} --rpc ${formatRpc(options.rpc)}${rootOption}`,
     `  etcdctl --user=${user} get greeting`,
     `Keep ${dir}, which upgrades need. If it has ${backupKey.slice(dir.length + 1)}, copy that to a safe place: no backup opens without it.`,
+    ...plan.chain.holderHint,
   ].join("\n");
 }
 

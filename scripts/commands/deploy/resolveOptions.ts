@@ -1,8 +1,10 @@
 /** Determines what to deploy, from the folder, the options, the chain, and the nodes' responses. */
 
 import * as Hex from "ox/Hex";
+import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
+import { readNamedTokens } from "../../contracts/namedTokens.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { withChainGrace } from "../../operations/deploy/chainGrace.ts";
@@ -12,8 +14,9 @@ import {
   union,
 } from "../../operations/deploy/chooseDeployment.ts";
 import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
-import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
+import { type Address, type Deployment, memberName } from "../../operations/deploy/deployment.ts";
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
+import { chooseInvitations, listRevocations } from "../../operations/deploy/invitations.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMixUp } from "../../operations/deploy/mixUps.ts";
 import {
@@ -66,10 +69,33 @@ export async function resolveOptions(
     ...recorded,
     members,
     lost: findLostWallets(recorded, members),
+    ...(await resolveInvitations(rpc, recorded, options, isDeployed)),
     instances: Object.fromEntries(unreachable),
     composeHashes: union(chosenDeployment.composeHashes, [appCompose.hash, ...composeHash]),
   };
   return { deployment, appCompose, isDeployed, previousDeployment, unknown };
+}
+
+async function resolveInvitations(
+  rpc: Endpoint,
+  deployment: ResolvedOptions["deployment"],
+  options: DeploymentRequest,
+  isDeployed: boolean,
+): Promise<Pick<Deployment, "invited">> {
+  const { contract, invited, members, recovery } = deployment;
+  const { invite = {}, revoke = [] } = options;
+  if (invited === undefined && Object.keys(invite).length + revoke.length === 0) return {};
+  // A recovery makes all tokens void, and its calls must not follow a sale while they wait.
+  const hasTokens =
+    isDeployed && (await readRecoveries(rpc, contract)).length >= (recovery?.number ?? 0);
+  const tokens = hasTokens ? await readNamedTokens(rpc, contract) : [];
+  const chosen = { invited: chooseInvitations(deployment, options, tokens) };
+  for (const { id, wallet } of listRevocations(chosen, tokens)) {
+    const name = memberName(members, wallet);
+    if (name !== null)
+      throw new UsageError(`your member ${name} has token ${id}: expected --remove ${name}`);
+  }
+  return chosen;
 }
 
 type ContractLocation = Pick<ResolvedOptions, "isDeployed"> &

@@ -3,8 +3,10 @@
  * removed within minutes, and a cluster of such members is lost. So a step that shortens a list is
  * checked before it is sent. This file does no I/O.
  */
+
 import { union } from "./chooseDeployment.ts";
 import type { Bytes32 } from "./deployment.ts";
+import { listDevices } from "./invitations.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 export type Allowlists = {
@@ -41,7 +43,7 @@ export function applyToAllowlists(
   return {
     composeHashes: union(prune ? [] : before.composeHashes, composeHashes),
     allowAnyDevice: devices === "any",
-    devices: union(before.devices, devices === "any" ? [] : devices).filter(
+    devices: union(before.devices, listDevices(deployment)).filter(
       (id) => !removedDevices.includes(id),
     ),
     restrictsOsImages: before.restrictsOsImages || osImages.length > 0,

@@ -13,7 +13,7 @@ import { membershipCreation } from "../../contracts/membershipCreation.ts";
 import type { Address, Creation } from "./deployment.ts";
 
 /** Larger than current clusters need, so that members can be added later. */
-const maxMembers = 64;
+export const maxMembers = 64;
 
 export type MembershipParameters = Creation & {
   readonly kmsRoot: Address;

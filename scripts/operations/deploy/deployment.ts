@@ -71,6 +71,8 @@ const invitation = z.strictObject({
   holder: address,
   /** The machines on which the holder may run the member. */
   devices: z.array(bytes32),
+  /** The machines that it has had before. Each is removed from the contract once no member needs it. */
+  formerDevices: z.array(bytes32).optional(),
   /** Present once the owner has asked to revoke the token. */
   revoked: z.literal(true).optional(),
 });
@@ -131,7 +133,7 @@ const schema = z.strictObject({
   lost: z.array(address),
   /** The names of the tokens whose minting waits for the owner. They stay if the members change meanwhile. */
   delayedTokens: z.array(z.string()).optional(),
-  /** The seats of other holders, by the names of their tokens; absent until somebody is invited. */
+  /** The seats of other holders, by their tokens' names, or as `token-ID` if only revoked; absent until there is one. */
   invited: z.record(z.string(), invitation).optional(),
   /** Absent if the operator starts the CVMs. */
   hosting: hosting.optional(),

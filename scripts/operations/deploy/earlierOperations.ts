@@ -22,6 +22,7 @@ const listings = [
   "addDevice",
   "addOsImageHash",
   "removeComposeHash",
+  "removeDevice",
   "removeOsImageHash",
 ];
 
@@ -60,7 +61,7 @@ async function findScheduledCalls(
   steps: readonly Step[],
 ): Promise<readonly Step[] | null> {
   // A recovery voids the tokens that were minted before it.
-  const separable = declaresRecovery(steps) ? listings : [...listings, "mintNodeAccess"];
+  const separable = declaresRecovery(steps) ? listings : [...listings, "mintNodeAccess", "revoke"];
   const candidates = steps.filter(
     (step) => step.by === timelock && separable.includes(readName(step)),
   );

@@ -27,6 +27,7 @@ export const gasLimits = {
   mint: 140_000n,
   assign: 55_000n,
   retire: 60_000n,
+  revoke: 120_000n,
   transfer: 21_000n,
   /** Once, and for each node whose membership it ends. */
   declareRecovery: 450_000n,

@@ -8,6 +8,7 @@ import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { DeclaredRecovery } from "../../../node/src/stateMachine/backup/recovery.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
+import type { NamedToken } from "../../contracts/namedTokens.ts";
 import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
@@ -31,6 +32,8 @@ export type Membership = Allowlists & {
   readonly tokenCount: bigint;
   /** The tokens of the nodes that were in the query. */
   readonly tokens: readonly Token[];
+  /** The tokens of the folder's invitations, if it has any. Void ones are left out. */
+  readonly invitedTokens?: readonly NamedToken[];
   /** By wallet. */
   readonly nodes: ReadonlyMap<Address, NodeOnChain>;
   /** Wallets of the registered nodes whose removal nobody has requested. */

@@ -1,7 +1,7 @@
 /** The options of `deploy`, as on its command line. */
 
 import type { ClusterValues } from "../release/appCompose.ts";
-import type { Address, Bytes32 } from "./deployment.ts";
+import type { Address, Bytes32, Invitation } from "./deployment.ts";
 import type { SignerOptions } from "./signer.ts";
 import type { MemberIdentifiers } from "./wallets.ts";
 
@@ -33,7 +33,11 @@ export type DeployOptions = SignerOptions & {
   readonly owner?: Address;
   readonly members?: number;
   readonly member: MemberIdentifiers;
+  /** The folder's members that `--remove` names. */
   readonly remove: readonly string[];
+  /** The other holders' tokens that `--remove` names. */
+  readonly revoke?: readonly string[];
+  readonly invite?: Readonly<Record<string, Pick<Invitation, "holder" | "devices">>>;
   readonly device: readonly Bytes32[];
   /** false: stop allowing any device; absent: leave it as it was. */
   readonly anyDevice?: boolean;

@@ -14,6 +14,7 @@ import { encodeMembershipCreation } from "./creation.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 import { fundSteps } from "./funds.ts";
 import { gasLimits } from "./gas.ts";
+import { invitationSteps } from "./invitations.ts";
 import { encodeRegisterApp } from "./kms.ts";
 import { planKmsRoots } from "./kmsRoots.ts";
 import type { Membership } from "./membership.ts";
@@ -83,6 +84,7 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
     ...allowlistSteps(desired, chainState),
     ...lossSteps(deployment, membership),
     ...tokenSteps(deployment, membership, spareTokens),
+    ...invitationSteps(desired, membership, chainState.runningMembers),
     ...fundSteps(desired, chainState),
     ...chainState.contractsMissing.map(contractStep),
     ...ownershipOfferSteps(desired, chainState),

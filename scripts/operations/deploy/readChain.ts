@@ -1,16 +1,20 @@
 /** Reads the parts of the chain's state that a deployment depends on. The plan is made from them. */
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { readNamedTokens } from "../../contracts/namedTokens.ts";
 import { readTokenNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { applyToAllowlists, isNarrower } from "./allowlists.ts";
 import { union } from "./chooseDeployment.ts";
 import { missingContracts } from "./contracts.ts";
 import type { Address } from "./deployment.ts";
+import { listDevices, listFormerDevices, listRevocations } from "./invitations.ts";
 import { kmsReader } from "./kms.ts";
 import { type Membership, newMembership, readMembership } from "./membership.ts";
 import type { ChainState } from "./plan.ts";
 import type { DesiredState } from "./planTypes.ts";
+import { isUndeclared } from "./recoverySteps.ts";
 import { fetchRunningMembers } from "./running.ts";
 import { countNeededTokens, needsOwnTokens } from "./tokens.ts";
 
@@ -23,13 +27,14 @@ export async function readChain(
   { isDeployed, owner }: ContractStatus,
 ): Promise<ChainState> {
   const { deployment, composeHashes, removedImages = [] } = desired;
-  const { contract, kms, osImages, devices, members } = deployment;
+  const { contract, kms, osImages, members } = deployment;
   const reader = kmsReader(rpc, kms);
   const kmsRoot = await reader.root();
   const wallets = Object.values(members).filter((wallet) => wallet !== null);
+  const formerDevices = listFormerDevices(deployment);
   const query = {
     composeHashes: union(deployment.composeHashes, composeHashes),
-    devices: devices === "any" ? [] : devices,
+    devices: union(listDevices(deployment), formerDevices),
     osImages: union(osImages, [...(deployment.formerOsImages ?? []), ...removedImages]),
     wallets: union(wallets, deployment.lost),
   };
@@ -40,23 +45,45 @@ export async function readChain(
     }),
   );
   const membership = isDeployed
-    ? await readMembership(rpc, contract, query)
+    ? await withInvitedTokens(rpc, deployment, await readMembership(rpc, contract, query))
     : newMembership(owner ?? contract, kmsRoot, contract);
   const isAtRisk = isDeployed && isNarrower(applyToAllowlists(desired, membership), membership);
   // Members may still have a root that the owner has removed.
   const mayHaveOldRoot =
     membership.hasRotated || (membership.kmsRoots ?? []).some((root) => root !== kmsRoot);
+  const mayDropDevice = formerDevices.some((device) => membership.devices.includes(device));
+  const revoked = listRevocations(deployment, membership.invitedTokens);
+  const lost = [...deployment.lost, ...revoked.map(({ wallet }) => wallet as Address)];
   return {
     kmsRoot,
     isDeployed,
     isRegistered: await reader.isRegistered(contract),
     osImagesRefused: osImages.filter((_, index) => isImageAllowed[index] === false),
     membership,
-    spareTokens: await findSpareTokens(rpc, deployment, membership),
+    spareTokens: (await findSpareTokens(rpc, deployment, membership)).filter(
+      (id) => !membership.invitedTokens?.some((token) => token.id === id),
+    ),
     balances: new Map(balances),
-    runningMembers: isAtRisk || mayHaveOldRoot ? await fetchRunningMembers(rpc, deployment) : [],
+    runningMembers:
+      isAtRisk || mayHaveOldRoot || mayDropDevice
+        ? await fetchRunningMembers(rpc, { ...deployment, lost })
+        : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
+}
+
+/** A recovery that has yet to be declared will make all tokens void. */
+async function withInvitedTokens(
+  rpc: Endpoint,
+  deployment: DesiredState["deployment"],
+  membership: Membership,
+): Promise<Membership> {
+  const { contract, invited } = deployment;
+  if (invited === undefined || isUndeclared(deployment, membership)) return membership;
+  const invitedTokens = (await readNamedTokens(rpc, contract)).filter(
+    ({ id, name }) => Object.hasOwn(invited, name) || `token-${id}` in invited,
+  );
+  return { ...membership, invitedTokens };
 }
 
 async function findSpareTokens(

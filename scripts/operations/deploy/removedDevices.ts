@@ -2,12 +2,14 @@
  * Keeps `deploy` from undoing the owner's `removeDevice`. The folder lists all devices that it has ever wanted, and marks
  * those that it has not seen allowed yet. Any other one that the contract lacks was removed, perhaps because it was stolen.
  */
+
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { listPending } from "../verify/timelock/listPending.ts";
 import type { Allowlists } from "./allowlists.ts";
 import { type Bytes32, readDeployment, writeDeployment } from "./deployment.ts";
+import { listDevices } from "./invitations.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState } from "./planTypes.ts";
 import { isUndeclared } from "./recoverySteps.ts";
@@ -26,7 +28,7 @@ export async function findRemovedDevices(
   const hasStarted = membership.mandate > 0 || membership.recovery !== undefined;
   if (devices === "any" || membership.allowAnyDevice || !hasStarted) return [];
   const wanted = [...membership.devices, ...requestedDevices, ...named];
-  const missing = devices.filter((device) => !wanted.includes(device));
+  const missing = listDevices(deployment).filter((device) => !wanted.includes(device));
   if (missing.length === 0) return [];
   // Releases before 0.6.0 did not mark their requests.
   if (hasUnmarkedRecovery(deployment, membership)) return [];
@@ -63,7 +65,7 @@ export async function withDeviceStates(
   if (devices === "any" || creation !== undefined) return desired;
   const removedDevices = await findRemovedDevices(rpc, deployment, membership, named);
   const settled = [...membership.devices, ...removedDevices];
-  const requested = devices.filter((device) => !settled.includes(device));
+  const requested = listDevices(deployment).filter((device) => !settled.includes(device));
   const requestedDevices = requested.length === 0 ? undefined : requested;
   return { ...desired, deployment: { ...deployment, requestedDevices }, removedDevices };
 }

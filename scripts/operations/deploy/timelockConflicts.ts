@@ -69,7 +69,9 @@ export async function reviewPending(
       ? !(state === "ready" && calls?.every(isFinalCall))
       : slotHash !== ownSlotHash,
   );
-  const conflicts = operations.flatMap((operation) => {
+  const neededSlots = neededIds.map(computeSlotHash);
+  const others = operations.filter(({ slotHash }) => !neededSlots.includes(slotHash));
+  const conflicts = others.flatMap((operation) => {
     const [undoing] = (operation.calls ?? []).flatMap((call) => goal.findUndoing?.(call) ?? []);
     if (undoing === undefined || operation.state === "expired") return [];
     const remedy = isGoverned(operation, pending)
@@ -77,8 +79,6 @@ export async function reviewPending(
       : `have the multisig call cancel(${operation.id}) first`;
     return `the timelock ${operation.timelock} is scheduled to ${undoing}: ${remedy}`;
   });
-  const neededSlots = neededIds.map(computeSlotHash);
-  const others = operations.filter(({ slotHash }) => !neededSlots.includes(slotHash));
   const warnings = [
     ...listNotices({ ...pending, operations: others }).map(
       ({ found, remedy }) => `${found}; ${remedy}`,

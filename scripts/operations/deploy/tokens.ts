@@ -254,7 +254,10 @@ function planGrants(
  * Chooses the account that holds the tokens, normally the owner. If a timelock owns the contract, it is the holder of
  * the other members' tokens, who can act when a machine dies.
  */
-function chooseHolder(deployment: Deployment, { owner, tokens, nodes }: Membership): Address {
+export function chooseHolder(
+  deployment: Deployment,
+  { owner, tokens, nodes }: Membership,
+): Address {
   if (deployment.recovery?.unfinished) return deployment.recovery.unfinished.holder;
   const isGoverned = owner === findVoteContracts(deployment)?.timelock;
   if (!isGoverned && deployment.timelock === undefined) return owner;
