@@ -34,7 +34,7 @@ import {
   planDeployment,
 } from "../../operations/deploy/plan.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
-import { readChain } from "../../operations/deploy/readChain.ts";
+import { readChain, withTokenHolder } from "../../operations/deploy/readChain.ts";
 import { isUndeclared, planRecoverySteps } from "../../operations/deploy/recoverySteps.ts";
 import { recordOperation } from "../../operations/deploy/recoveryTerms.ts";
 import {
@@ -109,7 +109,11 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const request = buildRequest(run, phase);
   const resolved = await resolveOptions(rpc, request, payer, run.recovery);
   const { appCompose, isDeployed, unknown } = resolved;
-  const deployment = await locateContracts(rpc, resolved.deployment);
+  const deployment = await withTokenHolder(
+    rpc,
+    await locateContracts(rpc, resolved.deployment),
+    payer,
+  );
 
   const costs = await readStateCosts(rpc);
   requireAffordable(price, deployment.values, costs);

@@ -2,11 +2,13 @@
  * `deploy --recover`: checks the backup, and turns the folder's deployment into one with new members. The ordinary
  * `deploy` then does the work.
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { type NamedToken, readNamedTokens } from "../../contracts/namedTokens.ts";
 import { type Result, UsageError } from "../../lib/command.ts";
 import { readTokenNames } from "../../lib/memberNames.ts";
 import { setProgress } from "../../lib/progress.ts";
@@ -14,17 +16,21 @@ import { printLine } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { type Deployment, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
+import { chooseInvitations, updateInvitations } from "../../operations/deploy/invitations.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import { formatWayBack, replaceMembers } from "../../operations/deploy/recoveryFolder.ts";
 import { findRecoveryStage } from "../../operations/deploy/recoveryStage.ts";
-import { chooseRecoveryTerms } from "../../operations/deploy/recoveryTerms.ts";
-import { findScheduledRecovery } from "../../operations/deploy/scheduledRecovery.ts";
+import { chooseRecoveryTerms, listOwnHolders } from "../../operations/deploy/recoveryTerms.ts";
+import {
+  findScheduledRecovery,
+  type ScheduledRecovery,
+} from "../../operations/deploy/scheduledRecovery.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
 import { planRecovery, toRecoveryRequest } from "../../operations/recovery/planRecovery.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
-import { describeFinished, printRecoveryPlan } from "./recoveryReport.ts";
+import { describeFinished, printRecoveryPlan, printSeats } from "./recoveryReport.ts";
 import type { Run } from "./run.ts";
 
 type Deployed = DesiredState["deployment"];
@@ -73,18 +79,30 @@ export async function withRecovery(
     const scheduled = await findScheduledRecovery(rpc, saved.contract, { number, ticketHash });
     const earlier = stage === "planned" ? saved.recovery?.unfinished : scheduled?.terms;
     const signer = (await openSigner(options, { rpc, priceMax: 0n }))?.address ?? null;
+    const tokens = await readNamedTokens(rpc, saved.contract);
+    const lenders = listOwnHolders(saved, tokens);
     const unfinished = await chooseRecoveryTerms(rpc, {
       deployment: saved,
       earlier,
       ticketHash,
       signer,
+      lenders,
     });
     if (earlier !== undefined && earlier.expirySeconds !== unfinished.expirySeconds)
       printLine("The earlier declaration expires before it can be executed, so this is a new one.");
-    const renewed = stage === "new" ? await chooseMembers(run, saved) : saved;
+    const others = findOthersTokens(saved, tokens, [unfinished.holder, ...lenders]);
+    const renewed = stage === "new" ? await chooseMembers(run, saved, others) : saved;
+    const seats = stage === "new" ? chooseSeats(saved, tokens, scheduled) : saved.invited;
+    const invited = chooseInvitations({ ...renewed, invited: seats }, options, []);
     await printRecoveryPlan(rpc, saved.contract, plan, unfinished);
+    printSeats({ invited }, others);
     const names = stage === "new" && scheduled ? { delayedTokens: [...scheduled.tokenNames] } : {};
-    const deployment = { ...renewed, ...names, recovery: { number, unfinished } };
+    const deployment = {
+      ...renewed,
+      ...names,
+      ...(invited && { invited }),
+      recovery: { number, unfinished },
+    };
     return await deploy({ ...run, recovery: { plan, deployment, identity, scheduled } });
   });
 }
@@ -123,10 +141,36 @@ async function requireFolder(rpc: Endpoint, options: DeployOptions): Promise<Dep
   return { ...saved, contract: saved.contract };
 }
 
-/** By default the new cluster has the size of the old one, which the contract knows better than an old folder. */
+/** The live tokens that are invited, or that none of the owner's accounts holds. */
+function findOthersTokens(
+  { invited = {} }: Deployed,
+  tokens: readonly NamedToken[],
+  ownHolders: readonly string[],
+): readonly NamedToken[] {
+  return tokens.filter(
+    ({ name, holder, revoked }) =>
+      !revoked && (Object.hasOwn(invited, name) || !ownHolders.includes(holder)),
+  );
+}
+
+/** The seats go to the tokens' present holders, unless a scheduled recovery has named the earlier ones. */
+function chooseSeats(
+  saved: Deployed,
+  tokens: readonly NamedToken[],
+  scheduled: ScheduledRecovery | null,
+): Deployment["invited"] {
+  const pinned = tokens.map((token) => ({
+    ...token,
+    ...scheduled?.seats.find(({ name }) => name === token.name),
+  }));
+  return updateInvitations(saved, pinned);
+}
+
+/** By default the owner runs as many members as before, which the contract knows better than an old folder. */
 async function chooseMembers(
   { rpc, options, environment, recorder }: Run,
   saved: Deployed,
+  others: readonly NamedToken[],
 ): Promise<Deployment> {
   const reader = membershipReader(rpc, saved.contract);
   const [{ members }, lastId] = [await reader.membership(), await reader.tokenCount()];
@@ -134,7 +178,10 @@ async function chooseMembers(
   const ids = Array.from({ length }, (_, index) => lastId - BigInt(index));
   const provider =
     saved.hosting && (await openProvider(saved, { ...options, recorder }, environment));
-  const staying = members.filter(({ departing, revoked }) => !departing && !revoked);
+  const staying = members.filter(
+    ({ departing, revoked, tokenId }) =>
+      !departing && !revoked && !others.some(({ id }) => id === tokenId),
+  );
   return replaceMembers(saved, {
     count: options.members ?? Math.max(staying.length, Object.keys(saved.members).length),
     tokenNames: [...(await readTokenNames(rpc, saved.contract, ids)).values()],

@@ -1,11 +1,18 @@
 /** The texts of `deploy --recover`. */
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import type { NamedToken } from "../../contracts/namedTokens.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import type { Address, UnfinishedRecovery } from "../../operations/deploy/deployment.ts";
+import type {
+  Address,
+  Deployment,
+  UnfinishedRecovery,
+} from "../../operations/deploy/deployment.ts";
+import { findLiveTokens, listRevocations, listSeats } from "../../operations/deploy/invitations.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import type { RecoveryRun } from "../../operations/deploy/recoveryFolder.ts";
@@ -35,6 +42,36 @@ export async function printRecoveryPlan(
     printError(
       `warning: the old member at ${responding} still responds, and may have a newer state: ` +
         "save that with `dstack-cluster backup --last-signed`, as in docs/recover.md, and recover from that file",
+    );
+  }
+}
+
+/** @param others the live tokens of other holders, which the recovery makes void */
+export function printSeats(
+  deployment: Pick<Deployment, "invited">,
+  others: readonly NamedToken[],
+): void {
+  const seats = listSeats(deployment);
+  for (const [name, { holder }] of seats)
+    printLine(
+      `The invited holder ${holder} gets a new token ${name}, and runs \`join\` afterwards.`,
+    );
+  const newHolders = seats
+    .filter(([name]) => findLiveTokens(others, name).length === 0)
+    .map(([, { holder }]) => holder);
+  const revoked = listRevocations(deployment, others);
+  for (const { id, name, holder } of others.filter((token) => !revoked.includes(token))) {
+    const seat = seats.find(([seatName]) => seatName === name);
+    if (seat?.[1].holder === holder) continue;
+    // An invitation under a new name stands in for one token of its holder.
+    const at = seat === undefined ? newHolders.indexOf(holder as Address) : -1;
+    if (at >= 0) {
+      newHolders.splice(at, 1);
+      continue;
+    }
+    printError(
+      `warning: token ${id} of ${holder} becomes void, and that holder gets no new one for it. ` +
+        `To keep the seat, add --invite ${seat?.[0] ?? "NAME"}=${holder},0xDEVICE before the declaration is scheduled, or after the recovery`,
     );
   }
 }

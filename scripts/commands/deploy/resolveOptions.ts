@@ -4,6 +4,7 @@ import * as Hex from "ox/Hex";
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
+import { membershipReader } from "../../contracts/membership.ts";
 import { readNamedTokens } from "../../contracts/namedTokens.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
@@ -55,9 +56,14 @@ export async function resolveOptions(
   const mixUp = findMixUp(chosenDeployment, options);
   if (mixUp !== null) throw new UsageError(mixUp);
   const { isDeployed, ...location } = await locateContract(rpc, chosenDeployment, options, payer);
+  if (
+    options.remove.length > 0 &&
+    Object.keys(previousDeployment?.members ?? {}).every((name) => options.remove.includes(name))
+  )
+    await requireOtherMember(rpc, chosenDeployment, isDeployed);
   const knownMembers =
     previousDeployment === null && isDeployed
-      ? await fetchRegisteredMembers(rpc, location.contract, chosenDeployment.members)
+      ? await fetchRegisteredMembers(rpc, location.contract, chosenDeployment.members, payer)
       : chosenDeployment.members;
   const located = { ...chosenDeployment, ...location, members: knownMembers };
   const recorded = await withChainGrace(rpc, located, previousDeployment, options);
@@ -74,6 +80,21 @@ export async function resolveOptions(
     composeHashes: union(chosenDeployment.composeHashes, [appCompose.hash, ...composeHash]),
   };
   return { deployment, appCompose, isDeployed, previousDeployment, unknown };
+}
+
+/** All of the folder's members can be replaced at once, provided that other holders' members carry on. */
+async function requireOtherMember(
+  rpc: Endpoint,
+  { contract, lost }: Deployment,
+  isDeployed: boolean,
+): Promise<void> {
+  const { members = [] } =
+    isDeployed && contract ? await membershipReader(rpc, contract).membership() : {};
+  const others = members.filter(({ wallet }) => !lost.some((former) => former === wallet));
+  if (others.some(({ departing, revoked }) => !departing && !revoked)) return;
+  throw new UsageError(
+    "the last member cannot be removed: add its successor first, or use --recover if it is lost",
+  );
 }
 
 async function resolveInvitations(

@@ -69,7 +69,7 @@ async function canReceive(
     const response = await rpc.call("eth_call", [{ from: contract, to: holder, data }, "latest"]);
     return `${response}`.startsWith(AbiFunction.getSelector(receive));
   } catch (error) {
-    if (error instanceof RpcRefusal && error.kind === "reverted") return false;
+    if (error instanceof RpcRefusal && error.kind === "answer") return false;
     throw error;
   }
 }

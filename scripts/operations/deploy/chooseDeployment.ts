@@ -61,6 +61,7 @@ export function chooseDeployment(
     lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
     ...(previous?.delayedTokens && { delayedTokens: previous.delayedTokens }),
     ...(isSameContract && previous?.invited ? { invited: previous.invited } : {}),
+    ...(isSameContract && previous?.tokenHolder ? { tokenHolder: previous.tokenHolder } : {}),
     ...(hosting === undefined ? {} : { hosting }),
     ...(isSameContract && previous?.recovery ? { recovery: previous.recovery } : {}),
   };
@@ -141,8 +142,10 @@ function chooseMembers(
     throw new UsageError(`--remove names ${unknownName}: expected one of ${known.join(", ")}`);
   }
   const staying = known.filter((name) => !remove.includes(name));
-  if (known.length > 0 && staying.length === 0)
-    throw new UsageError("the last member cannot be removed");
+  if (known.length > 0 && staying.length === 0 && members === undefined)
+    throw new UsageError(
+      "the last member cannot be removed without a successor: expected --members as well",
+    );
   const count = members ?? (staying.length || defaultMemberCount);
   if (count < staying.length) {
     throw new UsageError(`there are ${staying.length} members already: use --remove to remove one`);

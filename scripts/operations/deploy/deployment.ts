@@ -133,6 +133,8 @@ const schema = z.strictObject({
   lost: z.array(address),
   /** The names of the tokens whose minting waits for the owner. They stay if the members change meanwhile. */
   delayedTokens: z.array(z.string()).optional(),
+  /** The account that holds the members' tokens; present only while those tokens do not show it. */
+  tokenHolder: address.optional(),
   /** The seats of other holders, by their tokens' names, or as `token-ID` if only revoked; absent until there is one. */
   invited: z.record(z.string(), invitation).optional(),
   /** Absent if the operator starts the CVMs. */

@@ -11,7 +11,7 @@ import { membershipReader, type NodeOnChain, type Token } from "../../contracts/
 import type { NamedToken } from "../../contracts/namedTokens.ts";
 import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
-import type { Address, Bytes32 } from "./deployment.ts";
+import type { Address, Bytes32, Deployment } from "./deployment.ts";
 
 /** Before revision 3 of the contract, the allowlists contain only the entries that were in the query. */
 export type Membership = Allowlists & {
@@ -149,6 +149,15 @@ export async function readAllowlists(
     devices: await filterAllowed("devices"),
     osImages: await filterAllowed("osImages"),
   };
+}
+
+/** Whether a registered node is neither the folder's, now or formerly, nor that of an invited holder. */
+export function hasUnknownNodes(
+  { members, lost }: Pick<Deployment, "members" | "lost">,
+  { remainingWallets, invitedTokens = [] }: Membership,
+): boolean {
+  const known = [...Object.values(members), ...lost, ...invitedTokens.map(({ wallet }) => wallet)];
+  return remainingWallets.some((wallet) => !known.includes(wallet));
 }
 
 /** The state of a contract that is about to be deployed. */

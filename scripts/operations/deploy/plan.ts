@@ -22,6 +22,7 @@ import type { DesiredState, FutureStep, Step } from "./planTypes.ts";
 import { findStaleRecords } from "./staleFolder.ts";
 import { planHandover } from "./timelockHandover.ts";
 import {
+  findHolderDoubt,
   listDeferredSteps,
   listDelayedTokens,
   listFutureLoans,
@@ -227,6 +228,7 @@ function findRefusals(desired: DesiredState, chainState: ChainState): readonly s
   return [
     ...refusedNewImages.map(imageRefusal),
     ...findStaleRecords(desired, membership),
+    ...findHolderDoubt(desired.deployment, membership),
     ...findMembersAtRisk(
       applyToAllowlists(desired, membership),
       membership,

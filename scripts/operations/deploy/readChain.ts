@@ -16,7 +16,7 @@ import type { ChainState } from "./plan.ts";
 import type { DesiredState } from "./planTypes.ts";
 import { isUndeclared } from "./recoverySteps.ts";
 import { fetchRunningMembers } from "./running.ts";
-import { countNeededTokens, needsOwnTokens } from "./tokens.ts";
+import { chooseRecordedHolder, countNeededTokens, needsOwnTokens } from "./tokens.ts";
 
 type ContractStatus = { readonly isDeployed: boolean; readonly owner: Address | undefined };
 
@@ -70,6 +70,27 @@ export async function readChain(
         : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
+}
+
+/** Records the holder of the members' tokens, if the next run might not find it. */
+export async function withTokenHolder(
+  rpc: Endpoint,
+  deployment: DesiredState["deployment"],
+  signer: Address | null,
+): Promise<DesiredState["deployment"]> {
+  const { contract, creation, timelock, founder, members, lost } = deployment;
+  if (creation !== undefined || (timelock === undefined && founder === null)) return deployment;
+  const wallets = union(
+    Object.values(members).filter((wallet) => wallet !== null),
+    lost,
+  );
+  const query = { composeHashes: [], devices: [], osImages: [], wallets };
+  const membership = await withInvitedTokens(
+    rpc,
+    deployment,
+    await readMembership(rpc, contract, query),
+  );
+  return { ...deployment, tokenHolder: chooseRecordedHolder(deployment, membership, signer) };
 }
 
 /** A recovery that has yet to be declared will make all tokens void. */

@@ -96,6 +96,7 @@ export function replaceMembers(saved: Deployment, { count, tokenNames, cvms }: S
     // Their tokens become void, so nothing is left to take back.
     lost: [],
     delayedTokens: undefined,
+    tokenHolder: undefined,
     ...(hosting && { hosting: { ...hosting, members: placed } }),
   };
 }

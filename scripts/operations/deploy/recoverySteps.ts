@@ -4,7 +4,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { toRecoveryRequest } from "../recovery/planRecovery.ts";
 import type { Bytes32 } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
-import type { Membership } from "./membership.ts";
+import { hasUnknownNodes, type Membership } from "./membership.ts";
 import { type ChainState, type Plan, planDeployment } from "./plan.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
 import type { RecoveryRun } from "./recoveryFolder.ts";
@@ -96,9 +96,7 @@ function findRefusals(
     refusals.push(
       `recovery ${number} was declared for more members: expected --members ${genesisSize}`,
     );
-  if (
-    membership.remainingWallets.some((wallet) => ![...wallets, ...deployment.lost].includes(wallet))
-  ) {
+  if (hasUnknownNodes(deployment, membership)) {
     refusals.push(
       `recovery ${number} has members that this folder does not list: expected the newest copy of the folder`,
     );

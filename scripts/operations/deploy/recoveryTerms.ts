@@ -1,10 +1,14 @@
 /** Chooses the parts of a declaration that must stay the same from run to run, while it waits for the owner. */
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import type { NamedToken } from "../../contracts/namedTokens.ts";
 import { isPlainTimelock } from "../../contracts/plainTimelock.ts";
 import { timelockControllerAbi as abi } from "../../contracts/timelockController.ts";
+import { UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address, Bytes32, UnfinishedRecovery } from "./deployment.ts";
+import { isMemberName } from "./invitations.ts";
 import type { DesiredState } from "./planTypes.ts";
 import { readReadySeconds, type TimelockOperation } from "./timelockSteps.ts";
 import { findVoteContracts } from "./votes.ts";
@@ -20,11 +24,13 @@ type TermsQuery = {
   readonly earlier: UnfinishedRecovery | undefined;
   readonly ticketHash: Bytes32;
   readonly signer: Address | null;
+  /** The result of `listOwnHolders`. */
+  readonly lenders: readonly Address[];
 };
 
 export async function chooseRecoveryTerms(
   rpc: Endpoint,
-  { deployment, earlier, ticketHash, signer }: TermsQuery,
+  { deployment, earlier, ticketHash, signer, lenders }: TermsQuery,
 ): Promise<UnfinishedRecovery> {
   const { getBlock, getCode, readContract } = createViemActions(rpc);
   const reader = membershipReader(rpc, deployment.contract);
@@ -46,8 +52,27 @@ export async function chooseRecoveryTerms(
   // If an owner with a delay held the tokens, lending them would take a second delay.
   const isDelayed = isTimelock || owner === findVoteContracts(deployment)?.timelock;
   if (!isDelayed) return { ticketHash, expirySeconds, holder: owner };
-  const holder = signer ?? ((await reader.token(await reader.tokenCount())).holder as Address);
-  return { ticketHash, expirySeconds, holder };
+  const [holder, second] = signer === null ? lenders.filter((one) => one !== owner) : [signer];
+  if (holder !== undefined && second === undefined) return { ticketHash, expirySeconds, holder };
+  throw new UsageError(
+    "the members' tokens do not show which account should get the new ones: expected that account as the signer, in place of --calldata",
+  );
+}
+
+/**
+ * The holders of the tokens of the folder's members. If an old copy of the folder lists none of the present members, this
+ * takes all tokens with a member's name.
+ */
+export function listOwnHolders(
+  { members, lost, invited = {}, tokenHolder }: DesiredState["deployment"],
+  tokens: readonly NamedToken[],
+): readonly Address[] {
+  if (tokenHolder !== undefined) return [tokenHolder];
+  const wallets: readonly unknown[] = [...Object.values(members), ...lost];
+  const uninvited = tokens.filter(({ name }) => !Object.hasOwn(invited, name));
+  const lent = uninvited.filter(({ wallet }) => wallets.includes(wallet));
+  const own = lent.length > 0 ? lent : uninvited.filter(({ name }) => isMemberName(name));
+  return [...new Set(own.map(({ holder }) => holder as Address))];
 }
 
 /**

@@ -71,14 +71,25 @@ export async function fetchAttestation(
   }
 }
 
-/** For a new folder: takes the members from the contract, in the order of their slots. */
+/** For a new folder: takes the members from the contract, in the order of their slots, but not those of other holders. */
 export async function fetchRegisteredMembers(
   rpc: Endpoint,
   contract: Address,
   members: Deployment["members"],
+  signer: Address | null,
 ): Promise<Deployment["members"]> {
-  const registered = await membershipReader(rpc, contract).membership();
-  const wallets = registered.members.map(({ wallet }) => wallet as Address).values();
+  const reader = membershipReader(rpc, contract);
+  const registered = (await reader.membership()).members;
+  const tokens = await Promise.all(registered.map(({ tokenId }) => reader.token(tokenId)));
+  // A node that holds its own token says nothing about who runs it.
+  const lenders = tokens
+    .filter(({ holder, wallet }) => holder !== wallet)
+    .map(({ holder }) => holder);
+  const own = new Set(lenders).size > 1 ? [await reader.owner(), signer] : lenders;
+  const wallets = tokens
+    .filter(({ holder, wallet }) => holder === wallet || own.includes(holder))
+    .map(({ wallet }) => wallet as Address)
+    .values();
   const entries = Object.entries(members).map(([name, knownWallet]) => {
     return [name, knownWallet ?? wallets.next().value ?? null];
   });

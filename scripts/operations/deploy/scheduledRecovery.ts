@@ -3,6 +3,7 @@
  * may have been allowed meanwhile, or the folder may be a copy from before. If the endpoint withholds the operation's events,
  * the recovery is still found as long as its calls stay the same.
  */
+
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -11,11 +12,14 @@ import { listPending } from "../verify/timelock/listPending.ts";
 import type { PendingCall } from "../verify/timelock/pendingTypes.ts";
 import type { Address, Bytes32, UnfinishedRecovery } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
+import { isMemberName } from "./invitations.ts";
 import type { Step } from "./planTypes.ts";
 
 export type ScheduledRecovery = {
   readonly terms: UnfinishedRecovery;
   readonly tokenNames: readonly string[];
+  /** The invitations' tokens that it mints. */
+  readonly seats: readonly { readonly name: string; readonly holder: Address }[];
   readonly calls: readonly PendingCall[];
 };
 
@@ -42,12 +46,15 @@ export async function findScheduledRecovery(
     const [{ number, ticketHash, expiry }] = AbiFunction.decodeData(declareRecovery, first.data);
     const mints = calls
       .filter(({ data }) => decodeCall([mint], data) !== null)
-      .map(({ data }) => AbiFunction.decodeData(mint, data));
-    const holder = mints[0]?.[0].toLowerCase() as Address | undefined;
+      .map(({ data }) => AbiFunction.decodeData(mint, data))
+      .map(([to, name]) => ({ name, holder: to.toLowerCase() as Address }));
+    const own = mints.filter(({ name }) => isMemberName(name));
+    const holder = own[0]?.holder;
     if (Number(number) !== wanted.number || ticketHash !== wanted.ticketHash || !holder) continue;
     const operation = { address: timelock, id };
     const terms = { ticketHash, expirySeconds: Number(expiry), holder, operation };
-    return { terms, tokenNames: mints.map(([, name]) => name), calls };
+    const seats = mints.filter((one) => !own.includes(one));
+    return { terms, tokenNames: own.map(({ name }) => name), seats, calls };
   }
   return null;
 }

@@ -1,5 +1,5 @@
 /** A run from an old copy of the folder would bring back what a newer copy has removed. This file does no I/O. */
-import type { Membership } from "./membership.ts";
+import { hasUnknownNodes, type Membership } from "./membership.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 /** Without a provider, the operator may well change the contract by other means. */
@@ -26,13 +26,12 @@ function predatesRecovery({ deployment }: DesiredState, { recovery, nodes }: Mem
 }
 
 function findRemovedMembers(
-  { deployment: { members, lost } }: DesiredState,
-  { nodes, remainingWallets }: Membership,
+  { deployment }: DesiredState,
+  membership: Membership,
 ): readonly string[] {
-  const known: readonly unknown[] = [...Object.values(members), ...lost];
-  const hasStranger = remainingWallets.some((wallet) => !known.includes(wallet));
-  return Object.entries(members).flatMap(([name, wallet]) => {
-    const node = nodes.get(wallet ?? "0x");
+  const hasStranger = hasUnknownNodes(deployment, membership);
+  return Object.entries(deployment.members).flatMap(([name, wallet]) => {
+    const node = membership.nodes.get(wallet ?? "0x");
     if (node?.standing !== "left" || (node.tokenId !== 0n && !hasStranger)) return [];
     return `${name} was removed from the cluster, but this folder still lists it: expected the newest copy of the folder, or --remove ${name}`;
   });

@@ -70,10 +70,10 @@ type Loan = {
 };
 
 /** Tokens on loan to former wallets of members. */
-function findLoans({ lost }: Deployment, { nodes, tokens }: Membership): readonly Loan[] {
+function findLoans({ lost }: Deployment, membership: Membership): readonly Loan[] {
   return lost.flatMap((wallet) => {
-    const node = nodes.get(wallet);
-    const token = tokens.find(({ id }) => id === node?.tokenId);
+    const node = membership.nodes.get(wallet);
+    const token = findOwnToken(wallet, membership);
     if (token === undefined || token.revoked || token.holder === wallet) return [];
     const holder = token.holder as Address;
     return [{ id: token.id, holder, wallet, isMember: node?.standing === "active" }];
@@ -254,14 +254,56 @@ function planGrants(
  * Chooses the account that holds the tokens, normally the owner. If a timelock owns the contract, it is the holder of
  * the other members' tokens, who can act when a machine dies.
  */
-export function chooseHolder(
+export function chooseHolder(deployment: Deployment, membership: Membership): Address {
+  const { recovery, tokenHolder, founder } = deployment;
+  if (recovery?.unfinished) return recovery.unfinished.holder;
+  if (!hasDelay(deployment, membership)) return membership.owner;
+  return tokenHolder ?? listLenders(deployment, membership)[0] ?? founder ?? membership.owner;
+}
+
+/**
+ * The value of `tokenHolder` in the folder. Former members' tokens name the account only until they are taken back. If the
+ * tokens name several accounts, the signer says which one is meant.
+ */
+export function chooseRecordedHolder(
   deployment: Deployment,
-  { owner, tokens, nodes }: Membership,
-): Address {
-  if (deployment.recovery?.unfinished) return deployment.recovery.unfinished.holder;
-  const isGoverned = owner === findVoteContracts(deployment)?.timelock;
-  if (!isGoverned && deployment.timelock === undefined) return owner;
-  const ids = Object.values(deployment.members).map((wallet) => nodes.get(wallet ?? "0x")?.tokenId);
-  const memberToken = tokens.find(({ id }) => ids.includes(id));
-  return (memberToken?.holder ?? deployment.founder ?? owner) as Address;
+  membership: Membership,
+  signer: Address | null,
+): Address | undefined {
+  if (deployment.recovery?.unfinished || !hasDelay(deployment, membership)) return undefined;
+  const lenders = listLenders(deployment, membership);
+  if (lenders.length === 1 && listLenders({ ...deployment, lost: [] }, membership).length === 1)
+    return undefined;
+  return deployment.tokenHolder ?? lenders.find((one) => lenders.length === 1 || one === signer);
+}
+
+/** @returns a refusal if a member needs a token, and it is in doubt whose that should be */
+export function findHolderDoubt(deployment: Deployment, membership: Membership): readonly string[] {
+  const isKnown = deployment.recovery?.unfinished ?? deployment.tokenHolder;
+  if (isKnown || !hasDelay(deployment, membership)) return [];
+  const lenders = listLenders(deployment, membership);
+  if (lenders.length < 2 || countNeededTokens(deployment, membership).count === 0) return [];
+  return [
+    `${lenders.join(" and ")} hold tokens of this folder's members: expected the one that should hold the new members' tokens as the signer`,
+  ];
+}
+
+function hasDelay(deployment: Deployment, { owner }: Membership): boolean {
+  return deployment.timelock !== undefined || owner === findVoteContracts(deployment)?.timelock;
+}
+
+/** The accounts besides the owner whose tokens are lent to the folder's present and former members. */
+function listLenders({ members, lost }: Deployment, membership: Membership): readonly Address[] {
+  const holders = [...Object.values(members), ...lost].flatMap(
+    (wallet) => findOwnToken(wallet, membership)?.holder ?? [],
+  );
+  const lenders = new Set(holders.filter((holder) => holder !== membership.owner));
+  return [...lenders].filter((holder) => !lost.some((wallet) => wallet === holder)) as Address[];
+}
+
+/** Any holder can lend a token to any wallet, which does not make the token one of this folder. */
+function findOwnToken(wallet: Address | null, { nodes, tokens, invitedTokens = [] }: Membership) {
+  const tokenId = nodes.get(wallet ?? "0x")?.tokenId;
+  if (invitedTokens.some(({ id }) => id === tokenId)) return undefined;
+  return tokens.find(({ id }) => id === tokenId);
 }
