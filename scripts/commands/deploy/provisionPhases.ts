@@ -157,7 +157,7 @@ export async function awaitService({ plan, choices }: Progress): Promise<void> {
   for (const { name } of rollout.loss?.members ?? []) await awaitResponse(rollout, placed, name);
   for (const name of rollout.members) await awaitHealth(rollout, placed, name);
   // The operator deletes a removed member's CVM next.
-  if (deployment.lost.length > 0) await awaitRemovals(plan);
+  if (deployment.lost.length > 0 || plan.chain.deployment.invited) await awaitRemovals(plan);
   for (const member of await listMembers(rollout, placed))
     if (!member.isOutdated && !member.isRetired) await recordEnvironment(rollout, member);
 }
@@ -194,7 +194,9 @@ async function awaitRemovals({ run: { rpc }, deployment }: ProvisionPlan): Promi
   const sinceMs = performance.now();
   await waitUntilSolved("the leader", async () => {
     const { members } = await membershipReader(rpc, deployment.contract).membership();
-    const former = members.find(({ wallet }) => deployment.lost.some((lost) => lost === wallet));
+    const former = members.find(
+      ({ wallet, revoked }) => revoked || deployment.lost.some((lost) => lost === wallet),
+    );
     if (former === undefined) return null;
     const problem = `it has not removed ${former.wallet} yet`;
     if (performance.now() - sinceMs < removalMsMax) return problem;

@@ -137,6 +137,7 @@ describe.each(["account", "timelock"] as const)("with an owner of the kind %s", 
     await bed.deployFully(invite("carol", carol, "c2"));
     expect(await listAllowedHosts()).toEqual(["b1", "b2", "c1", "c2"]);
     await bed.deleteCvms([bed.getCvm("carol")]);
+    await send(carol, AbiFunction.encodeData(membershipAbi, "retire", [5n]));
     await bed.deployFully();
     expect(await listAllowedHosts()).toEqual(["b1", "b2", "c2"]);
   });
