@@ -32,6 +32,7 @@ type Seat = {
   readonly wallet: string;
   readonly bootKey: string;
   readonly departing: boolean;
+  readonly revoked: boolean;
 };
 
 type Roster = {
@@ -174,7 +175,7 @@ async function changeRoster(model: Model): Promise<void> {
   const current = { mandate: mandate(roster.mandate) };
   const joined = listJoined(model);
   const staying = members.filter(
-    (seat) => !seat.departing && joined.some((cvm) => findSeat([seat], cvm)),
+    (seat) => !seat.departing && !seat.revoked && joined.some((cvm) => findSeat([seat], cvm)),
   );
   const [successor] = staying;
   if (successor === undefined) return;
@@ -185,7 +186,7 @@ async function changeRoster(model: Model): Promise<void> {
       await callAs(model, voter).castVote(vote);
     return;
   }
-  const departing = members.find((seat) => seat.departing);
+  const departing = members.find((seat) => seat.revoked || seat.departing);
   if (departing !== undefined && staying.length >= quorumSize(members.length - 1))
     return await callAs(model, leader).remove({ ...current, slot: departing.slot });
   for (const cvm of world.cvms) {
