@@ -10,7 +10,7 @@ import type { S3Options } from "../../node/src/storage/s3/request.ts";
 import { createS3Store } from "../../node/src/storage/s3/s3Store.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { attemptMs, getJson } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { runCli } from "../support/commandLine.ts";
 import { useFastClock } from "../support/fastClock.ts";
 import { sharedFolder } from "../support/folders.ts";
@@ -63,30 +63,42 @@ function waitForBackup(cluster: Cluster, previous = ""): Promise<string> {
   return clock.hurry(cluster, pace, () => vi.waitFor(fetchNewPath, patienceMs));
 }
 
+async function startMinio(folder: string): Promise<RunningProcess> {
+  const address = `127.0.0.1:${await freePort()}`;
+  endpoint = `http://${address}`;
+  return await startProcess({
+    command: "minio",
+    args: ["server", "--address", address, "--certs-dir", folder, join(folder, "objects")],
+    ready: /^API: /,
+    env: {
+      MINIO_ROOT_USER: credentials.accessKeyId,
+      MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
+      MINIO_DOMAIN: "s3.test",
+      MINIO_UPDATE: "off",
+      MINIO_CALLHOME_ENABLE: "off",
+      MINIO_BROWSER: "off",
+      // Otherwise it reserves 1 GiB for buffers.
+      MINIO_CI_CD: "on",
+    },
+  });
+}
+
+async function expectNoFailure(url: string): Promise<void> {
+  const { backup, away = [] } = await getJson<NodeStatus>(`${url}/status`);
+  expect({ failure: backup.failure, away }).toEqual({ failure: null, away: [] });
+  expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/^dstack_cluster_healthy 1$/m);
+}
+
 describe.skipIf(!hasPrograms)("with MinIO", () => {
   const folder = sharedFolder();
   const identity = join(folder, "key.txt");
+  /** The nodes, by their numbers, that start without the credentials, as the members of other holders do. */
+  const withoutCredentials = new Set([1, 2, 3]);
   let minio: RunningProcess | undefined;
   afterAll(() => minio?.stop("SIGKILL"));
 
   const cluster = useCluster(async () => {
-    const address = `127.0.0.1:${await freePort()}`;
-    endpoint = `http://${address}`;
-    minio = await startProcess({
-      command: "minio",
-      args: ["server", "--address", address, "--certs-dir", folder, join(folder, "objects")],
-      ready: /^API: /,
-      env: {
-        MINIO_ROOT_USER: credentials.accessKeyId,
-        MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
-        MINIO_DOMAIN: "s3.test",
-        MINIO_UPDATE: "off",
-        MINIO_CALLHOME_ENABLE: "off",
-        MINIO_BROWSER: "off",
-        // Otherwise it reserves 1 GiB for buffers.
-        MINIO_CI_CD: "on",
-      },
-    });
+    minio = await startMinio(folder);
     await vi.waitFor(() => curl("backups", "--request", "PUT"), patienceMs);
     await run("age-keygen", "-o", identity);
     const nodeEnvironment = {
@@ -100,7 +112,23 @@ describe.skipIf(!hasPrograms)("with MinIO", () => {
       // A second is short on the fast clock.
       SUSPECT_AFTER_MS: "10000",
     };
-    return { nodeEnvironment };
+    return {
+      nodeEnvironment,
+      adaptNode: (number, command) =>
+        withoutCredentials.has(number)
+          ? { ...command, env: { ...command.env, BACKUP_S3_CREDENTIALS: "" } }
+          : command,
+    };
+  });
+
+  test("a member writes the backup while the leader lacks the credentials, and no member reports a failure", async () => {
+    const follower = ((await leaderPosition(cluster)) + 1) % 3;
+    withoutCredentials.delete(follower + 1);
+    await cluster.kill(follower, "SIGTERM");
+    await cluster.restart(follower);
+    await cluster.waitUntilServing(patienceMs);
+    await waitForBackup(cluster);
+    for (const { url } of cluster.nodes) await expectNoFailure(url);
   });
 
   test("one member writes a backup that can be checked and restored, and a restore is backed up", async () => {
