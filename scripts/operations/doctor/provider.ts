@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
-import type { Address, Deployment } from "../deploy/deployment.ts";
+import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import {
   findDeadMachines,
@@ -90,12 +90,19 @@ async function askProvider(
     ...machines.flatMap(({ device }) => device ?? []),
     ...(deployment.devices === "any" ? [] : deployment.devices),
   ];
-  const allowed = await readAllowlists(rpc, contract, {
+  const lists = await readAllowlists(rpc, contract, {
     composeHashes: [],
     devices: [...new Set(devices)],
     osImages: [],
   });
-  const memberCount = (await membershipReader(rpc, contract).membership()).members.length;
+  // A holder's machine is not a spare one for the owner.
+  const invited = Object.values(deployment.invited ?? {}).flatMap((seat) => seat.devices);
+  const isUsable = (device: Bytes32) => devices.includes(device) || !invited.includes(device);
+  const allowed = { ...lists, devices: lists.devices.filter(isUsable) };
+  const ownWallets = new Set<string | null>([...Object.values(members), ...deployment.lost]);
+  const { members: registered } = await membershipReader(rpc, contract).membership();
+  const memberCount =
+    names.length + registered.filter(({ wallet }) => !ownWallets.has(wallet)).length;
   const query = { deployment, machines, allowed, command: formatDeployCommand(dir, deployment) };
   const image = toDiagnosis("offered image", judgeImage(query));
   const problems = await provider.findLimitProblems(names.length, cvms);
@@ -104,7 +111,7 @@ async function askProvider(
     ...checkLost(lost, { own: names.length, all: memberCount }, query.command),
     image,
     toDiagnosis("room to recover", judgeRecoveryRoom(query, problems)),
-    ...(isDelayed ? [toDiagnosis("replacement", judgeReplacement(query))] : []),
+    ...(isDelayed ? [toDiagnosis("replacement", judgeReplacement({ ...query, memberCount }))] : []),
   ];
 }
 

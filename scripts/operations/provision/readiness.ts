@@ -6,7 +6,7 @@ import { shellWord } from "../../lib/shellWord.ts";
 import type { Allowlists } from "../deploy/allowlists.ts";
 import type { Bytes32, Deployment } from "../deploy/deployment.ts";
 import { findProductionImageName } from "../release/osImages.ts";
-import { chooseImage, findCrowdedMachines, hasAcceptedSharing, isCrowded } from "./placement.ts";
+import { chooseImage, hasAcceptedSharing, isCrowded } from "./placement.ts";
 import type { Machine } from "./provider.ts";
 
 export type Readiness =
@@ -19,6 +19,8 @@ export type ReadinessQuery = {
   readonly allowed: Pick<Allowlists, "allowAnyDevice" | "devices">;
   /** The `deploy` command of this folder, to which a remedy adds its options. */
   readonly command: string;
+  /** The number of the contract's members, including other holders'. By default, the folder's. */
+  readonly memberCount?: number;
 };
 
 const meaningOfAllowing =
@@ -73,6 +75,7 @@ export function judgeRecoveryRoom(
 export function judgeReplacement(query: ReadinessQuery): Readiness {
   const { deployment, allowed, command } = query;
   const homes = listHomes(deployment);
+  const memberCount = Math.max(homes.length, query.memberCount ?? 0);
   // A host that does not report its device has shown it through its member.
   const targets = query.machines.filter(
     ({ name, device, hasRoom }) =>
@@ -82,14 +85,15 @@ export function judgeReplacement(query: ReadinessQuery): Readiness {
   );
   const usable = targets.filter((machine) => chooseImage(machine, deployment.osImages) !== null);
   const findStranded = (machines: readonly Machine[], shares: boolean) =>
-    [...new Set(homes)].filter((home) => !canReplace(home, homes, machines, shares));
+    [...new Set(homes)].filter(
+      (home) => !canReplace(home, { homes, memberCount }, machines, shares),
+    );
   const stranded = findStranded(usable, hasAcceptedSharing(deployment));
   if (stranded.length === 0) {
-    const crowded = findCrowdedMachines(
-      Object.keys(deployment.members),
-      deployment.hosting?.members ?? {},
+    const crowded = [...Map.groupBy(homes, (home) => home)].filter(([, { length }]) =>
+      isCrowded(length, memberCount),
     );
-    const limit = crowded.map(({ machine }) => `; the loss of ${machine} needs a backup`).join("");
+    const limit = crowded.map(([machine]) => `; the loss of ${machine} needs a backup`).join("");
     return { result: "passed", found: `each member can be replaced on an allowed machine${limit}` };
   }
   if (deployment.hosting?.provider === "vmm" && allowed.devices.length > new Set(homes).size) {
@@ -146,16 +150,16 @@ export function findCrowdedGateways(
   });
 }
 
-/** @param homes the machine of each member */
+/** `homes` has the machine of each of the folder's members. */
 function canReplace(
   home: string,
-  homes: readonly string[],
+  { homes, memberCount }: { readonly homes: readonly string[]; readonly memberCount: number },
   targets: readonly Machine[],
   sharesMachines: boolean,
 ): boolean {
   const countOn = (name: string) => homes.filter((other) => other === name).length;
   // The loss of such a machine needs a recovery. So only a single CVM is replaced, which may stay where it is.
-  if (homes.length < 3 || isCrowded(countOn(home), homes.length)) return targets.length > 0;
+  if (memberCount < 3 || isCrowded(countOn(home), memberCount)) return targets.length > 0;
   return targets.some(
     ({ name }) => name !== home && (sharesMachines || !isCrowded(countOn(name) + 1, homes.length)),
   );

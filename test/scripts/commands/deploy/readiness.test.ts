@@ -15,9 +15,11 @@ import { checkPlannedRecovery } from "../../../../scripts/operations/doctor/arme
 import { checkContract } from "../../../../scripts/operations/doctor/contract.ts";
 import { checkGateways } from "../../../../scripts/operations/doctor/gateways.ts";
 import { checkProvider } from "../../../../scripts/operations/doctor/provider.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { readMultisigCall } from "./bed/advice.ts";
 import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
+import { addHolderMember } from "./bed/holders.ts";
 
 const bed = await useDeployBed();
 const replaceSecond = ["--remove", "node2", "--members", "3"];
@@ -151,6 +153,27 @@ test("doctor names the command that repairs a loss", async () => {
   expect((await listWarnings())[0]?.remedy).toContain(replaceSecond.join(" "));
   await bed.deleteCvms([bed.getCvm("node1")]);
   expect((await listWarnings())[0]?.remedy).toContain("--recover FILE");
+});
+
+test("doctor advises no recovery for the owner's lost members while the holders' members are a quorum", async () => {
+  await bed.reset({ machines: 3, members: 2 });
+  for (const name of ["bob1", "bob2", "carol"]) await addHolderMember(bed, name);
+  expect(await listWarnings()).toEqual([]);
+  await bed.deleteCvms([bed.getCvm("node1"), bed.getCvm("node2")]);
+  expect((await listWarnings())[0]?.remedy).toContain("--remove node1 --remove node2 --members 2");
+});
+
+test("doctor sends no token to the VMMs of a folder that has no .env files", async () => {
+  await bed.reset();
+  const saved = await readSaved();
+  const hosting = { ...(saved.hosting ?? expect.unreachable()), provider: "vmm" } as const;
+  const diagnoses = await checkProvider(bed.chain.rpc, {
+    deployment: { ...saved, hosting },
+    dir: temporaryFolder(),
+    environment: { DSTACK_VMM_TOKEN: "the holder's" },
+    timeoutMs: patienceMs,
+  });
+  expect(diagnoses).toMatchObject([{ found: expect.stringContaining("hosts were not asked") }]);
 });
 
 test("doctor names the way back from a recovery that is only planned", async () => {

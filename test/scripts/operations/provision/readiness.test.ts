@@ -62,6 +62,12 @@ test.each([
   expect(judgeReplacement(describeStock(homes, stock)).result).toBe(result);
 });
 
+test("an owner with two of five members needs a spare machine, because the cluster survives the loss of a host", () => {
+  const judge = (allowed: string) =>
+    judgeReplacement({ ...describeStock("ab", { allowed }), memberCount: 5 });
+  expect([judge("ab").result, judge("abc").result]).toEqual(["refused", "passed"]);
+});
+
 test("a machine that the owner has removed is not offered as a spare", () => {
   const query = describeStock("abc", { removed: "d" });
   const remedy = expect.stringContaining(`\`deploy --device ${toDevice("e")}\``);
