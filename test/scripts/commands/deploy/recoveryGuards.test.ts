@@ -1,9 +1,13 @@
 /** `deploy --recover` declares nothing, and sends its backup nowhere, until the new members have passed each check. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import * as AbiFunction from "ox/AbiFunction";
 import { expect, test, vi } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
+import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import { trySeal } from "../../../../scripts/operations/backup/trySeal.ts";
 import {
   type Deployment,
@@ -12,6 +16,10 @@ import {
   writeDeployment,
 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { verifyEnclave } from "../../../../scripts/operations/logs/verifyEnclave.ts";
+import {
+  planRecovery,
+  toRecoveryRequest,
+} from "../../../../scripts/operations/recovery/planRecovery.ts";
 import { restoreDeclared } from "../../../../scripts/operations/recovery/restoreDeclared.ts";
 import { expectExit } from "../../../support/expectExit.ts";
 import { readMultisigCall } from "./bed/advice.ts";
@@ -112,6 +120,22 @@ test.each<{ name: string; change: Partial<Deployment>; error: string }>([
   await writeDeployment(bed.dir, { ...saved, ...change });
   const { stdout } = await bed.expectRefusal(recovery, error);
   expect(stdout).toBe("");
+});
+
+test("a recovery does not go on if its declaration names the backup with another revision", async () => {
+  const recovery = await loseCluster();
+  await bed.deploy(recovery, { text: "can open the backup" });
+  const to = await bed.readContract();
+  const plan = await withSource({ file: recovery[1] ?? "" }, (source) =>
+    planRecovery(bed.chain.rpc, to, source),
+  );
+  const expiry = (await bed.chain.readTimeMs()) / 1_000 + 86_400;
+  const request = toRecoveryRequest(plan, { genesisSize: 1, expiry });
+  const data = AbiFunction.encodeData(membershipAbi, "declareRecovery", [
+    { ...request, revision: 2n },
+  ]);
+  await bed.chain.send({ from: bed.operator, to, data });
+  await bed.expectRefusal(recovery, "does not have this backup's values", "--recovery-number 2");
 });
 
 test("a cluster that has a provider is not recovered without it", async () => {

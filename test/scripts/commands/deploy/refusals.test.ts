@@ -24,6 +24,7 @@ test.each([
   ["--vmm http://127.0.0.1:1 http://127.0.0.1:1/", "Expected different URLs"],
   ["--vmm http://127.0.0.1:1", "was deployed with --phala"],
   ["--phala --recovery-number 1", "expected --recover as well"],
+  ["--rehearse --recover today.backup", "has no cluster to recover"],
 ])("deploy %s exits with 2, and changes nothing", async (line, complaint) => {
   await bed.reset({ members: 1 });
   const run = await bed.run(["deploy", "--dir", bed.dir, ...line.split(" ")]);

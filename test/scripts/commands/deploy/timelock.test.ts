@@ -24,7 +24,7 @@ import { toBatch, zeroWord } from "../../../../scripts/operations/verify/timeloc
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployAppContract } from "../../../support/appContract.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
-import { transact } from "../../../support/membership.ts";
+import { deployMembership, transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { startRpcProxy } from "../../../support/rpcProxy.ts";
 
@@ -432,4 +432,25 @@ test("a grant with a machine is one operation, which is still found after anothe
   }
   expect((await readCluster()).workloads).toHaveLength(2);
   expect(await run(user)).toMatchObject({ exitCode: 0, document: { missing: [] } });
+});
+
+test("a scheduled removal undoes a deployment only if it calls the deployment's own contract", () => {
+  const hash = Hex.padLeft("0x01");
+  const { findUndoing } = deploymentGoal(
+    { deployment: { contract: operator, osImages: [] }, composeHashes: [hash] },
+    { osImages: [], composeHashes: [hash] },
+  );
+  const data = AbiFunction.encodeData(membershipAbi, "removeComposeHash", [hash]);
+  expect(findUndoing?.({ to: operator, data, what: "" })).toContain("remove the compose hash");
+  expect(findUndoing?.({ to: multisig, data, what: "" })).toBeNull();
+});
+
+test.each([
+  { args: ["b7".repeat(20), "--role", "shop"], reason: "no version could sign in" },
+  { args: [user, "--os-image", `0x${"01".repeat(32)}`], reason: "would lock out members" },
+])("workload refuses a grant that cannot work: $reason", async ({ args, reason }) => {
+  const settings = { kmsRoot: operator, appId: operator, genesisSize: 3 };
+  const { contract } = await deployMembership(anvil, settings);
+  const granting = workloadCommand([...args, "--contract", contract, ...signAs(operator)]);
+  await expect(granting).rejects.toThrow(reason);
 });

@@ -1,11 +1,19 @@
 /** Whole runs of `deploy --phala`, one for each thing that an operator wants from it. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import * as AbiFunction from "ox/AbiFunction";
 import { describe, expect, test } from "vitest";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { computeTimelockAddress } from "../../../../scripts/contracts/governance.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
+import { getDeviceId } from "../../../../scripts/local/rehearsal/kms.ts";
 import { hashFile } from "../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
+import {
+  planRotation,
+  readRotation,
+} from "../../../../scripts/operations/deploy/appKeyRotation.ts";
 import {
   readDeployment,
   writeDeployment,
@@ -18,6 +26,7 @@ import { listMemberAddresses } from "../../../../scripts/operations/provision/me
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { expectExit } from "../../../support/expectExit.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
+import { changeResponses, intercept } from "./bed/intercept.ts";
 
 const bed = await useDeployBed();
 const firstMembers = ["node1", "node2", "node3"];
@@ -163,4 +172,51 @@ test("a cluster on two machines needs --share-machines once, and keeps its old i
   await bed.approve(expectExit(await bed.deploy(removal), 0, "locks out", app));
   expectExit(await bed.deploy(removal), 0);
   expect(await listImages()).toEqual([newerImage.hash]);
+});
+
+test("no rotation of the app's key starts while a revoked member is still on the roster", async () => {
+  await bed.reset();
+  const to = await bed.readContract();
+  const data = AbiFunction.encodeData(membershipAbi, "revoke", [2n]);
+  await bed.chain.send({ from: bed.operator, to, data });
+  expect(planRotation("start", await readRotation(bed.chain.rpc, to))).toEqual({
+    refusals: ["node2 is leaving: wait until the leader has removed it"],
+  });
+});
+
+/** The cloud no longer reports its machines' devices, so only the members' quotes show them. */
+function hideDevices(): void {
+  intercept(fetch, async (send, ...args) => {
+    const response = await send(...args);
+    if (!`${args[0]}`.includes("/api/v1/")) return response;
+    const text = (await response.text()).replaceAll(/"device_id":"\w+"/g, '"device_id":null');
+    return new Response(text || null, response);
+  });
+}
+
+test("devices that the provider does not report are pinned once every new member has a quote", async () => {
+  const start = { machines: 3, members: 3 };
+  await bed.reset({ ...start, members: 0 });
+  hideDevices();
+  let hasQuotes = false;
+  changeResponses("/attestation", () => (hasQuotes ? {} : { log: null }));
+  bed.when("\nAdmission", () => (hasQuotes = true), 30_000);
+  await bed.deployFully(bed.listCreationArguments(start));
+  const devices = bed.world.cvms.map(({ machine }) => getDeviceId(machine));
+  expect((await readDeployment(bed.dir))?.devices).toEqual(devices);
+});
+
+test("no member is admitted if the quotes show that several machines are the same device", async () => {
+  const start = { machines: 3, members: 3 };
+  await bed.reset({ ...start, members: 0 });
+  hideDevices();
+  changeResponses("/attestation", () => ({ pck: { deviceId: "d1".repeat(32) } }));
+  expectExit(await bed.deploy(bed.listCreationArguments(start)), 2, "are the same device");
+  expect(bed.listServing()).toEqual([]);
+});
+
+test("a contract with known devices gets no member on a machine whose device is unknown", async () => {
+  await bed.reset({ machines: 4 });
+  hideDevices();
+  await bed.expectRefusal(["--members", "4"], "does not report its own");
 });

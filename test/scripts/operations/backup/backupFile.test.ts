@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
@@ -16,11 +17,17 @@ import { reader, writer, writtenSoFar } from "../../../../node/src/store/codec.t
 import { readRecord, writeRecord } from "../../../../node/src/store/snapshot.ts";
 import type { Version } from "../../../../node/src/store/version.ts";
 import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
+import { decryptInput } from "../../../../scripts/operations/backup/decrypt.ts";
+import { DamageError } from "../../../../scripts/operations/backup/frames.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
-import { requireNoPrivateState } from "../../../../scripts/operations/backup/privateState.ts";
+import {
+  requireNoPrivateState,
+  withoutPrivateState,
+} from "../../../../scripts/operations/backup/privateState.ts";
 import { checkSigners } from "../../../../scripts/operations/backup/signers.ts";
 import { toSavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { RefusalError } from "../../../../scripts/operations/store/etcd.ts";
+import { CopyError } from "../../../../scripts/operations/store/input.ts";
 import { base64 } from "../../../node/http/etcd/client.ts";
 import { createBackupCluster, toFile } from "../../../support/backupCluster.ts";
 import { createPrivateCluster, plantMarks } from "../../../support/privateState.ts";
@@ -322,4 +329,28 @@ test("private state is not sent to members that cannot stage it", async () => {
     "0.4.0 or later",
   );
   expect(call).toHaveBeenCalledOnce();
+});
+
+test.each([
+  new DamageError("it changed while it was read"),
+  new CopyError("the disk is full"),
+  Object.assign(new Error("i/o error"), { syscall: "read" }),
+])("a read that fails with %s is not reported as a failed decryption", async (error) => {
+  async function* read() {
+    yield await Promise.reject(error);
+  }
+  const input = await decryptInput(
+    { read, close: async () => undefined },
+    join(released, "identity.txt"),
+  );
+  await expect(buffer(input.read())).rejects.toBe(error);
+});
+
+test("an empty file is named as such", async () => {
+  await expect(open(new Uint8Array(0))).rejects.toThrow("it is empty");
+});
+
+test("a backup that has no private state to leave out keeps its signed hash and its ticket", async () => {
+  const source = await open(await makeBackup());
+  expect(await withoutPrivateState(source)).toEqual(source);
 });

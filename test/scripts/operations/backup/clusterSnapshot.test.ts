@@ -7,11 +7,13 @@ import { beforeEach, expect, test } from "vitest";
 import { leaseRecordKey } from "../../../../node/src/stateMachine/etcd/leases.ts";
 import { createInternalRecord } from "../../../../node/src/stateMachine/etcd/snapshotKeys.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
-import { encodeListing, type Listing } from "../../../../node/src/store/snapshot.ts";
+import { writer } from "../../../../node/src/store/codec.ts";
+import { encodeListing, type Listing, writeRecord } from "../../../../node/src/store/snapshot.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { Version } from "../../../../node/src/store/version.ts";
 import { readBatches } from "../../../../scripts/operations/backup/batches.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
+import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
 import { servicesPrefix } from "../../../../scripts/operations/store/leftOut.ts";
 import { type BackupCluster, createBackupCluster, toFile } from "../../../support/backupCluster.ts";
 
@@ -189,6 +191,20 @@ test("a snapshot with a matching checksum is refused for a list or a lease that 
     );
 });
 
+test("a snapshot with a matching checksum is refused if it ends between two keys", async () => {
+  const create = (key: string, bytes: number) =>
+    createInternalRecord(toBytes(key), toBytes("x".repeat(bytes)));
+  const output = writer();
+  writeRecord(output, create("kept", 0));
+  // The head, the end of the internal keys, and the mark of the first key.
+  const startBytes = 19 + 1 + 1;
+  const records = [create("kept", 512 - startBytes - output.length), create("lost", 1)];
+  const at = { data: 1, system: 1, compacted: 0 };
+  const whole = encodeSnapshot({ at, lists: [[], records, []], bytes: 0 });
+  const file = await toFile(addChecksum(whole.subarray(0, 512)));
+  await expect(readNotes(file)).rejects.toThrow("a record is invalid");
+});
+
 test.for([
   { what: "a replay after 1 MiB", isStaged: false, revisions: [1, 2, 3], counts: [1, 1, 1] },
   {
@@ -214,6 +230,38 @@ test("a restore that resumes sends only the rest", async () => {
       position: 2,
       count: 1,
     });
+  });
+});
+
+const largeRecords = [1, 2, 3, 4].map((modRevision) => ({
+  modRevision,
+  value: toBytes("x".repeat(1_800_000)),
+}));
+
+test("a restore skips the batches that another run has sent in the meantime", async () => {
+  const [cluster, file] = [createBackupCluster(), await saveRecords(largeRecords)];
+  const batchPaths: string[] = [];
+  const call: Etcd["call"] = async (path, options) => {
+    if (path.includes("position=") && batchPaths.push(path) === 1)
+      await cluster.restore(file, { mayFinish: async () => false });
+    return await cluster.connect().call(path, options);
+  };
+  expect(await cluster.restore(file, { etcd: { call } })).toMatchObject({ isFinished: true });
+  expect(batchPaths).toHaveLength(1);
+});
+
+test("a read that fails while a batch is being sent is reported with the next batch", async () => {
+  await withSource({ file: await saveRecords(largeRecords) }, async (source) => {
+    async function* readItems() {
+      const all = [];
+      for await (const items of source.readItems()) all.push(...items);
+      yield all;
+      throw new Error("the disk has failed");
+    }
+    const batches = readBatches({ ...source, readItems }, true, 0);
+    await batches.next();
+    await new Promise(setImmediate);
+    await expect(batches.next()).rejects.toThrow("the disk has failed");
   });
 });
 

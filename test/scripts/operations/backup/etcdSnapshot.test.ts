@@ -162,6 +162,7 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     ["\0\x03_", "\0\x03-", "a revision is invalid"],
     ["\0\xff\x10\x03\x18\x03", "\0\xff\x10\x03\x18\x04", "the record of revision 3 is invalid"],
     ["\x08\x05\x10\xd8\x04", "\x08\0\x10\xd8\x04", "a lease is invalid"],
+    ["\x08\x05\x10\xd8\x04", "\x08\x05\x10\xd8\x84", "a record is invalid"],
   ] as const)("without a checksum, %j as %j is refused", async ([from, to, problem]) => {
     const text = (await saveSnapshot()).toString("latin1").slice(0, -32);
     const damaged = Buffer.from(text.replaceAll(from, to), "latin1");
@@ -186,6 +187,32 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     }
   });
 
+  test("without a checksum, a file that ends within its first page is refused", async () => {
+    const content = (await saveSnapshot()).subarray(0, 512);
+    await expect(readNotes(content)).rejects.toThrow("its end is missing");
+  });
+
+  test.for([
+    { what: "is not marked as one", offset: 0, value: 0 },
+    { what: "is shorter than its head", offset: 12, value: 4 },
+    { what: "is shorter than its page's head", offset: 12, value: 20 },
+  ])("without a checksum, a bucket that $what is refused", async ({ offset, value }) => {
+    const content = (await saveSnapshot()).subarray(0, -32);
+    for (const element of listLastElements(content))
+      if (content.readUInt32LE(element) === 1) content.writeUInt32LE(value, element + offset);
+    await expect(readNotes(content)).rejects.toThrow(/the page at byte \d+ is invalid/);
+  });
+
+  test("a revision without a key, as `--bump-revision` writes it, still counts", async () => {
+    const content = (await saveSnapshot()).subarray(0, -32);
+    const { revision } = await readEtcdSnapshot(inMemory(content));
+    const revisionBytes = 17;
+    for (const element of listLastElements(content))
+      if (content.readUInt32LE(element + 8) === revisionBytes)
+        content.writeUInt32LE(0, element + 12);
+    expect(await readEtcdSnapshot(inMemory(content))).toMatchObject({ revision });
+  });
+
   test("a leaf that has lost its keys is refused", async () => {
     const content = (await saveSnapshot()).subarray(0, -32);
     for (let page = 0; page < content.length; page += pageBytes) {
@@ -204,7 +231,9 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     }
     await expect(readNotes(content)).rejects.toThrow(/uses the page \d+ twice/);
   });
+});
 
+describe.runIf(program !== null)("a snapshot of etcd with users", () => {
   test("users and roles come without passwords, and only into a cluster with permissions on", async () => {
     const perm = { permType: "WRITE", key: btoa("/\xff"), range_end: btoa("\0") };
     await ask("auth/role/add", { name: "bücher" });
@@ -237,6 +266,13 @@ describe.runIf(program !== null)("a snapshot of etcd that cannot be restored as 
     await expect(refusal).rejects.toThrow("turn permissions on first");
   });
 });
+
+/** The position of each leaf's last element, which has its flags, a distance, and the lengths of key and value. */
+function listLastElements(content: Buffer): readonly number[] {
+  return Array.from({ length: content.length / pageBytes }, (_, id) => id * pageBytes)
+    .filter((page) => content.readUInt16LE(page + 8) === 2 && content.readUInt16LE(page + 10) > 0)
+    .map((page) => page + 16 * content.readUInt16LE(page + 10));
+}
 
 function flipBit(content: Buffer, bit: number): Buffer {
   const damaged = Buffer.from(content);

@@ -243,3 +243,9 @@ test("connect warns of an RPC endpoint whose responses can be forged", () => {
   createVerifier({ ...localVerifyOptions(), rpc: ["http://a.example"] });
   expect(printError).toHaveBeenLastCalledWith(expect.stringContaining("entry 1 is plain http"));
 });
+
+test("a member that serves no collateral is verified with that of the PCCS", async () => {
+  const { options, response } = await createWorld();
+  Object.assign(response, { collateral: undefined });
+  expect((await verifyMembers(options)).trusted.members).toHaveLength(1);
+});

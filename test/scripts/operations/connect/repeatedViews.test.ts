@@ -2,7 +2,12 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import {
+  createRpcEndpoint,
+  type Endpoint,
+  RpcRefusal,
+} from "../../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { withRepeatedViews } from "../../../../scripts/operations/connect/repeatedViews.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
 import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
@@ -28,4 +33,22 @@ test("a repeated audit takes three calls, and sees what has changed since the la
   const next = await readContractFacts([withRepeatedViews(endpoint, first)], query);
   expect(next).toEqual({ ...facts, composeHashes: [hash] });
   expect(call).toHaveBeenCalledTimes(3);
+});
+
+/** Begins a second audit of one view. The endpoint fails all calls with `error`, except that view's own. */
+async function repeatView(error: Error) {
+  const params = [{ to: `0x${"5f".repeat(20)}`, data: "0x12345678" }, "latest"];
+  const call: Endpoint["call"] = async (method, [, block]) =>
+    method === "eth_call" && block === "latest" ? "0x01" : await Promise.reject(error);
+  const endpoint = { name: "rpc 1", call };
+  const first = withRepeatedViews(endpoint);
+  await first.call("eth_call", params);
+  const second = withRepeatedViews(endpoint, first);
+  await new Promise(setImmediate);
+  return await second.call("eth_call", params);
+}
+
+test("a view gets a call of its own if the combined call is refused, but not if the endpoint is down", async () => {
+  expect(await repeatView(new RpcRefusal(-32_000, "out of gas", null))).toBe("0x01");
+  await expect(repeatView(unreachable("status 503"))).rejects.toThrow("status 503");
 });

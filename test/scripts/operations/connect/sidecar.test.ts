@@ -2,30 +2,37 @@
 
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
+import { createServer as createHttpsServer } from "node:https";
+import { createServer } from "node:net";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { postPinned } from "../../../../scripts/clusterAccess/request.ts";
 import { connectTls } from "../../../../scripts/clusterAccess/tls.ts";
 import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
 import { UsageError } from "../../../../scripts/lib/command.ts";
+import { createOwnResponses } from "../../../../scripts/operations/connect/ownResponses.ts";
 import {
   openSidecar,
   type SidecarOptions,
 } from "../../../../scripts/operations/connect/sidecar.ts";
 import type { Member } from "../../../../scripts/operations/connect/tunnel.ts";
+import { createWorkloadLogin } from "../../../../scripts/operations/connect/workloadLogin.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { client, patience } from "../../../node/http/etcd/client.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { permissiveAdmission } from "../../../node/tee/support.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { loneCluster, loneStore } from "../../../support/loneStore.ts";
-import { portOf } from "../../../support/servers.ts";
+import { listenLocally, portOf } from "../../../support/servers.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 
 let simulator: Simulator;
@@ -350,3 +357,46 @@ test.each([
   onTestFinished((await startSimulator({ instances: 1, socketDir })).stop);
   await opened;
 });
+
+test.each([
+  ["application/grpc", { ":status": 200, "grpc-status": "14", "grpc-message": "an%20outage" }],
+  ["application/json", { ":status": 503 }],
+])("during an outage, a request of %s over HTTP/2 fails with %j", async (type, expected) => {
+  const { refuse } = createOwnResponses(
+    () => "an outage",
+    () => [],
+  );
+  const port = await listenLocally(createServer((socket) => refuse(socket, "h2")));
+  const session = connectHttp2(`http://${host}:${port}`);
+  onTestFinished(() => session.destroy());
+  const [headers] = await once(session.request({ "content-type": type }), "response");
+  expect(headers).toMatchObject(expected);
+});
+
+/** Members of earlier releases send no `caller`. */
+test.each([
+  { caller: null, outcome: "does not accept a new certificate" },
+  { caller: undefined, outcome: "signed in" },
+])(
+  "a member that issues a certificate and then reports the caller $caller: $outcome",
+  async ({ caller, outcome }) => {
+    const { member } = await startMember();
+    const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
+    const key = privateKey.export({ type: "pkcs8", format: "pem" });
+    const relay = createHttpsServer({ cert, key }, async (request, response) => {
+      const url = new URL("/admission", member.endpoint);
+      const body = await postPinned(url, Object(await json(request)), member, z.looseObject({}));
+      response.end(JSON.stringify({ ...body, caller }));
+    });
+    const endpoint = `https://${host}:${await listenLocally(relay)}`;
+    const login = createWorkloadLogin(
+      simulator.sockets[0],
+      loneCluster.contract,
+      [],
+      async () => null,
+      vi.fn(),
+    );
+    const confirming = login.confirm({ endpoint, pin: formatPin(tlsKey) });
+    expect(await confirming.then(() => "signed in", String)).toContain(outcome);
+  },
+);

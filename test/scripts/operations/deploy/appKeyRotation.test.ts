@@ -1,7 +1,11 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { planRotation } from "../../../../scripts/operations/deploy/appKeyRotation.ts";
+import {
+  findEpochProblem,
+  planRotation,
+} from "../../../../scripts/operations/deploy/appKeyRotation.ts";
+import type { Endpoints } from "../../../../scripts/operations/deploy/endpointQuorum.ts";
 
 const old = { name: "node1", appEpoch: 2 };
 const replaced = { name: "node2", appEpoch: 3 };
@@ -33,5 +37,21 @@ test.each([
     expect(planRotation(action, { ...epochs, members })).toMatchObject({
       call: { data: AbiFunction.encodeData(membershipAbi, "setAppEpochs", args) },
     });
+  },
+);
+
+test.each([
+  [started, 3, true],
+  [idle, 2, true],
+  [idle, 3, false],
+  [started, 2, false],
+  [{ oldest: 1, current: 3 }, 3, false],
+])(
+  "whether the epochs %j are confirmed by --epoch %i is %s",
+  async (epochs, epoch, isConfirmed) => {
+    const problem = await findEpochProblem({} as Endpoints, "0x5f", epochs, epoch);
+    expect(problem).toEqual(
+      isConfirmed ? null : expect.stringContaining(`but --epoch is ${epoch}`),
+    );
   },
 );

@@ -1,8 +1,13 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { RunningMember } from "../../../../scripts/operations/deploy/allowlists.ts";
 import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
-import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
+import {
+  type KmsReader,
+  kmsReader,
+  rootKeyToAddress,
+} from "../../../../scripts/operations/deploy/kms.ts";
 import { type KmsRootState, planKmsRoots } from "../../../../scripts/operations/deploy/kmsRoots.ts";
 import { checkKmsRoot } from "../../../../scripts/operations/doctor/contract.ts";
 import { checkMemberRoot } from "../../../../scripts/operations/doctor/members.ts";
@@ -24,7 +29,11 @@ beforeAll(async () => {
 afterAll(() => anvil.stop());
 
 /** The plan of `deploy --prune` while the KMS uses the third root. */
-function plan(membership: Partial<KmsRootState["membership"]>, runningMembers = [member(third)]) {
+function plan(
+  membership: Partial<KmsRootState["membership"]>,
+  runningMembers = [member(third)],
+  prune = true,
+) {
   const started = {
     kmsRoot: first,
     kmsRoots: [first, second, third],
@@ -32,7 +41,7 @@ function plan(membership: Partial<KmsRootState["membership"]>, runningMembers = 
     nodes: new Map(),
   };
   const { calls, problems, later } = planKmsRoots(
-    { prune: true, deployment: { lost: [lost] } },
+    { prune, deployment: { lost: [lost] } },
     { kmsRoot: third, membership: { ...started, ...membership }, runningMembers },
   );
   return { calls: calls.map(({ what }) => what), problems, later: later.join("\n") };
@@ -53,6 +62,13 @@ test("deploy --phala names the members to replace with an option that it accepts
     { kmsRoot: third, membership, runningMembers: [member(first)] },
   );
   expect(later.join()).toContain("--remove node1");
+});
+
+test("deploy removes no root without --prune", () => {
+  expect(plan({}, [member(third)], false)).toMatchObject({
+    calls: [],
+    later: expect.stringContaining("Run this with --prune"),
+  });
 });
 
 test("deploy --prune removes the oldest root last, and asks for a new backup", () => {
@@ -117,4 +133,20 @@ test("the KMS's root and OS images are those of its current epoch", async () => 
   await kms.activateRoot(1, [hash]);
   expect(await reader.root()).not.toBe(root);
   expect(await readImages()).toEqual([false, true]);
+});
+
+test.each<{ what: string; read: (reader: KmsReader) => Promise<unknown> }>([
+  { what: "root", read: (reader) => reader.root() },
+  { what: "CA key", read: (reader) => reader.caKey() },
+  { what: "apps", read: (reader) => reader.isRegistered(first) },
+  { what: "OS images", read: (reader) => reader.allowsOsImage(hash) },
+])("a read of the KMS's $what distinguishes a wrong address from an outage", async ({ read }) => {
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
+  await expect(read(kmsReader(rpc, lost))).rejects.toThrow("is not dstack's KMS contract");
+  const down = { name: "down", call: () => Promise.reject(unreachable("status 503")) };
+  await expect(read(kmsReader(down, lost))).rejects.toThrow("status 503");
+});
+
+test("a KMS without a root key is reported as such", () => {
+  expect(() => rootKeyToAddress("0x")).toThrow("expected 33 bytes, found none");
 });

@@ -1,4 +1,5 @@
 /** The plan's check of RPC endpoints, against a real chain behind providers that each lack something. */
+
 import { globSync, readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -6,9 +7,11 @@ import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { errorResponse } from "../../../../scripts/local/network/providers.ts";
 import type { RpcCall } from "../../../../scripts/local/network/rpcProxy.ts";
 import { probeEndpoint } from "../../../../scripts/operations/deploy/endpointProbes.ts";
+import { findQuorumProblem } from "../../../../scripts/operations/deploy/endpointQuorum.ts";
 import { findEndpointProblems } from "../../../../scripts/operations/deploy/nodeEndpoints.ts";
 import { checkRequests } from "../../../../scripts/operations/doctor/chain.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
@@ -137,4 +140,32 @@ test("the members' endpoints must take their keys, and be on the cluster's chain
     /^(?!.*hunter2).*members need 1 that work/,
   );
   expect(await check(chainId, "hunter2", true)).toBe("");
+});
+
+test("an endpoint of another chain confirms no value", async () => {
+  const values = { RPC_URLS: anvil.url };
+  // It is never called, because it has reported the value already.
+  const endpoints = { rpcUrl: "https://rpc.example", dir: temporaryFolder(), isUnlocked: false };
+  const confirm = (id: number) =>
+    findQuorumProblem(
+      { ...endpoints, deployment: { chainId: id, values, members: {} } },
+      "1",
+      async () => "1",
+    );
+  expect(await confirm(chainId)).toBeNull();
+  expect(await confirm(8)).toContain("is on chain 31337");
+});
+
+test("a result of another form counts as a gap", async () => {
+  const text = '{"jsonrpc":"2.0","id":1,"result":true}';
+  const url = await startProvider(({ method }) => (method === "eth_getLogs" ? text : null));
+  expect(JSON.stringify(await probeEndpoint(open(url), use))).toContain("has another form");
+});
+
+test("a real chain's members get no endpoint on loopback", async () => {
+  const deployment = { chainId, values: { RPC_URLS: anvil.url } };
+  const options = { rpc: "https://rpc.example", despiteSilence: false };
+  expect((await findEndpointProblems(deployment, options, [""], null)).join()).toContain(
+    "entry 1 is the node's own container",
+  );
 });

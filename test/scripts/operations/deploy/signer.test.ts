@@ -1,11 +1,15 @@
 /** `cast` signs here as it does for a user, on a development chain that holds the account. */
+
 import { spawn } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
+import { confirm } from "../../../../scripts/operations/deploy/confirm.ts";
+import { confirmAndSend } from "../../../../scripts/operations/deploy/confirmAndSend.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
+import { readNonce, takeOver } from "../../../../scripts/operations/deploy/pendingTransaction.ts";
 import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 import { sendSteps } from "../../../../scripts/operations/deploy/sendSteps.ts";
 import { openSigner, type SignerOptions } from "../../../../scripts/operations/deploy/signer.ts";
@@ -13,6 +17,8 @@ import { importKeystore } from "../../../cluster/deployment/operator.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
+
+vi.mock("../../../../scripts/operations/deploy/confirm.ts");
 
 const gwei = 10n ** 9n;
 const wallet: Address = `0x${"a1".repeat(20)}`;
@@ -32,7 +38,7 @@ async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { un
   const signer = await openSigner({ ...noSigner, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
   const send = () => sendSteps(rpc, [step], { signer, log: () => undefined }).then(() => "sent");
-  return { send };
+  return { rpc, signer, send };
 }
 
 /** The account of `importKeystore`. */
@@ -71,6 +77,74 @@ test("a pending call of the same address with other data does not pass for the s
     { from: account, to: wallet, value: "0x1", data: "0x01" },
   ]);
   await expect((await signerAt()).send()).rejects.toThrow("another program's");
+});
+
+const pendingStep = {
+  hash: "0x01",
+  from: wallet,
+  nonce: "0x5",
+  to: step.to,
+  input: step.data,
+  value: "0x1",
+  maxFeePerGas: "0x2",
+  maxPriorityFeePerGas: "0x1",
+};
+
+/** The endpoint refuses every way to find a pending transaction except its pending block. */
+async function takeOverFrom(changes: readonly object[]) {
+  const transactions = changes.map((change) => ({ ...pendingStep, ...change }));
+  const call: Endpoint["call"] = async (method, params) => {
+    if (method === "eth_getTransactionCount") return params[1] === "pending" ? "0x6" : "0x5";
+    if (method === "eth_getBlockByNumber") return { transactions };
+    throw new Error("the method does not exist");
+  };
+  const { pending } = await readNonce({ name: "rpc 1", call }, wallet);
+  return await takeOver(pending ?? expect.fail("nothing is pending"), step);
+}
+
+test("the step is followed in a pending block, and not the same call with another sender or nonce", async () => {
+  const others = [
+    { hash: "0x02", from: account },
+    { hash: "0x03", nonce: "0x4" },
+  ];
+  expect(await takeOverFrom([...others, {}])).toMatchObject({ earlier: { hash: "0x01" } });
+});
+
+test("a pending transaction of another program is replaced only if the user agrees on a terminal", async () => {
+  const { isTTY } = process.stdin;
+  onTestFinished(() => void Object.assign(process.stdin, { isTTY }));
+  process.stdin.isTTY = true;
+  vi.mocked(confirm).mockResolvedValueOnce(false).mockResolvedValueOnce(true);
+  const pending = { description: "one is pending", shown: null };
+  await expect(takeOver(pending, step)).rejects.toThrow("another program's");
+  expect(await takeOver(pending, step)).toEqual({ replaces: true });
+});
+
+test("nothing is sent if the user declines", async () => {
+  const { rpc, signer } = await signerAt();
+  const readBalance = () => anvil.rpc("eth_getBalance", [wallet, "latest"]);
+  const before = await readBalance();
+  vi.mocked(confirm).mockResolvedValueOnce(false);
+  const result = await confirmAndSend(rpc, [step], { signer, price: 10n * gwei, yes: false }, {});
+  expect(result).toMatchObject({ exitCode: 1, text: "Nothing was sent." });
+  expect(await readBalance()).toBe(before);
+});
+
+test("a transaction that is mined and fails does not count as sent", async () => {
+  const real = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const to = `0x${"a2".repeat(20)}` as const;
+  const call: Endpoint["call"] = async (method, params) => {
+    // The receiver begins to revert after the estimate.
+    if (method.startsWith("eth_send")) await real.call("anvil_setCode", [to, "0x5f5ffd"]);
+    return await real.call(method, params);
+  };
+  const rpc = { ...real, call };
+  const signer = await openSigner(
+    { ...noSigner, unlocked: account },
+    { rpc, priceMax: 10n * gwei },
+  );
+  const sending = sendSteps(rpc, [{ ...step, to }], { signer, log: () => undefined });
+  await expect(sending).rejects.toThrow("was mined, and failed");
 });
 
 test("the gas price bid never exceeds the one that was shown", async () => {

@@ -27,7 +27,7 @@ const findings = ["OS image", "compose hash", "device", "KMS root"].map((check) 
 );
 
 /** The first member fails. */
-function runAudit(quorumIsEnough: boolean): Promise<Report> {
+function runAudit(quorumIsEnough: boolean, root = "root.pem"): Promise<Report> {
   const members = records.map(({ id: wallet }, at) => ({ wallet, findings, passes: at > 0 }));
   const verdict = {
     cluster: onChain,
@@ -44,7 +44,7 @@ function runAudit(quorumIsEnough: boolean): Promise<Report> {
     target,
     quorumIsEnough,
   } as unknown as Report);
-  return auditCluster({ ...localVerifyOptions(), root: "root.pem" }, { record: "" });
+  return auditCluster({ ...localVerifyOptions(), root }, { record: "" });
 }
 
 test("a cluster that fails verification is not audited", async () => {
@@ -58,4 +58,10 @@ test("with --quorum, a member that fails is named, and supplies neither measurem
     otherMembers: ["token-1"],
   });
   expect(vi.mocked(listPrivateGrants).mock.lastCall?.[0].members).toHaveLength(2);
+});
+
+test("a simulated cluster gets no audit of its measurements", async () => {
+  vi.mocked(audit).mockClear();
+  expect(JSON.stringify((await runAudit(true, "dev")).audit)).toContain("simulated");
+  expect(audit).not.toHaveBeenCalled();
 });

@@ -11,7 +11,7 @@ import { createPresenter } from "../../../../node/src/tee/own/present.ts";
 import type { Certificate } from "../../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
-import { unverifiable } from "../../../../node/src/tee/quote/quote.ts";
+import { QuoteError, unverifiable } from "../../../../node/src/tee/quote/quote.ts";
 import {
   DisprovedError,
   requireAttested,
@@ -361,6 +361,19 @@ test("a statement is attested only by a valid quote over it, and missing collate
   const undecided = check("mine", enclave, offline);
   await expect(undecided).rejects.toThrow("the service is down");
   await expect(undecided).rejects.not.toBeInstanceOf(DisprovedError);
+});
+
+test("an unexpected error while collateral is fetched gives no verdict", async () => {
+  const error = new RangeError("a defect");
+  await expect(judge({}, { collateralFor: () => Promise.reject(error) })).rejects.toBe(error);
+});
+
+test("collateral that cannot be parsed fails a member, and is not taken for an outage", async () => {
+  const error = new QuoteError({ code: "quote.malformed", reason: "cut off" }, "cut off");
+  const failures = await listFailures({}, { collateralFor: () => Promise.reject(error) });
+  expect(failures.map(({ check, missing }) => [check, missing])).toEqual([
+    ["collateral", undefined],
+  ]);
 });
 
 test("collateral expiry is checked against the time that the caller gives", async () => {

@@ -1,14 +1,24 @@
-/** The checks of a gateway key that come before its quote. test/cluster/privacy.test.ts has the others. */
+/** The checks of a gateway key, without real quotes. test/cluster/privacy.test.ts has those. */
 
 import { expect, test, vi } from "vitest";
+import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import type { KeyStatement } from "../../../../node/src/services/privacy/keyStatement.ts";
+import {
+  DisprovedError,
+  requireAttested,
+} from "../../../../scripts/operations/verify/attestedStatement.ts";
 import { checkKeysBy } from "../../../../scripts/operations/verify/keys.ts";
 import { onChain, records, stranger } from "../../commands/verify/samples.ts";
 
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ read: async () => ({ ...onChain, members }) }),
 }));
+vi.mock("../../../../scripts/operations/verify/attestedStatement.ts", async (original) => ({
+  ...(await original()),
+  requireAttested: vi.fn(),
+}));
+vi.mock("../../../../node/src/chain/signed/signatures.ts", { spy: true });
 
 const [revoked, relay, other] = records as readonly [MemberRecord, MemberRecord, MemberRecord];
 const members = [{ ...revoked, revoked: true, endpoint: "no URL" }, relay, other];
@@ -23,4 +33,17 @@ test.each([
   const check = checkKeysBy({ rpc: "http://127.0.0.1:1", contract: onChain.contract });
   const key = { member, config: "00", signature: `0x${"11".repeat(64)}1b` };
   await expect(check(key as unknown as KeyStatement, url)).rejects.toThrow(reason);
+});
+
+test.each([
+  { error: new DisprovedError("a forged quote"), isDisproved: true },
+  { error: new Error("no collateral"), isDisproved: false },
+])("a signed key is refused for $error.message", async ({ error, isDisproved }) => {
+  vi.mocked(recoverTextSigner).mockReturnValueOnce(other.id);
+  vi.mocked(requireAttested).mockRejectedValueOnce(error);
+  const check = checkKeysBy({ rpc: "http://127.0.0.1:1", contract: onChain.contract });
+  const key = { member: other.id, config: "00" };
+  const checking = check(key as unknown as KeyStatement, relay.endpoint);
+  await expect(checking).rejects.toThrow(`the key of ${other.id}: ${error.message}`);
+  await expect(checking).rejects.toSatisfy((one) => one instanceof DisprovedError === isDisproved);
 });

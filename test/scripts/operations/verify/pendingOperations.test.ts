@@ -426,3 +426,16 @@ test("doctor does not fail for a recovery that has expired, or has another numbe
   await declare(2);
   expect((await diagnose([rpc]))?.result).toBe("well");
 });
+
+test.each([
+  ["unknown", "announced", "its code is unknown"],
+  ["plain", "announced", "its constructor is unknown"],
+  ["plain", "partial", "was cut short"],
+] as const)(
+  "a list may be incomplete for %s code with %s coverage: %s",
+  (code, coverage, reason) => {
+    const timelock = { delaySeconds: 60, code, coverage };
+    const owners = [{ role: "owner", address: "0x71", timelock }] as const;
+    expect(formatPending({ owners, operations: [], isComplete: false }).join()).toContain(reason);
+  },
+);

@@ -5,7 +5,7 @@ import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally, serveHttp } from "../../../support/servers.ts";
-import { onChain, records } from "../../commands/verify/samples.ts";
+import { onChain, records, stranger } from "../../commands/verify/samples.ts";
 
 test("a member cannot make the verifier request other paths or hosts", async () => {
   const redirectedRequests: (string | undefined)[] = [];
@@ -108,4 +108,17 @@ test("a member that registers no http URL, or refuses every nonce, only lacks it
     { status: 400 },
   ]);
   expect(requestCount).toBe(4);
+});
+
+test("an address that the contract does not list stands for a member only if it names that member's wallet", async () => {
+  const query = async (wallet: string | undefined) => {
+    const nodeUrl = await serveHttp((_, response) => response.end(JSON.stringify({ wallet })));
+    const members = records.map((one) => ({ ...one, endpoint: "no URL" }));
+    return (await queryMembers({ ...onChain, members }, { nodeUrl, timeoutMs: patienceMs }))
+      .unlistedNode;
+  };
+  expect(await query(records[1]?.id)).toMatchObject({
+    responses: { member: { id: records[1]?.id } },
+  });
+  expect(await query(stranger)).toMatchObject({ kind: "nobody" });
 });

@@ -1,4 +1,4 @@
-/** `verify` finds the declarations that wait in a real timelock. */
+/** `verify` and `deploy --recover` find the declarations that wait in a real timelock. */
 
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
@@ -9,6 +9,7 @@ import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
 import { timelockCreation } from "../../../../scripts/contracts/plainTimelock.ts";
 import { timelockControllerAbi } from "../../../../scripts/contracts/timelockController.ts";
+import { findScheduledRecovery } from "../../../../scripts/operations/deploy/scheduledRecovery.ts";
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
 import { formatRecoveries } from "../../../../scripts/operations/verify/recoveries/describeRecoveries.ts";
 import { listRecoveries } from "../../../../scripts/operations/verify/recoveries/listRecoveries.ts";
@@ -16,6 +17,8 @@ import {
   listPending,
   toUnreadOperations,
 } from "../../../../scripts/operations/verify/timelock/listPending.ts";
+import { toBatch } from "../../../../scripts/operations/verify/timelock/operationId.ts";
+import type { Call } from "../../../../scripts/operations/verify/timelock/pendingTypes.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -36,7 +39,8 @@ function encodeDeclaration(change: object = {}): Hex.Hex {
   return AbiFunction.encodeData(membershipAbi, "declareRecovery", [{ ...request, ...change }]);
 }
 
-test("a scheduled declaration is listed until it is cancelled, and those that cannot run are not", async () => {
+/** The contract is offered to the timelock, which has not accepted it yet. */
+async function deployWithTimelock() {
   const anvil = await startAnvil();
   onTestFinished(() => anvil.stop());
   const [from = zero] = await anvil.rpc<readonly Hex.Hex[]>("eth_accounts");
@@ -45,6 +49,14 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
   const timelock = timelockCreation(contract, { multisig: from, delaySeconds: 60 });
   await transact(anvil, { from, to: factory, data: timelock.data });
   const send = (data: Hex.Hex) => transact(anvil, { from, to: timelock.address, data });
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const offer = AbiFunction.encodeData(membershipAbi, "transferOwnership", [timelock.address]);
+  await transact(anvil, { from, to: contract, data: offer });
+  return { anvil, rpc, from, contract, timelock: timelock.address, send };
+}
+
+test("a scheduled declaration is listed until it is cancelled, and those that cannot run are not", async () => {
+  const { rpc, from, contract, send } = await deployWithTimelock();
   for (const [target, data] of [
     [contract, encodeDeclaration()],
     [contract, encodeDeclaration({ expiry: 1n })],
@@ -56,9 +68,6 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
     const call = [target, 0n, data, zero, zero, 60n] as const;
     await send(AbiFunction.encodeData(timelockControllerAbi, "schedule", call));
   }
-  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const offer = AbiFunction.encodeData(membershipAbi, "transferOwnership", [timelock.address]);
-  await transact(anvil, { from, to: contract, data: offer });
   const cluster = await openContract([rpc], contract).read();
   const list = async () =>
     listRecoveries([rpc], cluster, await listPending([rpc, rpc], { contract }));
@@ -68,6 +77,10 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
   expect(formatRecoveries(found).join("\n")).toMatch(
     /^Recovery 1 waits in the timelock.*the backup of 1970-01-01T00:00:01.000Z \(revision 17\)/s,
   );
+
+  const behindAnchor = { anchorIndex: 30, entries: 0, durationMs: null };
+  const scheduled = found.scheduled.map((each) => ({ ...each, behindAnchor }));
+  expect(formatRecoveries({ ...found, scheduled }).join()).toContain("includes the last anchor");
 
   const pending = await listPending([rpc], { contract });
   const down = { name: "down", call: () => Promise.reject(unreachable("status 503")) };
@@ -87,4 +100,30 @@ test("a scheduled declaration is listed until it is cancelled, and those that ca
   expect((await listRecoveries([rpc], cluster, toUnreadOperations("down"))).hasAllScheduled).toBe(
     false,
   );
+});
+
+test("a recovery goes on only with an operation that has its number, its backup, tokens, and no foreign call", async () => {
+  const { anvil, rpc, from, contract, timelock, send } = await deployWithTimelock();
+  await anvil.rpc("anvil_impersonateAccount", [timelock]);
+  await anvil.rpc("anvil_setBalance", [timelock, "0xde0b6b3a7640000"]);
+  const accept = AbiFunction.encodeData(AbiFunction.fromAbi(membershipAbi, "acceptOwnership"));
+  await transact(anvil, { from: timelock, to: contract, data: accept });
+  const call = (data: Hex.Hex, to = contract) => ({ to, value: 0n, data });
+  const mint = (name: string) =>
+    call(AbiFunction.encodeData(membershipAbi, "mintNodeAccess", [from, name]));
+  const declaration = call(encodeDeclaration());
+  async function findAfter(calls: readonly Call[]) {
+    const batch = [...toBatch(calls, zero), 60n] as const;
+    await send(AbiFunction.encodeData(timelockControllerAbi, "scheduleBatch", batch));
+    return await findScheduledRecovery(rpc, contract, { number: 1, ticketHash: zero });
+  }
+  for (const calls of [
+    [call(encodeDeclaration({ number: 2n })), mint("another number")],
+    [call(encodeDeclaration({ ticketHash: Hex.padLeft("0x01") })), mint("another backup")],
+    [declaration],
+    [declaration, mint("a foreign call"), call("0x", from)],
+    [mint("no declaration")],
+  ])
+    expect(await findAfter(calls)).toBeNull();
+  expect(await findAfter([declaration, mint("wanted")])).toMatchObject({ tokenNames: ["wanted"] });
 });

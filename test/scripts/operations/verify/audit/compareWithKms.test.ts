@@ -45,6 +45,14 @@ test("a root is earlier, current, announced or foreign, and unknown without a KM
     "announced",
     "foreign",
   ]);
+  const withoutEpochs = createRpcEndpoint(anvil.url, 0, patienceMs);
+  const { kmsRoots } = await compareWithKms(withoutEpochs, kms.address as Address, roots);
+  expect(kmsRoots.map(({ standing }) => standing)).toEqual([
+    "foreign",
+    "current",
+    "foreign",
+    "foreign",
+  ]);
   const unknown = roots.map(() => "unknown");
   expect(await compare(`0x${"12".repeat(20)}`)).toEqual(unknown);
   expect(await compare(undefined)).toEqual(unknown);

@@ -1,3 +1,4 @@
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
@@ -234,4 +235,13 @@ test("the settings say whether the measured file refuses an app on another OS", 
   expect(await examine({})).toHaveProperty("settings.refusesAppOsMismatch", false);
   const facts = await examine({ APP_OS_MISMATCH: "refuse" });
   expect(facts).toHaveProperty("settings.refusesAppOsMismatch", true);
+});
+
+test("a damaged record of releases leaves the release unknown, and the settings are still read", async () => {
+  const damaged = join(folder, "damaged.json");
+  await writeFile(damaged, "{");
+  expect(await examineFile(await render({}), damaged)).toMatchObject({
+    release: { unknown: expect.stringContaining("damaged.json") },
+    settings: { rpcQuorum: 2 },
+  });
 });

@@ -88,6 +88,14 @@ test.each<readonly [string, Changes]>([
   expect(found).toEqual([expect.stringContaining(text)]);
 });
 
+test.each<readonly [string, string, Changes]>([
+  ["release", "unknown on node1", { file: { release: { unknown: "it is not recorded" } } }],
+  ["permissions", "on, as the members report", { arePermissionsOn: true }],
+  ["backups", "none can be made", { settings: { backupRecipients: [] } }],
+])("the summary's row %s can be: %s", (row, text, changes) => {
+  expect(summarizeFacts(createFacts(changes))).toContainEqual([row, expect.stringContaining(text)]);
+});
+
 test("a shared machine is a fact, and not a weakness", () => {
   const facts = createFacts({ lastMember: { deviceId: "0xd1" } });
   expect(findWarnings(facts)).toEqual([]);

@@ -21,17 +21,24 @@ import {
   openContract,
 } from "../../../../../scripts/operations/verify/contract.ts";
 import {
+  describeCoverage,
+  describeTrust,
   findGrantWarnings,
   formatGrants,
 } from "../../../../../scripts/operations/verify/grants/describeGrants.ts";
+import { fetchGrantRecord } from "../../../../../scripts/operations/verify/grants/fetchGrantRecord.ts";
 import { findGrantEvents } from "../../../../../scripts/operations/verify/grants/grantEvents.ts";
-import { listPrivateGrants } from "../../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
+import {
+  type Grant,
+  listPrivateGrants,
+} from "../../../../../scripts/operations/verify/grants/listPrivateGrants.ts";
 import { readAppOwner } from "../../../../../scripts/operations/verify/grants/readAppOwner.ts";
 import { type Anvil, startAnvil } from "../../../../support/anvil.ts";
 import { deployAppContract } from "../../../../support/appContract.ts";
 import { deployMembership, transact } from "../../../../support/membership.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../../support/rpcProxy.ts";
+import { serveHttp } from "../../../../support/servers.ts";
 
 const appId = "a1".repeat(20);
 const [oldHash, newHash] = ["c0".repeat(32), "c1".repeat(32)];
@@ -301,4 +308,22 @@ test("the owner of an app is known only if all endpoints name the same", async (
   expect(await readAppOwner([rpc, { ...rpc, call }], app.appId)).toEqual({
     unknown: "the endpoints disagree",
   });
+});
+
+test("a record that comes with an error status does not count", async () => {
+  const record = JSON.stringify({ isKept: true, upgrade: null, isRestored: false, grants: [] });
+  const endpoint = await serveHttp((_, response) => response.writeHead(503).end(record));
+  expect(await fetchGrantRecord([{ endpoint }], patienceMs)).toEqual({
+    unknown: expect.stringContaining("status 503"),
+  });
+});
+
+test("a list that rests on the members' record names that source", async () => {
+  expect(describeCoverage(await listAfterYear({}))).toContain("by their record");
+});
+
+test("an app's contract that reports no owner is not described as having one", () => {
+  expect(describeTrust({ appOwner: { kind: "nobody" } } as Grant)).toEqual([
+    expect.stringContaining("no owner; its code is not checked"),
+  ]);
 });
