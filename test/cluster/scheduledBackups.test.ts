@@ -31,6 +31,8 @@ async function run(program: string, ...args: readonly string[]): Promise<Buffer>
 }
 
 let endpoint = "";
+/** The nodes, by their numbers, that start without the credentials, as the members of other holders do. */
+const withoutCredentials = new Set([1, 2, 3]);
 
 const curl = (path: string, ...args: readonly string[]) =>
   run(
@@ -92,8 +94,6 @@ async function expectNoFailure(url: string): Promise<void> {
 describe.skipIf(!hasPrograms)("with MinIO", () => {
   const folder = sharedFolder();
   const identity = join(folder, "key.txt");
-  /** The nodes, by their numbers, that start without the credentials, as the members of other holders do. */
-  const withoutCredentials = new Set([1, 2, 3]);
   let minio: RunningProcess | undefined;
   afterAll(() => minio?.stop("SIGKILL"));
 
