@@ -90,7 +90,8 @@ export async function withRecovery(
     });
     if (earlier !== undefined && earlier.expirySeconds !== unfinished.expirySeconds)
       printLine("The earlier declaration expires before it can be executed, so this is a new one.");
-    const others = findOthersTokens(saved, tokens, [unfinished.holder, ...lenders]);
+    const ownHolders = [unfinished.holder, ...(lenders.length === 1 ? lenders : [])];
+    const others = findOthersTokens(saved, tokens, ownHolders);
     const renewed = stage === "new" ? await chooseMembers(run, saved, others) : saved;
     const seats = stage === "new" ? chooseSeats(saved, tokens, scheduled) : saved.invited;
     const invited = chooseInvitations({ ...renewed, invited: seats }, options, []);

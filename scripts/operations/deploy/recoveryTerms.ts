@@ -64,11 +64,11 @@ export async function chooseRecoveryTerms(
  * takes all tokens with a member's name.
  */
 export function listOwnHolders(
-  { members, lost, invited = {}, tokenHolder }: DesiredState["deployment"],
+  { members, invited = {}, tokenHolder }: DesiredState["deployment"],
   tokens: readonly NamedToken[],
 ): readonly Address[] {
   if (tokenHolder !== undefined) return [tokenHolder];
-  const wallets: readonly unknown[] = [...Object.values(members), ...lost];
+  const wallets: readonly unknown[] = Object.values(members);
   const uninvited = tokens.filter(({ name }) => !Object.hasOwn(invited, name));
   const lent = uninvited.filter(({ wallet }) => wallets.includes(wallet));
   const own = lent.length > 0 ? lent : uninvited.filter(({ name }) => isMemberName(name));

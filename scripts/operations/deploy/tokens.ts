@@ -69,13 +69,15 @@ type Loan = {
   readonly isMember: boolean;
 };
 
-/** Tokens on loan to former wallets of members. */
-function findLoans({ lost }: Deployment, membership: Membership): readonly Loan[] {
-  return lost.flatMap((wallet) => {
+/** The owner's tokens that are on loan to former wallets of members. */
+function findLoans(deployment: Deployment, membership: Membership): readonly Loan[] {
+  const own = [membership.owner, deployment.tokenHolder, ...listLenders(deployment, membership)];
+  return deployment.lost.flatMap((wallet) => {
     const node = membership.nodes.get(wallet);
     const token = findOwnToken(wallet, membership);
     if (token === undefined || token.revoked || token.holder === wallet) return [];
     const holder = token.holder as Address;
+    if (!own.includes(holder)) return [];
     return [{ id: token.id, holder, wallet, isMember: node?.standing === "active" }];
   });
 }
@@ -292,13 +294,14 @@ function hasDelay(deployment: Deployment, { owner }: Membership): boolean {
   return deployment.timelock !== undefined || owner === findVoteContracts(deployment)?.timelock;
 }
 
-/** The accounts besides the owner whose tokens are lent to the folder's present and former members. */
+/** The accounts besides the owner whose tokens are lent to the folder's members, or else to its former ones. */
 function listLenders({ members, lost }: Deployment, membership: Membership): readonly Address[] {
-  const holders = [...Object.values(members), ...lost].flatMap(
-    (wallet) => findOwnToken(wallet, membership)?.holder ?? [],
+  const [present = [], former = []] = [Object.values(members), lost].map((wallets) =>
+    wallets
+      .flatMap((wallet) => findOwnToken(wallet, membership)?.holder ?? [])
+      .filter((holder) => holder !== membership.owner && !wallets.includes(holder as Address)),
   );
-  const lenders = new Set(holders.filter((holder) => holder !== membership.owner));
-  return [...lenders].filter((holder) => !lost.some((wallet) => wallet === holder)) as Address[];
+  return [...new Set(present.length > 0 ? present : former)] as Address[];
 }
 
 /** Any holder can lend a token to any wallet, which does not make the token one of this folder. */

@@ -297,3 +297,32 @@ test("a scheduled recovery keeps its calls after a sale, also in a copy of the f
   expect(await bed.deployFully(recovery)).toHaveLength(1);
   expect(await listHeld(bob)).toEqual(["bob1"]);
 });
+
+/** The owner has sold node3's token, and the buyer has lent it to node3's wallet. */
+async function lendSoldToken(): Promise<void> {
+  const { wallet } = bed.getCvm("node3").identity;
+  await bed.deployFully(["--remove", "node3"]);
+  await bed.deployFully();
+  await sell("node3", bob);
+  await send(bob, AbiFunction.encodeData(membershipAbi, "assign", [3n, wallet]));
+}
+
+test("deploy neither takes back nor lends a sold token that is lent to a former member", async () => {
+  await bed.reset({ owner: "timelock" });
+  await lendSoldToken();
+  await bed.deployFully(["--members", "3"]);
+  expect(await findToken("node4")).toMatchObject({ holder: bed.operator, isInUse: true });
+});
+
+test("if the members' tokens have several holders, only the signer says who gets new ones", async () => {
+  await bed.reset({ owner: "timelock" });
+  const [file, copy] = [await bed.backUp(), copyFolder(bed.dir)];
+  await lendSoldToken();
+  restoreFolder(bed.dir, copy);
+  const doubt = `${bed.operator} and ${bob} hold tokens of this folder's members`;
+  expectExit(await deployWith("--calldata", "--members", "4"), 1, doubt);
+  const recovery = ["--phala", "--calldata", "--recover", file];
+  expectExit(await deployWith(...recovery), 2, "expected that account as the signer");
+  const run = await deployWith("--unlocked", bed.operator, "--members", "4");
+  expect(readMultisigCall(run)?.data).toContain(encodeMint(bed.operator, "node4").slice(2));
+});
