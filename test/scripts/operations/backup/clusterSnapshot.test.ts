@@ -11,11 +11,13 @@ import { writer } from "../../../../node/src/store/codec.ts";
 import { encodeListing, type Listing, writeRecord } from "../../../../node/src/store/snapshot.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { Version } from "../../../../node/src/store/version.ts";
+import { main as backupCommand } from "../../../../scripts/commands/backup/main.ts";
 import { readBatches } from "../../../../scripts/operations/backup/batches.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
 import { servicesPrefix } from "../../../../scripts/operations/store/leftOut.ts";
 import { type BackupCluster, createBackupCluster, toFile } from "../../../support/backupCluster.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const put = ({ ask }: BackupCluster, key: string, value: string, lease = "0") =>
   ask("kv/put", { key: btoa(key), value: btoa(value), lease });
@@ -284,5 +286,12 @@ test("large values count towards the disk, but the rows of services towards the 
   expect(row.notes.join()).toMatch(/tables of services.*other secrets.*Upload them again/);
   expect(await readNotes(await toFile(content))).not.toMatch(
     /services|Upload|earlier release|false|root|lacks/,
+  );
+});
+
+test("a snapshot does not pass `backup --check`, because it has no signatures", async () => {
+  const args = ["--check", await toFile(content), "--url", "http://127.0.0.1:1"];
+  await expect(backupCommand([...args, "--data-dir", temporaryFolder()])).rejects.toThrow(
+    "it has no signatures to check",
   );
 });

@@ -156,3 +156,10 @@ test("a renewal is offered again after a failure, but not to a member that lacks
     await renewal.moveTo({ ...identity, expiresAtMs: identity.expiresAtMs + 1 });
   expect(statuses).toEqual([500]);
 });
+
+test("a connection that closes before it is tracked causes no error", async () => {
+  const { member, issue } = await startMember();
+  const identity = await issue(ada);
+  const socket = await connectTls(new URL(member.endpoint), { pin: member.pin, protocol: "h2" });
+  expect(() => createRenewal().track(socket.destroy(), member, identity)).not.toThrow();
+});

@@ -22,3 +22,8 @@ test("the governor's errors are reported by name, and a proposal's phase in word
     /is executed now: expected carried or queued$/,
   );
 });
+
+test("a nonce that a pending transaction holds is explained", () => {
+  const refusal = new RpcRefusal(-32_000, "replacement transaction underpriced", null);
+  expect(describeTransactionError(refusal)).toContain("run this again once it is mined");
+});
