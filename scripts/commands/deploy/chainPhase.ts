@@ -3,7 +3,7 @@
  * then sends transactions in up to four of its phases. This file says how they differ, and does no I/O.
  */
 import type { DeploymentRequest } from "../../operations/deploy/chooseDeployment.ts";
-import type { Hosting } from "../../operations/deploy/deployment.ts";
+import type { Bytes32, Hosting } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { FormerEntries } from "../../operations/deploy/timelockConflicts.ts";
 import type { Run } from "./run.ts";
@@ -21,7 +21,7 @@ export type SendingPhase =
   /** Tokens and ether for the wallets that the new CVMs have reported. */
   | { readonly name: "admission" }
   /** Shortens the allowlists, once all members have changed. */
-  | { readonly name: "removal"; readonly isPruning: boolean };
+  | { readonly name: "removal"; readonly isPruning: boolean; readonly kept: readonly Bytes32[] };
 
 /** What a run with a provider decides in the user's place, such as the devices and the members' wallets. */
 export type Choices = Partial<DeploymentRequest> & { readonly hosting: Hosting };

@@ -122,8 +122,11 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const apps = isDeployed ? await readApps(rpc, deployment) : noApps;
   const { prune, removeOsImage } = chooseRemovals(options, phase);
-  const removedImages = chooseRemovedImages({ prune, removeOsImage }, deployment, apps);
-  const wanted = { deployment, composeHashes, prune, removedImages, despiteSilence, funds };
+  const kept = phase.name === "removal" ? phase.kept : [];
+  const images = chooseRemovedImages({ prune, removeOsImage }, deployment, apps);
+  const removedImages = images.filter((hash) => !kept.includes(hash));
+  const removals = { prune, kept, evicts: prune && options.prune, removedImages };
+  const wanted = { deployment, composeHashes, ...removals, despiteSilence, funds };
   const status = { isDeployed, owner: deployment.creation?.owner };
   const chainState = await readChain(rpc, wanted, status);
   const named = [

@@ -65,8 +65,7 @@ async function execute(plan: ProvisionPlan): Promise<Result> {
   await upgradeMembers(progress);
   await restoreBackup(progress);
   await awaitService(progress);
-  await removeFormerEntries(progress);
-  const result = await verifyCluster(progress);
+  const result = await verifyCluster(progress, await removeFormerEntries(progress));
   const hasFailed = result.exitCode !== exitCodes.success;
   if (hasFailed && plan.rollout.wayBack) printError(`warning: ${plan.rollout.wayBack}`);
   return withTimelockWait(result, progress.wait, { hasFailed });

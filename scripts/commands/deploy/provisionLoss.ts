@@ -11,6 +11,7 @@ import {
   type LostMember,
 } from "../../operations/provision/lostMembers.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
+import { createOthersObserver } from "../../operations/provision/otherMembers.ts";
 import type { Cvm, Provider } from "../../operations/provision/provider.ts";
 import type { Member, Rollout } from "../../operations/provision/rollout.ts";
 import type { Run } from "./run.ts";
@@ -36,8 +37,9 @@ export async function checkLoss(
   const lost = findLostMembers(before, placed, cvms, provider.name);
   if (previous === null || lost.length === 0) return null;
   const kept = lost.filter(({ name }) => members.includes(name));
-  if (await lacksQuorum(run, previous, lost)) {
-    const advice = describeLoss(lost, adviseRecovery(run));
+  const remedy = await findQuorumRemedy(run, previous, lost);
+  if (remedy !== null) {
+    const advice = describeLoss(lost, remedy);
     const changesMembers =
       members.length < before.length || members.some((name) => !previous.members[name]);
     if (changesMembers) throw new Error(advice);
@@ -56,7 +58,10 @@ export async function withPermitAdvice(
 ): Promise<LossError> {
   const { loss, contract } = plan.rollout;
   if (!loss || !plan.previous?.hosting?.hasServed || plan.run.recovery) return error;
-  const states = await Promise.all(plan.existing.map(({ url }) => fetchMemberState(url)));
+  const states = [
+    ...(await Promise.all(plan.existing.map(({ url }) => fetchMemberState(url)))),
+    ...(await plan.rollout.fetchOthers().catch(() => [])).map(({ state }) => state),
+  ];
   const waiting = states.filter(({ wallet }) => wallet !== null);
   if (states.some(({ problem }) => problem === null) || waiting.length < quorumSize(states.length))
     return error;
@@ -68,20 +73,27 @@ export async function withPermitAdvice(
   );
 }
 
-/** The provider's word alone is no reason for a recovery, so this also asks the members. */
-async function lacksQuorum(
-  { rpc }: Run,
+/** The provider's word alone is no reason for a recovery, so this also asks the members. @returns null if a quorum is left */
+async function findQuorumRemedy(
+  run: Run,
   { contract, members: wallets, lost: formerWallets }: Deployment,
   lost: readonly LostMember[],
-): Promise<boolean> {
-  if (contract === null || lost.every(({ name }) => wallets[name] === null)) return false;
-  const { mandate, members } = await membershipReader(rpc, contract).membership();
+): Promise<string | null> {
+  if (contract === null || lost.every(({ name }) => wallets[name] === null)) return null;
+  const { mandate, members } = await membershipReader(run.rpc, contract).membership();
+  const others = await createOthersObserver(
+    run.rpc,
+    contract,
+  )([...Object.values(wallets), ...formerWallets]);
+  const silent = others.filter(({ state }) => state.bootKey === null).map(({ name }) => name);
   const left = members
     .filter(({ wallet }) => !formerWallets.some((former) => former === wallet))
     .filter(({ wallet }) => !lost.some(({ name }) => name === memberName(wallets, wallet)));
-  if (mandate === 0 || left.length >= quorumSize(members.length)) return false;
+  if (mandate === 0 || left.length - silent.length >= quorumSize(members.length)) return null;
   const states = await Promise.all(members.map(({ endpoint }) => fetchMemberState(endpoint)));
-  return states.every(({ problem }) => problem !== null);
+  if (states.some(({ problem }) => problem === null)) return null;
+  if (left.length < quorumSize(members.length)) return adviseRecovery(run);
+  return `first have the holders of ${silent.join(", ")} bring them back with \`dstack-cluster join\`; otherwise ${adviseRecovery(run)}`;
 }
 
 function adviseRecovery({ recovery }: Run): string {

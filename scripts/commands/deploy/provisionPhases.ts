@@ -1,9 +1,11 @@
 /** The phases of a run with a provider that change the contract and the members. `provision.ts` has their order. */
+
 import { membershipReader } from "../../contracts/membership.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { finishImageMove } from "../../operations/deploy/apps.ts";
 import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
+import { listSeats } from "../../operations/deploy/invitations.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import { storeSecrets } from "../../operations/provision/defaults.ts";
 import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
@@ -23,6 +25,7 @@ import {
   updateMembers,
 } from "../../operations/provision/rollout.ts";
 import { HopelessError, waitUntilSolved } from "../../operations/provision/wait.ts";
+import { type Holders, readHolders } from "./provisionHolders.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { type Progress, saveHosting, sendTransactions } from "./provisionProgress.ts";
 import { proveBackup } from "./provisionRestore.ts";
@@ -163,12 +166,16 @@ export async function awaitService({ plan, choices }: Progress): Promise<void> {
 }
 
 /** The cluster serves meanwhile, so the run goes on if a timelock delays this. */
-export async function removeFormerEntries(progress: Progress): Promise<void> {
-  const { run, chain, isPruning, formerImages } = progress.plan;
+export async function removeFormerEntries(progress: Progress): Promise<Holders> {
+  const { run, chain, rollout, isPruning, formerHashes, formerImages } = progress.plan;
   if (chain.apps.keepsImages) await finishImageMove(run.options.dir);
-  if (!isPruning && formerImages.length === 0) return;
+  // Holders may have updated their members, or lost them, since the plan.
+  const entries = [...formerHashes, ...formerImages, ...progress.plan.holders.kept];
+  const holders = await readHolders(run, progress.chain.deployment, rollout.composeHash, entries);
+  if (!isPruning && formerImages.length === 0) return holders;
   printLine("\nRemoval from the allowlists");
-  await sendTransactions(progress, { name: "removal", isPruning });
+  await sendTransactions(progress, { name: "removal", isPruning, kept: holders.kept });
+  return holders;
 }
 
 /** Any other image is allowed only together with the declaration, and would not boot before it. */
@@ -229,7 +236,10 @@ async function fetchDevices(
     });
   }
   const crowded = devices.find((device) =>
-    isCrowded(devices.filter((one) => one === device).length, members.length),
+    isCrowded(
+      devices.filter((one) => one === device).length,
+      members.length + listSeats(deployment).length,
+    ),
   );
   if (crowded === undefined || choices.hosting.sharesMachines) return [...new Set(devices)];
   throw new UsageError(

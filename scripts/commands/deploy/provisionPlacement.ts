@@ -1,4 +1,5 @@
 /** Collects from the folder, the contract and the provider all that decides where new members run. */
+
 import { membershipReader } from "../../contracts/membership.ts";
 import {
   type Address,
@@ -6,6 +7,7 @@ import {
   type Deployment,
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
+import { listSeats } from "../../operations/deploy/invitations.ts";
 import { readAllowlists, readMembership } from "../../operations/deploy/membership.ts";
 import { findRemovedDevices } from "../../operations/deploy/removedDevices.ts";
 import { findDeadMachines } from "../../operations/provision/lostMembers.ts";
@@ -25,13 +27,15 @@ export async function buildPlacementRequest(
   draft: Deployment,
   { machines, placed, cvms }: Stock,
 ): Promise<PlacementRequest> {
-  const { dir, shareMachines, device } = run.options;
+  const { dir, shareMachines, device, invite = {}, revoke = [] } = run.options;
+  const seats = new Set([...listSeats(draft).map(([name]) => name), ...Object.keys(invite)]);
   const members = Object.keys(draft.members);
   const newcomers = members.filter((name) => draft.members[name] === null);
   const booting = newcomers.flatMap((name) => placed[name]?.cvm ?? []);
   const isHandover = (run.options.timelock ?? run.options.governed) !== undefined;
   return {
     members,
+    invitedCount: [...seats].filter((name) => !revoke.includes(name)).length,
     placed,
     machines,
     osImages: draft.osImages,

@@ -47,6 +47,7 @@ import type { Choices } from "./chainPhase.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { Mismatches } from "./mismatches.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
+import { adviseRevocation, type Holders, noHolders, readHolders } from "./provisionHolders.ts";
 import { checkLoss } from "./provisionLoss.ts";
 import { checkOffers, chooseDevices, findRemovedOffers, placeAnywhere } from "./provisionOffers.ts";
 import { buildPlacementRequest } from "./provisionPlacement.ts";
@@ -91,6 +92,8 @@ export type ProvisionPlan = {
   readonly formerHashes: readonly Bytes32[];
   /** Whether the run ends as with `--prune`. */
   readonly isPruning: boolean;
+  /** The members that others run. What they need is not among the former hashes and images. */
+  readonly holders: Holders;
 };
 
 export type EarlyAdmission = Pick<ProvisionPlan, "rollout" | "placements" | "newcomers">;
@@ -140,10 +143,9 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
   const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
   if (placements.length + draft.choices.remove.length > 0 && mismatches.isEmpty())
     await attempt(() => requireNoNewUpgrade(previous, hasNewPin ? recordedHash : composeHash));
-  const { formerHashes, formerImages, isPruning } = await readFormerEntries(run, draft, [
-    composeHash,
-    ...retiredHashes,
-  ]);
+  const { oldHashes, ...ending } = await readFormerEntries(run, draft, composeHash, retiredHashes);
+  const { formerHashes, formerImages } = ending;
+  mismatches.add(ending.holders.refusals);
   const placedImages = placements.map(({ image }) => image.hash);
   const choices = {
     ...draft.choices,
@@ -180,7 +182,8 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
       owner,
       kmsRoot: hosting.kmsRoot,
       fetchOthers: createOthersFetcher(run, source),
-      wayBack: await findWayBack(given.record, { ...deployment, hosting }, previous, formerHashes),
+      adviseOnOthers: (down) => adviseRevocation(deployment, down),
+      wayBack: await findWayBack(given.record, { ...deployment, hosting }, previous, oldHashes),
     },
     chain,
     newcomers: members.filter((name) => deployment.members[name] === null),
@@ -195,9 +198,7 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
     outdated,
     retired,
     imageChanges: await planImageChanges(run, draft, existing, mismatches),
-    formerHashes,
-    formerImages,
-    isPruning,
+    ...ending,
   };
 }
 
@@ -225,12 +226,22 @@ async function requireEnvironmentKey(
 }
 
 async function readFormerEntries(
-  { rpc, options, recovery }: Run,
+  run: Run,
   { previous, deployment, isDeployed }: Draft,
-  neededHashes: readonly Bytes32[],
-): Promise<Pick<ProvisionPlan, "formerHashes" | "formerImages" | "isPruning">> {
+  composeHash: Bytes32,
+  retiredHashes: readonly Bytes32[],
+) {
+  const { rpc, options, recovery } = run;
+  const neededHashes = [composeHash, ...retiredHashes];
   // A pruning would be a second operation of the timelock, so a recovery leaves it to a later run.
-  if (!isDeployed || recovery) return { formerHashes: [], formerImages: [], isPruning: false };
+  if (!isDeployed || recovery)
+    return {
+      oldHashes: [],
+      formerHashes: [],
+      formerImages: [],
+      isPruning: false,
+      holders: noHolders,
+    };
   const { contract } = deployment;
   const { prune, removeOsImage = [] } = options;
   const apps = await readApps(rpc, deployment);
@@ -243,7 +254,11 @@ async function readFormerEntries(
   const formerImages = osImages.filter((hash) => allowed.osImages.includes(hash));
   const isPruning =
     isUpgrade || prune || formerImages.some((hash) => !removeOsImage.includes(hash));
-  return { formerHashes: isPruning ? unneeded : [], formerImages, isPruning };
+  const oldHashes = isPruning ? unneeded : [];
+  const holders = await readHolders(run, deployment, composeHash, [...oldHashes, ...formerImages]);
+  const isFree = (hash: Bytes32) => !holders.kept.includes(hash);
+  const formerHashes = oldHashes.filter(isFree);
+  return { oldHashes, formerHashes, formerImages: formerImages.filter(isFree), isPruning, holders };
 }
 
 async function planImageChanges(
@@ -314,7 +329,10 @@ async function draftPlan(run: Run, { attempt }: Mismatches) {
     source: {
       unset: given.unset,
       loss,
-      formerMembers: recovery ? Object.keys(placed).toReversed() : [],
+      formerMembers:
+        recovery || members.every((name) => !draft.members[name])
+          ? Object.keys(placed).toReversed()
+          : [],
       dir,
       environment,
       values,

@@ -7,11 +7,14 @@ import {
   offerSpareMachines,
   type ReadinessQuery,
 } from "../../operations/provision/readiness.ts";
+import { countOtherSeats } from "./provisionHolders.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 
 export function listPlanWarnings(plan: ProvisionPlan): readonly string[] {
   const image = judgeImage(toQuery(plan));
-  const gateways = findCrowdedGateways(listSites(plan)).filter(({ remedy }) => remedy !== null);
+  const gateways = findCrowdedGateways(listSites(plan), countOtherSeats(plan)).filter(
+    ({ remedy }) => remedy !== null,
+  );
   const warnings = [
     ...plan.chain.warnings,
     ...gateways.map(({ found, remedy }) => `${found}; ${remedy}`),

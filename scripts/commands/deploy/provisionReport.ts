@@ -16,6 +16,7 @@ import { findCrowdedMachines } from "../../operations/provision/placement.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
 import { findAppEffects, formatAppEffects, formatKeptImages } from "./appsReport.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
+import { behindToJson, countOtherSeats, formatBehind } from "./provisionHolders.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { formatSpareOffer, listPlanWarnings } from "./provisionReadiness.ts";
 import { recoveryToJson } from "./recoveryReport.ts";
@@ -68,6 +69,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
       : []),
     ...(run.recovery ? ["Restore the backup. No old CVM is changed or deleted."] : []),
     "Verify the cluster.",
+    ...formatBehind(run, plan.holders),
     ...(appLines.length > 0 ? ["", ...appLines] : []),
     ...describeCrowding(plan),
     ...formatSpareOffer(plan),
@@ -100,7 +102,12 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
     },
     apps: findRunEffects(plan),
     pendingOperations: chain.pendingOperations,
-    crowdedMachines: findCrowdedMachines(rollout.members, plan.choices.hosting.members),
+    crowdedMachines: findCrowdedMachines(
+      rollout.members,
+      plan.choices.hosting.members,
+      countOtherSeats(plan),
+    ),
+    behind: behindToJson(plan.holders),
     ...recoveryToJson(plan.run),
     warnings: listPlanWarnings(plan),
   };
@@ -162,7 +169,14 @@ function findRunEffects({ chain, run, formerImages, outdated }: ProvisionPlan) {
 }
 
 /** On two machines, five members survive the loss of the fuller one no better than three. */
-function describeSize({ rollout: { members, machines }, deadMachines }: ProvisionPlan): string {
+function describeSize(plan: ProvisionPlan): string {
+  const {
+    rollout: { members, machines },
+    deadMachines,
+  } = plan;
+  const otherCount = countOtherSeats(plan);
+  if (otherCount > 0)
+    return `${members.length + otherCount}: ${members.length} of this folder, and ${otherCount} of other holders`;
   const advised = machines.filter(({ name }) => !deadMachines.includes(name)).length < 3 ? 3 : 5;
   const advice = members.length < advised ? ` (use --members ${advised} in production)` : "";
   return `${members.length}${advice}`;
@@ -207,8 +221,13 @@ function describeDelay({
   return lines;
 }
 
-function describeCrowding({ rollout, choices, deadMachines }: ProvisionPlan): readonly string[] {
-  const crowded = findCrowdedMachines(rollout.members, choices.hosting.members);
+function describeCrowding(plan: ProvisionPlan): readonly string[] {
+  const { rollout, choices, deadMachines } = plan;
+  const crowded = findCrowdedMachines(
+    rollout.members,
+    choices.hosting.members,
+    countOtherSeats(plan),
+  );
   if (crowded.length === 0) return [];
   const homes = rollout.members.map((name) => choices.hosting.members[name]?.machine);
   const unused = rollout.machines.filter(

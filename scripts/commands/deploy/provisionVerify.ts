@@ -1,7 +1,8 @@
 /** The last phase of a run with a provider: verifies the cluster, and says how to use it. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { printLine } from "../../lib/terminal.ts";
-import { fileNames } from "../../operations/deploy/deployment.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
+import { union } from "../../operations/deploy/chooseDeployment.ts";
+import { fileNames, memberName } from "../../operations/deploy/deployment.ts";
 import {
   formatCurlCommands,
   formatUrlTrial,
@@ -18,37 +19,43 @@ import type { VerifyOptions } from "../../operations/verify/options.ts";
 import {
   formatReport,
   isAccepted,
+  memberName as nameInReport,
   type Report,
   reportToJson,
 } from "../../operations/verify/report.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { listLaterSteps } from "./chainPlan.ts";
+import { formatBehind, type Holders } from "./provisionHolders.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
 import { type Progress, saveHosting } from "./provisionProgress.ts";
 import { formatClosing, provisionPlanToJson } from "./provisionReport.ts";
 
 const verifyTimeoutMs = 60_000;
 
-export async function verifyCluster(progress: Progress): Promise<Result> {
+export async function verifyCluster(progress: Progress, holders: Holders): Promise<Result> {
   const { plan } = progress;
   const { rollout, deployment } = plan;
   const { recovery, options } = plan.run;
   const { dir, record } = options;
   const { hosting } = progress.choices;
   printLine("\nVerification");
-  const report = await auditCluster(chooseVerifyOptions(plan), {
+  const own = chooseVerifyOptions(plan);
+  const allowed = progress.chain.allowed.composeHashes.map((hash) => hash.slice(2));
+  const lenient = { ...own, quorum: true, composeHash: union(own.composeHash, allowed) };
+  const hasOthers = holders.count > 0 || (await rollout.fetchOthers()).length > 0;
+  const report = await auditCluster(hasOthers ? lenient : own, {
     record,
     kms: deployment.kms,
     osImage: [...deployment.osImages, ...(deployment.formerOsImages ?? [])],
   });
   printLine(formatReport(report));
   const verified = {
-    ...provisionPlanToJson(plan),
+    ...provisionPlanToJson({ ...plan, holders }),
     cvms: hosting.members,
     later: listLaterSteps(progress.chain),
     verification: reportToJson(report),
   };
-  if (!isAccepted(report))
+  if (!isAccepted(report) || (hasOthers && !checkEachMember(progress, report, own)))
     return {
       exitCode: exitCodes.failure,
       document: { ...verified, error: "the cluster fails verification: do not use it" },
@@ -67,12 +74,33 @@ export async function verifyCluster(progress: Progress): Promise<Result> {
   const closing = [
     formatClosing(plan, unused, password !== null),
     ...(curls.length === 0 ? [] : ["From any machine:", ...curls]),
+    ...formatBehind(plan.run, holders),
   ];
   return {
     exitCode: exitCodes.success,
     document: { ...verified, publicUrls },
     text: ["", ...closing, ...progress.chain.later].join("\n"),
   };
+}
+
+/** The folder's members must pass with this run's file. Nothing here can repair another holder's, so that gets a warning. */
+function checkEachMember(
+  { chain }: Progress,
+  report: Report,
+  { composeHash }: VerifyOptions,
+): boolean {
+  const faults = report.verdict.members.flatMap(({ wallet, passes, findings }) => {
+    const name = memberName(chain.deployment.members, wallet);
+    const hash = findings.find(({ check }) => check === "compose hash")?.actual ?? "";
+    if (passes && (name === null || composeHash.includes(hash))) return [];
+    if (name !== null) return `error: ${name} does not pass with this run's compose hash`;
+    printError(
+      `warning: ${nameInReport(wallet, report)} fails verification: its holder must repair it with \`dstack-cluster join\``,
+    );
+    return [];
+  });
+  for (const fault of faults) printError(fault);
+  return faults.length === 0;
 }
 
 /** A URL that fails does not fail the run: the cluster serves, and another run would change nothing. */

@@ -104,10 +104,16 @@ function findEarlyRemoval(
     : `the contract lists the KMS root of ${misplaced.join(", ")} after the new root, so new members would not get the cluster's secrets`;
 }
 
-function describeMember({ name, measurements }: RunningMember, hasProvider: boolean): string {
-  const remedy = hasProvider
+function describeMember(
+  { name, measurements, isForeign }: RunningMember,
+  hasProvider: boolean,
+): string {
+  const ownRemedy = hasProvider
     ? `run this with --remove ${name}, and with the present number of --members`
     : `start a new CVM for it, and run this with --member ${name}=…`;
+  const remedy = isForeign
+    ? "its holder must delete its CVM, and run `dstack-cluster join --replace`"
+    : ownRemedy;
   return "unknown" in measurements
     ? `${name} does not report its root: ${measurements.unknown}`
     : `${name} has keys of an old root: ${remedy}`;

@@ -38,6 +38,8 @@ export type Membership = Allowlists & {
   readonly nodes: ReadonlyMap<Address, NodeOnChain>;
   /** Wallets of the registered nodes whose removal nobody has requested. */
   readonly remainingWallets: readonly string[];
+  /** The members that count for the quorum; absent for a new contract. */
+  readonly memberCount?: number;
 };
 
 /** The entries to read. */
@@ -89,6 +91,7 @@ export async function readMembership(
     tokenCount: await reader.tokenCount(),
     tokens: await Promise.all(ids.map((id) => reader.token(id))),
     nodes: new Map(nodes),
+    memberCount: members.length,
     remainingWallets: [...members, ...pending]
       .filter(({ departing, revoked }) => !departing && !revoked)
       .map(({ wallet }) => wallet),

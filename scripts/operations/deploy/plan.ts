@@ -176,11 +176,9 @@ export function allowlistSteps(desired: DesiredState, { membership }: ChainState
   ];
 }
 
-function findOutdatedHashes(
-  { composeHashes, prune }: DesiredState,
-  allowed: Membership,
-): readonly Bytes32[] {
-  return prune ? allowed.composeHashes.filter((hash) => !composeHashes.includes(hash)) : [];
+function findOutdatedHashes(desired: DesiredState, allowed: Membership): readonly Bytes32[] {
+  const { composeHashes } = applyToAllowlists(desired, allowed);
+  return allowed.composeHashes.filter((hash) => !composeHashes.includes(hash));
 }
 
 const contractNames = {
@@ -223,7 +221,6 @@ function ownerStep(
 
 function findRefusals(desired: DesiredState, chainState: ChainState): readonly string[] {
   const { membership, osImagesRefused, runningMembers } = chainState;
-  const responding = runningMembers.filter(({ measurements }) => !("unknown" in measurements));
   const refusedNewImages = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
     ...refusedNewImages.map(imageRefusal),
@@ -232,7 +229,8 @@ function findRefusals(desired: DesiredState, chainState: ChainState): readonly s
     ...findMembersAtRisk(
       applyToAllowlists(desired, membership),
       membership,
-      desired.despiteSilence ? responding : runningMembers,
+      runningMembers,
+      desired,
     ),
   ];
 }

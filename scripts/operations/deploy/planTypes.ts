@@ -25,6 +25,10 @@ export type DesiredState = {
   readonly composeHashes: readonly Bytes32[];
   /** Whether to remove hashes that were allowed earlier. */
   readonly prune: boolean;
+  /** The hashes that a pruning leaves, because other holders' members may run them. */
+  readonly kept?: readonly Bytes32[];
+  /** Whether other holders' members may lose the code that they run, as long as a quorum remains. */
+  readonly evicts?: boolean;
   /** The OS images to remove, if the contract lists them. */
   readonly removedImages?: readonly Bytes32[];
   /** The deployment's devices that the owner has removed, and that stay so. */

@@ -8,6 +8,8 @@ import { type AllowedIssuers, recoverKeyIssuer } from "../../../node/src/tee/key
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
+import { fetchMemberState } from "../provision/memberState.ts";
+import { addTokenNames } from "../provision/otherMembers.ts";
 import { createNodeClient } from "../verify/node.ts";
 import type { Measurements, RunningMember } from "./allowlists.ts";
 import { type Address, type Deployment, memberName } from "./deployment.ts";
@@ -21,17 +23,25 @@ const responseTimeoutMs = 5_000;
 export async function fetchRunningMembers(
   rpc: Endpoint,
   { contract, members: names, lost }: Deployment & { readonly contract: Address },
+  { onlyForeign = false } = {},
 ): Promise<readonly RunningMember[]> {
   const { members, pending } = await membershipReader(rpc, contract).membership();
-  const issuers = await readAllowedIssuers(rpc, contract);
   const staying = [...members, ...pending].filter(
     ({ wallet, departing, revoked }) =>
       !departing && !revoked && !lost.some((lostWallet) => lostWallet === wallet),
   );
+  const foreign = staying.filter(({ wallet }) => memberName(names, wallet) === null);
+  if (onlyForeign && foreign.length === 0) return [];
+  const issuers = await readAllowedIssuers(rpc, contract);
+  const tokenNames = await addTokenNames(rpc, contract, foreign);
   return await Promise.all(
-    staying.map(async (node) => ({
-      name: memberName(names, node.wallet) ?? `token-${node.tokenId}`,
+    (onlyForeign ? foreign : staying).map(async (node) => ({
+      name: memberName(names, node.wallet) ?? tokenNames.forToken(node.tokenId),
       ...(await fetchAttestation(node, issuers)),
+      ...(foreign.length > 0 && {
+        isForeign: foreign.includes(node),
+        isHealthy: (await fetchMemberState(node.endpoint)).problem === null,
+      }),
     })),
   );
 }

@@ -25,7 +25,7 @@ export type EnvironmentSource = {
   readonly unset?: readonly string[] | undefined;
   readonly values: Deployment["values"];
   readonly members: readonly string[];
-  /** In a recovery only their files have the secrets. The newest comes first. */
+  /** Once all members are replaced, only their files have the secrets. The newest comes first. */
   readonly formerMembers?: readonly string[];
   readonly contract: Address;
   readonly composeHash: Bytes32;

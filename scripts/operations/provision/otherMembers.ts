@@ -1,6 +1,9 @@
 /** The contract's members that a folder does not run. They count for the quorum, but only their holders can restart them. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { createMemberNames } from "../../../node/src/runtime/contract/memberNames.ts";
+import {
+  createMemberNames,
+  type MemberNames,
+} from "../../../node/src/runtime/contract/memberNames.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { readTokenNames } from "../../lib/memberNames.ts";
 import { fetchMemberState, type MemberState } from "./memberState.ts";
@@ -21,11 +24,7 @@ export function createOthersObserver(
   return async (ownWallets) => {
     const { members } = await membershipReader(rpc, contract).membership();
     const others = members.filter(({ wallet }) => !ownWallets.includes(wallet));
-    const unnamed = others.map(({ tokenId }) => tokenId).filter((id) => !names.has(id));
-    if (unnamed.length > 0) {
-      const found = await readTokenNames(rpc, contract, unnamed).catch(() => null);
-      for (const id of unnamed) names.add(id, found?.get(id) ?? "");
-    }
+    await addTokenNames(rpc, contract, others, names);
     return await Promise.all(
       others.map(async (member) => {
         const state = await fetchMemberState(member.endpoint);
@@ -34,4 +33,18 @@ export function createOthersObserver(
       }),
     );
   };
+}
+
+/** A name that is not found is not looked for again. */
+export async function addTokenNames(
+  rpc: Endpoint,
+  contract: string,
+  nodes: readonly RegisteredNode[],
+  names = createMemberNames(),
+): Promise<MemberNames> {
+  const ids = nodes.map(({ tokenId }) => tokenId).filter((id) => !names.has(id));
+  const found =
+    ids.length === 0 ? null : await readTokenNames(rpc, contract, ids).catch(() => null);
+  for (const id of ids) names.add(id, found?.get(id) ?? "");
+  return names;
 }

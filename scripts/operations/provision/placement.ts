@@ -7,6 +7,8 @@ import type { Cvm, Image, Machine, Placement } from "./provider.ts";
 
 export type PlacementRequest = {
   readonly members: readonly string[];
+  /** The seats of other holders, whose machines are elsewhere. */
+  readonly invitedCount?: number;
   /** Where earlier runs have placed members. */
   readonly placed: Hosting["members"];
   readonly machines: readonly Machine[];
@@ -75,11 +77,12 @@ export function placeMembers(request: PlacementRequest): readonly Placement[] {
     if (best === undefined) throw new UsageError(describeLackOfMachines(request, candidates));
     place(member, best);
   }
-  const crowded = used.find((site) => isCrowded(countOn(site, used), members.length));
+  const seatCount = members.length + (request.invitedCount ?? 0);
+  const crowded = used.find((site) => isCrowded(countOn(site, used), seatCount));
   if (crowded === undefined || shareMachines)
     return newcomers.flatMap((name) => placements.filter(({ member }) => member === name));
   throw new UsageError(
-    `${countOn(crowded, used)} of ${members.length} members would run on ${crowded.name}, and the cluster would stop with that machine: ` +
+    `${countOn(crowded, used)} of ${seatCount} members would run on ${crowded.name}, and the cluster would stop with that machine: ` +
       `expected more machines with room and with the OS image, of which there are ${candidates.length}, or --share-machines${describeLeftOut(request, candidates)}`,
   );
 }
@@ -91,11 +94,11 @@ function rankMachine(
   used: readonly Site[],
   member: string,
 ): readonly number[] {
-  const { members, placed, shareMachines } = request;
+  const { members, placed, shareMachines, invitedCount = 0 } = request;
   const count = countOn(machine, used);
   const former = Object.keys(placed).filter((name) => !members.includes(name));
   return [
-    Number(!shareMachines && isCrowded(count + 1, members.length)),
+    Number(!shareMachines && isCrowded(count + 1, members.length + invitedCount)),
     Number(!isChosen(request, machine)),
     Number(isAvoided(request, machine)),
     count,
@@ -192,10 +195,11 @@ export function isCrowded(count: number, memberCount: number): boolean {
 export function findCrowdedMachines(
   members: readonly string[],
   placed: Hosting["members"],
+  invitedCount = 0,
 ): readonly { readonly machine: string; readonly members: readonly string[] }[] {
   return [...Map.groupBy(members, (member) => placed[member]?.machine)].flatMap(
     ([machine, group]) =>
-      machine !== undefined && isCrowded(group.length, members.length)
+      machine !== undefined && isCrowded(group.length, members.length + invitedCount)
         ? { machine, members: group }
         : [],
   );
@@ -205,10 +209,12 @@ export function findCrowdedMachines(
  * Whether an earlier run had `--share-machines`. Releases before 0.6.0 did not record that, but a crowded machine shows
  * it, unless removals may have crowded a cluster that was spread over more machines.
  */
-export function hasAcceptedSharing(saved: Pick<Deployment, "members" | "hosting"> | null): boolean {
+export function hasAcceptedSharing(
+  saved: Pick<Deployment, "members" | "hosting" | "invited"> | null,
+): boolean {
   if (saved?.hosting === undefined) return false;
   const { members: placed, sharesMachines } = saved.hosting;
-  if (sharesMachines) return true;
+  if (sharesMachines || saved.invited) return sharesMachines === true;
   const members = Object.keys(saved.members);
   const machines = new Set(Object.values(placed).map(({ machine }) => machine));
   const hasRemovals = Object.keys(placed).some((name) => !members.includes(name));

@@ -14,7 +14,7 @@ export type Readiness =
   | { readonly result: "refused" | "unjudged"; readonly found: string; readonly remedy: string };
 
 export type ReadinessQuery = {
-  readonly deployment: Pick<Deployment, "members" | "hosting" | "osImages" | "devices">;
+  readonly deployment: Pick<Deployment, "members" | "hosting" | "osImages" | "devices" | "invited">;
   readonly machines: readonly Machine[];
   readonly allowed: Pick<Allowlists, "allowAnyDevice" | "devices">;
   /** The `deploy` command of this folder, to which a remedy adds its options. */
@@ -96,7 +96,7 @@ export function judgeReplacement(query: ReadinessQuery): Readiness {
     const limit = crowded.map(([machine]) => `; the loss of ${machine} needs a backup`).join("");
     return { result: "passed", found: `each member can be replaced on an allowed machine${limit}` };
   }
-  if (deployment.hosting?.provider === "vmm" && allowed.devices.length > new Set(homes).size) {
+  if (deployment.hosting?.provider === "vmm" && hasUnusedDevice(query)) {
     return {
       result: "unjudged",
       found: "the contract allows a further device, but a VMM does not report its own",
@@ -135,9 +135,10 @@ type Site = {
  */
 export function findCrowdedGateways(
   members: readonly Site[],
+  invitedCount = 0,
 ): readonly { readonly found: string; readonly remedy: string | null }[] {
   return [...Map.groupBy(members, ({ gateway }) => gateway)].flatMap(([gateway, group]) => {
-    if (gateway === undefined || !isCrowded(group.length, members.length)) return [];
+    if (gateway === undefined || !isCrowded(group.length, members.length + invitedCount)) return [];
     const isOneMachine = group.every(
       ({ machine }) => machine !== undefined && machine === group[0]?.machine,
     );
@@ -161,15 +162,14 @@ function canReplace(
   // The loss of such a machine needs a recovery. So only a single CVM is replaced, which may stay where it is.
   if (memberCount < 3 || isCrowded(countOn(home), memberCount)) return targets.length > 0;
   return targets.some(
-    ({ name }) => name !== home && (sharesMachines || !isCrowded(countOn(name) + 1, homes.length)),
+    ({ name }) => name !== home && (sharesMachines || !isCrowded(countOn(name) + 1, memberCount)),
   );
 }
 
 /** The lines for the plan of a handover, after which allowing a machine waits for the new owner's delay. */
 export function offerSpareMachines(query: ReadinessQuery): readonly string[] {
   const homes = listHomes(query.deployment);
-  const { allowAnyDevice, devices } = query.allowed;
-  const mayAllowUnused = allowAnyDevice || devices.length > new Set(homes).size;
+  const mayAllowUnused = query.allowed.allowAnyDevice || hasUnusedDevice(query);
   const unidentified = query.machines.filter(
     ({ name, device }) => device === null && !homes.includes(name) && !mayAllowUnused,
   );
@@ -201,6 +201,13 @@ function listSpareMachines({ deployment, machines, allowed }: ReadinessQuery): r
       machine.hasRoom &&
       (isDelisted || hasImage(machine)),
   );
+}
+
+/** The machines of other holders are not the owner's spares. */
+function hasUnusedDevice({ deployment, allowed }: ReadinessQuery): boolean {
+  const foreign = Object.values(deployment.invited ?? {}).flatMap(({ devices }) => devices);
+  const own = allowed.devices.filter((device) => !foreign.includes(device));
+  return own.length > new Set(listHomes(deployment)).size;
 }
 
 function formatOption({ device }: Machine): string {

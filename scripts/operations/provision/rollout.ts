@@ -252,11 +252,9 @@ export async function updateMembers(
       if (failed !== undefined && performance.now() - startedMs >= startMsMax)
         throw createBootError(failed.member);
       const problem = `${next.name} is next, but ${obstacle}`;
-      const down = cluster.others.filter(({ state }) => state.problem !== null);
-      // This run can do nothing for them, so it waits no longer than for a restart.
-      const isBlockedByOthers = down.length > 0 && own.every(({ state }) => state.problem === null);
-      if (isBlockedByOthers && performance.now() - startedMs >= otherMemberMsMax)
-        throw new HopelessError(`${problem}; ${adviseOnOthers(rollout, down)}`);
+      const blocking = findBlockingOthers(cluster);
+      if (blocking.length > 0 && performance.now() - startedMs >= otherMemberMsMax)
+        throw new HopelessError(`${problem}; ${adviseOnOthers(rollout, blocking)}`);
       return problem;
     });
     if (next === undefined) return;
@@ -286,7 +284,17 @@ function listRestartStates(
   ]);
 }
 
-function adviseOnOthers(rollout: Rollout, down: readonly OtherMember[]): string {
+/** This run can do nothing for these. But it waits for its own members, and for the removal of one that is leaving. */
+function findBlockingOthers({ own, others }: Cluster): readonly OtherMember[] {
+  if (own.some(({ state }) => state.problem !== null)) return [];
+  if (others.some(({ departing, revoked }) => departing || revoked)) return [];
+  return others.filter(({ state }) => state.problem !== null);
+}
+
+function adviseOnOthers(
+  rollout: Pick<Rollout, "adviseOnOthers">,
+  down: readonly OtherMember[],
+): string {
   const repair = `whoever runs ${down.map(({ name }) => name).join(", ")} must repair that, which a holder does with \`dstack-cluster join\``;
   return [repair, rollout.adviseOnOthers?.(down)].filter(Boolean).join(", or ");
 }
@@ -457,13 +465,20 @@ function createAdvice(rollout: Rollout, placed: Placed, listSilent: () => readon
 
 /** The members blame a silent one's machine, and recommend a cold start without it, which would not help here. */
 async function warnOfHang(rollout: Rollout, placed: Placed): Promise<string | null> {
-  if (!rollout.wayBack) return null;
+  if (!rollout.wayBack && (await rollout.fetchOthers()).length === 0) return null;
   const cluster = await observeCluster(rollout, placed);
+  if (isServing(cluster)) return null;
   const silent = cluster.own.find(
     ({ member, state }) =>
       !member.hasOtherFile && member.cvm.state === "running" && state.bootKey === null,
   );
-  if (silent === undefined || isServing(cluster)) return null;
+  if (silent === undefined || !rollout.wayBack) {
+    const down = cluster.others.filter(({ state }) => state.bootKey === null);
+    // Without a leader, a revocation would remove nobody.
+    return down.length === 0
+      ? null
+      : `no member serves, and some are down: ${adviseOnOthers({}, down)}`;
+  }
   return `no member serves, and the new release may hang at ${silent.member.name}. If this lasts, stop this run; ${rollout.wayBack}`;
 }
 

@@ -6,6 +6,7 @@ import { test } from "vitest";
 import { describeError } from "../../../../scripts/lib/failure.ts";
 import { seed as firstSeed, readWholeNumber } from "../../../support/seed.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
+import { drawHolderScenario, playHolderScenario } from "./properties/holders.ts";
 import { playScenario } from "./properties/operator.ts";
 import { drawScenario, drawWayBack, type Scenario } from "./properties/scenario.ts";
 
@@ -32,8 +33,17 @@ test.each(newSeeds)("deploy takes back the bad release of seed %i.", (seed) =>
   play(seed, drawWayBack(seed)),
 );
 
-async function play(seed: number, scenario: Scenario): Promise<void> {
-  await playScenario(bed, scenario).catch((cause: unknown) => {
+test.each(newSeeds)("deploy keeps the quorum beside the holders of seed %i.", (seed) => {
+  const scenario = drawHolderScenario(seed);
+  return explain(seed, scenario, playHolderScenario(bed, scenario));
+});
+
+function play(seed: number, scenario: Scenario): Promise<void> {
+  return explain(seed, scenario, playScenario(bed, scenario));
+}
+
+async function explain(seed: number, scenario: object, playing: Promise<void>): Promise<void> {
+  await playing.catch((cause: unknown) => {
     const hint = `Repeat it with FUZZ_SEED=${seed}, and add -t "seed ${seed}\\." to skip the others.`;
     const parts = [describeError(cause), hint, JSON.stringify(scenario), ...bed.transcript];
     throw new Error(parts.join("\n\n"), { cause });

@@ -5,7 +5,7 @@ import { membershipAbi } from "../../../../../node/src/chain/abi/membership.abi.
 import { membershipReader } from "../../../../../scripts/contracts/membership.ts";
 import { getDeviceId } from "../../../../../scripts/local/rehearsal/kms.ts";
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
-import type { DeployBed } from "./deployBed.ts";
+import type { DeployBed, Start } from "./deployBed.ts";
 import { createCvm, type ModelCvm } from "./world.ts";
 
 const oneEther = "0xde0b6b3a7640000";
@@ -78,4 +78,12 @@ function findOwnersCvm({ world }: DeployBed): ModelCvm {
     world.cvms.findLast(({ tokenId, node }) => tokenId === undefined && node !== null) ??
     expect.fail("no member of the owner runs")
   );
+}
+
+export const holderNames = ["bob1", "bob2", "carol"];
+
+/** A cluster of the owner's members and the first of `holderNames`, on six machines. */
+export async function resetWithHolders(bed: DeployBed, start: Start, holderCount: number) {
+  await bed.reset({ machines: 6, ...start });
+  for (const name of holderNames.slice(0, holderCount)) await addHolderMember(bed, name);
 }

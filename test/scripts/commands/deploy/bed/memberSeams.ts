@@ -149,13 +149,20 @@ function verify(model: Model, options: VerifyOptions): Report {
       passes: cvm !== undefined && passes(cvm, options),
     };
   });
+  const nodeNames = new Map(
+    model.world.cvms.map((cvm) => [cvm.identity.wallet, getMemberName(cvm)]),
+  );
   const verdict = {
-    cluster: { view: { mandate: model.roster.mandate } },
+    cluster: { view: { mandate: model.roster.mandate }, members: [] },
     members,
     given: null,
     quorum: quorumSize(members.length),
     logs: { forks: [] },
     passing: members.filter((member) => member.passes).length,
   };
-  return { verdict, target: { pinned: true }, quorumIsEnough: options.quorum } as unknown as Report;
+  return {
+    verdict,
+    target: { pinned: true, nodeNames },
+    quorumIsEnough: options.quorum,
+  } as unknown as Report;
 }
