@@ -77,7 +77,9 @@ export async function joinCluster(holding: Holding, options: JoinOptions): Promi
     );
   });
   const state = plan.obstacle === null ? "Serving" : `Running, but ${plan.obstacle}. Your members`;
-  const deletions = unused.map((cvm) => `No member needs the CVM ${cvm} any more: delete it.`);
+  const deletions = unused.map(
+    (cvm) => `No member needs the CVM ${cvm} any more: delete it, if it still exists.`,
+  );
   return { exitCode, document, text: [`${state}: ${listNames(seats)}.`, ...deletions].join("\n") };
 }
 
@@ -219,11 +221,10 @@ async function boot(holding: Holding, plan: JoinPlan, { name, token }: Seat): Pr
     return wallet;
   } catch (cause) {
     if (!(cause instanceof HopelessError) || membership.allowAnyDevice) throw cause;
-    const invitation = [
-      signer.address,
-      ...(deployment.invited?.[token.name]?.devices ?? []),
-      "DEVICE",
-    ];
+    const invited = deployment.invited?.[token.name];
+    // A buyer does not ask for the seller's machines.
+    const devices = invited?.holder === signer.address ? invited.devices : [];
+    const invitation = [signer.address, ...devices, "DEVICE"];
     throw new Error(
       `${cause.message}. If the contract does not allow that machine, send the owner its device id, for \`deploy --invite "${token.name}=${invitation}"\`. To use another host, leave this one out, and pass --replace`,
       { cause },
