@@ -6,8 +6,7 @@
 
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { union } from "./chooseDeployment.ts";
-import type { Bytes32 } from "./deployment.ts";
-import { listDevices } from "./invitations.ts";
+import { type Bytes32, listDevices } from "./deployment.ts";
 import type { DesiredState } from "./planTypes.ts";
 
 export type Allowlists = {

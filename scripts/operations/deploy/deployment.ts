@@ -169,6 +169,15 @@ export function memberName(members: Deployment["members"], wallet: string): stri
   return Object.entries(members).find(([, memberWallet]) => memberWallet === wallet)?.[0] ?? null;
 }
 
+/** The folder's own devices, and those of its invitations. */
+export function listDevices(deployment: Pick<Deployment, "devices" | "invited">): Bytes32[] {
+  if (deployment.devices === "any") return [];
+  const invited = Object.values(deployment.invited ?? {}).flatMap(({ devices, revoked }) =>
+    revoked ? [] : devices,
+  );
+  return [...new Set([...deployment.devices, ...invited])];
+}
+
 /**
  * @returns null if the folder has no deployment file.
  * @throws Error if the file cannot be read

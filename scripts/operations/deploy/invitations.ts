@@ -8,7 +8,13 @@ import type { NamedToken } from "../../contracts/namedTokens.ts";
 import { encodeMint } from "../../contracts/tokens.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { RunningMember } from "./allowlists.ts";
-import type { Address, Bytes32, Deployment, Invitation } from "./deployment.ts";
+import {
+  type Address,
+  type Bytes32,
+  type Deployment,
+  type Invitation,
+  listDevices,
+} from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
 import type { DeployOptions } from "./options.ts";
@@ -23,13 +29,6 @@ export function isMemberName(name: string): boolean {
 /** The invitations that are not revoked, with their names. */
 export function listSeats({ invited = {} }: Invited): readonly (readonly [string, Invitation])[] {
   return Object.entries(invited).filter(([, { revoked }]) => !revoked);
-}
-
-/** The folder's own devices, and those of its invitations. */
-export function listDevices(deployment: Pick<Deployment, "devices" | "invited">): Bytes32[] {
-  if (deployment.devices === "any") return [];
-  const invited = listSeats(deployment).flatMap(([, { devices }]) => devices);
-  return [...new Set([...deployment.devices, ...invited])];
 }
 
 /** The devices that invitations have had, and that the folder no longer needs. */
