@@ -55,12 +55,11 @@ export async function updateHolderMember(bed: DeployBed, name: string): Promise<
   await bed.settle();
 }
 
-/** Only sends the request, so it also works in the middle of a run. */
+/** Only sends the request, so it also works in the middle of a run. The member serves until it is removed. */
 export async function retireHolderMember(bed: DeployBed, name: string): Promise<void> {
   const cvm = bed.getCvm(name);
   const tokenId = cvm.tokenId ?? expect.fail(`${name} is the owner's`);
   await sendAsHolder(bed, cvm, AbiFunction.encodeData(membershipAbi, "retire", [tokenId]));
-  cvm.stop();
 }
 
 async function sendAsHolder(

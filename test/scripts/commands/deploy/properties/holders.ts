@@ -47,15 +47,16 @@ export function drawHolderScenario(seed: number) {
 export async function playHolderScenario(bed: DeployBed, scenario: HolderScenario): Promise<void> {
   const { members, holders, owner, wish, mishap } = scenario;
   await resetWithHolders(bed, { members, owner }, holders);
-  let left = 0;
+  const gone: string[] = [];
   async function strike(): Promise<void> {
     if (mishap.kind === "down") bed.getCvm(mishap.name).stop();
     if (mishap.kind !== "leaving") return;
     await retireHolderMember(bed, mishap.name);
-    left = 1;
+    gone.push(mishap.name);
   }
   if (mishap.after === null) await strike();
-  else bed.when(mishap.after, strike);
+  // No check can see a failure between the decision to restart and its request, so that one follows the request.
+  else bed.when(mishap.after, strike, mishap.after === " restarts" ? 1 : 0);
   // The holder's own mishap may cost the quorum while a member restarts. It then has to come back during the run.
   bed.when("no member serves, and some are down", () => bed.getCvm(mishap.name).start());
 
@@ -65,10 +66,10 @@ export async function playHolderScenario(bed: DeployBed, scenario: HolderScenari
     expect(bed.world.outageCount, "a run has cost the cluster its quorum").toBe(0);
     expect(run.waitedMs, "a run waits for something that cannot happen").toBeLessThan(300_000);
     if (run.text.includes("leave out --prune")) args = args.filter((word) => word !== "--prune");
-    else if (!(await followAdvice(bed, run))) break;
+    else if (!(await followAdvice(bed, run, gone))) break;
   }
   const serving = bed.listServing().map((name) => bed.getCvm(name));
-  expect(serving, "the members that serve").toHaveLength(members + holders - left);
+  expect(serving, "the members that serve").toHaveLength(members + holders - gone.length);
   const allowed = await listAllowedEntries(bed.chain.rpc, await bed.readContract());
   for (const { appCompose, image } of serving) {
     expect(allowed?.composeHashes, "the allowed files").toEqual([`0x${hashFile(appCompose)}`]);
@@ -77,7 +78,11 @@ export async function playHolderScenario(bed: DeployBed, scenario: HolderScenari
 }
 
 /** @returns false if the run has succeeded, and left nothing to do */
-async function followAdvice(bed: DeployBed, run: RunResult): Promise<boolean> {
+async function followAdvice(
+  bed: DeployBed,
+  run: RunResult,
+  gone: readonly string[],
+): Promise<boolean> {
   const [error] = readErrors(run);
   if (error !== undefined) {
     const [, name = ""] = /whoever runs (\w+) must repair/.exec(error) ?? expect.fail(error);
@@ -95,6 +100,6 @@ async function followAdvice(bed: DeployBed, run: RunResult): Promise<boolean> {
   const advised = holderNames.filter((name) =>
     new RegExp(`are behind: .*${name}|${name} fails verification`).test(closing),
   );
-  for (const name of advised) await updateHolderMember(bed, name);
+  for (const name of advised) if (!gone.includes(name)) await updateHolderMember(bed, name);
   return advised.length > 0;
 }
