@@ -62,10 +62,11 @@ test.each([
   expect(judgeReplacement(describeStock(homes, stock)).result).toBe(result);
 });
 
-test("an owner with two of five members needs a spare machine, because the cluster survives the loss of a host", () => {
-  const judge = (allowed: string) =>
-    judgeReplacement({ ...describeStock("ab", { allowed }), memberCount: 5 });
-  expect([judge("ab").result, judge("abc").result]).toEqual(["refused", "passed"]);
+test("an owner with two of five members needs a spare machine, unless its other one has room", () => {
+  const judge = (allowed: string, full: string) =>
+    judgeReplacement({ ...describeStock("ab", { allowed, full }), memberCount: 5 }).result;
+  expect(judge("ab", "b")).toBe("refused");
+  expect([judge("abc", "b"), judge("ab", "")]).toEqual(["passed", "passed"]);
 });
 
 test("a machine that the owner has removed is not offered as a spare", () => {
