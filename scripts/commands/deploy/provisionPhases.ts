@@ -156,8 +156,10 @@ export async function upgradeMembers({ plan, choices }: Progress): Promise<void>
 export async function awaitService({ plan, choices }: Progress): Promise<void> {
   const { rollout, deployment } = plan;
   const placed = choices.hosting.members;
-  // The others may be waiting for a lost member, as they do before the cluster's first start.
-  for (const { name } of rollout.loss?.members ?? []) await awaitResponse(rollout, placed, name);
+  // The members may be waiting for one that is lost or stopped, as they do in a cold start.
+  const lost = (rollout.loss?.members ?? []).map(({ name }) => name);
+  for (const name of new Set([...lost, ...rollout.members]))
+    await awaitResponse(rollout, placed, name);
   for (const name of rollout.members) await awaitHealth(rollout, placed, name);
   // The operator deletes a removed member's CVM next.
   if (deployment.lost.length > 0 || plan.chain.deployment.invited) await awaitRemovals(plan);

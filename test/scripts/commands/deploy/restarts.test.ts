@@ -124,6 +124,13 @@ test("a member that stops after its restart is started again before the next one
   expect(bed.world.outageCount).toBe(0);
 });
 
+test("a run starts all stopped members, because a cold start waits for each", async () => {
+  await bed.reset();
+  for (const cvm of bed.world.cvms) cvm.stop();
+  expectExit(await bed.deploy([]), 0);
+  expect(bed.listServing()).toEqual(members);
+});
+
 test("a member that hangs before its turn restarts next, although it leads", async () => {
   await bed.reset();
   await changeVariables();
