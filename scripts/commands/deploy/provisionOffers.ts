@@ -146,7 +146,7 @@ type NewDevices = {
 
 /** A new cluster on unknown devices allows any, until its CVMs have shown theirs. It has no secrets before then. */
 export function chooseDevices(
-  { options: { device: named }, recovery }: Run,
+  { options: { device: named } }: Run,
   previous: Deployment | null,
   { placements, devices, existing }: NewDevices,
 ): Pick<DeployOptions, "device" | "anyDevice"> {
@@ -154,7 +154,7 @@ export function chooseDevices(
     named,
     devices.filter((one) => one !== null),
   );
-  const former = recovery === undefined ? [] : Object.values(previous?.hosting?.members ?? {});
+  const former = Object.values(previous?.hosting?.members ?? {});
   const known = [...existing.map(({ cvm }) => cvm), ...former.filter(({ cvm }) => cvm !== null)];
   const unknown = placements.find(
     ({ machine }, at) => devices[at] === null && !known.some((cvm) => cvm.machine === machine.name),
