@@ -13,7 +13,7 @@ export const noEntries = { composeHashes: [], devices: [], osImages: [] };
 /** Under a timelock, the operator's account holds the tokens of the folder's members. */
 export async function isOwnerAccount(
   rpc: Endpoint,
-  { contract, members, founder, recovery }: Deployed,
+  { contract, members, founder, recovery, tokenHolder }: Deployed,
   account: Address,
 ): Promise<boolean> {
   const wallets = Object.values(members).filter((wallet) => wallet !== null);
@@ -21,6 +21,7 @@ export async function isOwnerAccount(
   return [
     owner,
     founder,
+    tokenHolder,
     recovery?.unfinished?.holder,
     ...tokens.map(({ holder }) => holder),
   ].includes(account);

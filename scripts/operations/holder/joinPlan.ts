@@ -142,7 +142,10 @@ async function checkCluster(
   if (membership.mandate === 0) return `the cluster has not started: ${wait}`;
   const composeHash = allowedHashes.map((hash) => hash.slice(2));
   const target = { target: contract, rpc: [rpcUrl], composeHash, quorum: true };
-  const report = await auditCluster({ ...verification, ...target }, { record });
+  const report = await auditCluster(
+    { ...verification, ...target },
+    { record, kms: deployment.kms },
+  );
   printLine(`${formatReport(report)}\n`);
   if (!isAccepted(report) && members.some(({ state }) => state.problem === null)) {
     const { members: verdicts, logs } = report.verdict;

@@ -3,10 +3,12 @@
  * stopped goes on where it was.
  */
 
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printLine } from "../../lib/terminal.ts";
-import type { Address, Bytes32, Hosting } from "../deploy/deployment.ts";
+import { type Address, type Bytes32, fileNames, type Hosting } from "../deploy/deployment.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findChangedFields } from "../release/providerFile.ts";
 import { forgetBoot, hasBootedWith, recordBoot } from "./bootRecords.ts";
@@ -565,9 +567,11 @@ export function requireStart(
   }: { readonly member: Pick<Member, "name" | "isOutdated">; readonly state: MemberState },
 ): void {
   if (!state.cannotStart || isOutdated) return;
-  throw new HopelessError(
-    `${name}: ${state.problem}; \`dstack-cluster logs ${name} --dir ${shellWord(dir)}\` prints its log`,
-  );
+  // A holder's folder lacks root's password.
+  const logs = existsSync(join(dir, fileNames.deployment))
+    ? `; \`dstack-cluster logs ${name} --dir ${shellWord(dir)}\` prints its log`
+    : "";
+  throw new HopelessError(`${name}: ${state.problem}${logs}`);
 }
 
 /** The KMS would refuse another file anyway, but without saying what differs. */
