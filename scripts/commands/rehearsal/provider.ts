@@ -52,7 +52,7 @@ type Provision = (
 
 /** The real command creates root's password, and refuses other kinds of TLS. */
 const usableValues = ["TLS", "ROOT_PASSWORD"];
-const hostCountMin = 9;
+const hostCountMin = 8;
 
 export async function rehearseProvider(
   options: DeployOptions,

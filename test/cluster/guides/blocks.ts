@@ -13,6 +13,7 @@ const skippedBlocks = {
     "PUBLIC_URL=": "This is a placeholder, which the rehearsal fills in.",
     "--vmm": "It needs other hosts. ../providers/vmm.test.ts deploys to simulated ones.",
   },
+  holders: { "BOB=": "These are placeholders, which the rehearsal fills in." },
   monitoring: {},
   operations: {},
   verify: {},

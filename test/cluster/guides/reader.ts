@@ -5,7 +5,6 @@ import { findBlock, type Guide, readBlocks } from "./blocks.ts";
 import { openTerminal, type Terminal } from "./terminals.ts";
 
 const enterBlock = findBlock("dstack", "enter.sh");
-const startBlock = findBlock("dstack", "--rehearse --keep");
 const multisigCall =
   /To be sent by the timelock's multisig:.*?^ +to +(?<to>0x\w+).*?^ +data +(?<data>0x\w+)/ms;
 /** No guide needs more for one command. */
@@ -36,7 +35,8 @@ export function createReader(clone: string) {
     return openOutside(commands, [enterBlock, quickNpx, ...assignments].join("\n"));
   }
 
-  async function startRehearsal(): Promise<Terminal> {
+  async function startRehearsal(guide: Guide = "dstack"): Promise<Terminal> {
+    const startBlock = findBlock(guide, "--rehearse --keep");
     const rehearsal = openOutside(startBlock);
     servers.set(startBlock, rehearsal);
     await rehearsal.waitFor(/enter\.sh/);
