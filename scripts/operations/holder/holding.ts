@@ -1,6 +1,6 @@
 /** What `join` and `leave` share: the signer's tokens, and how one of them becomes free. */
 import { existsSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { membershipReader, type Token } from "../../contracts/membership.ts";
 import { isHttpUrl } from "../../lib/arguments.ts";
@@ -42,9 +42,12 @@ export function withHolding<Value>(
   work: (holding: Holding) => Promise<Value>,
 ): Promise<Value> {
   const { dir, memberDir, dryRun } = options;
-  if (relative(dir, memberDir) === "" || existsSync(join(memberDir, fileNames.deployment)))
+  const [owners, own] = [join(resolve(dir), sep), join(resolve(memberDir), sep)];
+  // A folder around the owner's is a clone, whose .gitignore would be overwritten.
+  const isNested = own.startsWith(owners) || owners.startsWith(own);
+  if (isNested || existsSync(join(memberDir, fileNames.deployment)))
     throw new UsageError(
-      `--member-dir ${memberDir} is an owner's folder: expected one of your own`,
+      `--member-dir ${memberDir} is an owner's folder, or is inside or around one: expected a separate one`,
     );
   const run = async () => work(await openHolding(options));
   return withFolderLock({ dir: memberDir, dryRun }, run, recordName);

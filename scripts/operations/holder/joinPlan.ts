@@ -65,6 +65,13 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
     );
   const cvms = await provider.listCvms(contract);
   record.placed = claimCvms(record.placed, cvms, Object.keys(record.placed));
+  // After a `leave` or a replacement that stopped before its first transaction, the former member still has the token.
+  for (const { wallet, tokenId, departing, state } of members) {
+    const name = memberName(record.wallets, wallet);
+    if (name === null || departing) continue;
+    if (state.problem === null || cvms.some(({ id }) => id === record.placed[name]?.cvm))
+      record.tokens[`${tokenId}`] = name;
+  }
   const outcomes = holding.tokens
     .filter(({ id }) => options.token !== undefined || record.tokens[`${id}`] !== null)
     .map((token) => planSeat(holding, options, token, { members, cvms, obstacle }));

@@ -147,6 +147,28 @@ test("join replaces only on request, and never a healthy member", async () => {
   );
 });
 
+test("join keeps a member that returns while its replacement is unfinished", async () => {
+  await succeed(runJoin());
+  await stop(getCvm("first"));
+  const args = [spare, second, "--replace"];
+  expect((await runJoin(args, bob, { text: "has the CVM" })).code).toBeNull();
+  getCvm("first").start();
+  await bed.settle();
+  await refuse(runJoin(args), "It is healthy, so --replace refuses it");
+  const { text, changeCount } = await succeed(runJoin([first, second, spare]));
+  expect(changeCount, text).toBe(0);
+  expect(text).toContain(`No member needs the CVM ${getCvm("spare").id}`);
+});
+
+test("join goes on running a member whose leave has sent nothing", async () => {
+  await succeed(runJoin());
+  const killed = await run("leave", ["--token", "bob2"], bob, { change: 1, when: "before" });
+  expect(killed.code).toBeNull();
+  await stop(getCvm("second"));
+  expect((await succeed(runJoin())).text).not.toContain("No member needs");
+  expect(bed.listServing()).toContain("bob2");
+});
+
 test("join shows the owner's change, and restarts nothing while that would cost the quorum", async () => {
   await succeed(runJoin());
   await bed.deployFully(["--release", "1.1.0", "BACKUP_KEEP=30"]);
@@ -269,10 +291,8 @@ test("join refuses the wrong signer, folder, token or provider", async () => {
   await refuse(runJoin([first], carol), "holds no valid token");
   await refuse(runJoin([first], bed.operator), "is the owner's account");
   await refuse(runJoin([first, "--token", "bob3"]), "expected one of bob1, bob2");
-  await refuse(
-    bed.run(["join", "--vmm", first, "--dir", bed.dir, "--member-dir", bed.dir]),
-    "is an owner's folder",
-  );
+  for (const path of [".", "mine", ".."])
+    await refuse(runJoin([first, "--member-dir", join(bed.dir, path)]), "is an owner's folder");
   await refuse(run("join", ["--phala"]), "a holder cannot use --phala");
   await refuse(bed.run(["join", "--unlocked", bob]), "--unlocked: expected --vmm as well");
   await refuse(runJoin([first, "--timeout", "5"]), "--timeout is for a local cluster");
