@@ -191,7 +191,7 @@ function planSeat(
       return `${found}. It is healthy, so --replace refuses it; to move it, run \`leave\` first`;
     if (!replace) return `${found}, or pass --replace if the member is lost`;
   }
-  const kept = isLost || isForeign ? null : current;
+  const kept = isLost ? null : current;
   const isAssigned = kept !== null && record.wallets[kept] === token.wallet;
   if (!isAssigned && obstacle !== null)
     return `${token.name} gets no member yet, because ${obstacle}`;

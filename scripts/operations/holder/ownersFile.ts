@@ -72,7 +72,8 @@ async function listChanges(
   text: string,
   record: string,
 ): Promise<readonly string[]> {
-  const before = accepted === null ? new Map() : await listFacts(accepted, record);
+  // If the accepted file is damaged, everything is shown as new.
+  const before = await listFacts(accepted ?? "", record).catch(() => new Map<string, string>());
   const after = await listFacts(text, record);
   const changed = [...new Set([...after.keys(), ...before.keys()])].filter(
     (name) => before.get(name) !== after.get(name),

@@ -147,6 +147,24 @@ test("join replaces only on request, and never a healthy member", async () => {
   );
 });
 
+test("a replacement from a new folder that is killed creates only one CVM", async () => {
+  await succeed(runJoin());
+  await stop(getCvm("first"));
+  rmSync(memberDir, { recursive: true });
+  const created = bed.world.created.length;
+  const args = [spare, "--token", "bob1", "--replace"];
+  expect((await runJoin(args, bob, { change: 1, when: "before" })).code).toBeNull();
+  await succeed(runJoin(args));
+  expect(bed.listServing()).toHaveLength(5);
+  expect(bed.world.created).toHaveLength(created + 1);
+});
+
+test("join shows all settings again if the accepted file is damaged", async () => {
+  await succeed(runJoin());
+  writeFileSync(join(memberDir, "app-compose.json"), "{");
+  expect((await succeed(runJoin())).text).toContain("release: unset -> 1.0.0+core");
+});
+
 test("join keeps a member that returns while its replacement is unfinished", async () => {
   await succeed(runJoin());
   await stop(getCvm("first"));
