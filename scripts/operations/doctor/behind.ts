@@ -1,9 +1,26 @@
 /** Warns of a member that runs other code than the folder describes. The owner and the holder read the same words. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Measurements } from "../deploy/allowlists.ts";
-import type { Bytes32 } from "../deploy/deployment.ts";
+import type { Address, Bytes32 } from "../deploy/deployment.ts";
+import { readAllowlists } from "../deploy/membership.ts";
 import { type Diagnosis, doubtful } from "./diagnosis.ts";
 
 export const holderUpdate = "its holder runs `git pull` and `dstack-cluster join --vmm`";
+
+/** No member is behind a file that the contract does not allow yet. */
+export async function readWantedCode(
+  rpc: Endpoint,
+  contract: Address,
+  composeHash: Bytes32 | null,
+  osImages: readonly Bytes32[],
+) {
+  const composeHashes = composeHash === null ? [] : [composeHash];
+  const allowed = await readAllowlists(rpc, contract, { composeHashes, devices: [], osImages: [] });
+  return {
+    composeHash: allowed.composeHashes.find((hash) => hash === composeHash) ?? null,
+    osImages,
+  };
+}
 
 export function checkBehind(
   member: Measurements & { readonly name: string; readonly isForeign?: boolean },

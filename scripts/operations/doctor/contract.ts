@@ -67,6 +67,12 @@ function checkComposeHash(
   deployment: Deployment | null,
 ): readonly Diagnosis[] {
   if (composeHashes.includes(hash)) return [];
+  // Holders get the folder while the change waits for a timelock, and `join` keeps the allowed file until then.
+  if (deployment?.invited && deployment.composeHashes.some((one) => composeHashes.includes(one))) {
+    const remedy =
+      "the owner finishes the change with `dstack-cluster deploy`, and holders then run `join`";
+    return [doubtful("compose hash", `${hash} is not allowed yet`, remedy)];
+  }
   const remedy = deployment?.recovery?.unfinished ? "the planned recovery allows it" : deployRemedy;
   return [failure("compose hash", `${hash} is not allowed: its nodes get no keys`, remedy)];
 }

@@ -5,7 +5,8 @@ import { readMemberNames } from "../../lib/memberNames.ts";
 import { type Deployment, memberName } from "../deploy/deployment.ts";
 import type { ClusterOnChain } from "../verify/contract.ts";
 import { formatHolders, readHolders } from "../verify/holders.ts";
-import { type Diagnosis, healthy, unjudged } from "./diagnosis.ts";
+import { holderUpdate } from "./behind.ts";
+import { type Diagnosis, doubtful, healthy, unjudged } from "./diagnosis.ts";
 
 export type NamedMember = {
   readonly name: string;
@@ -13,6 +14,19 @@ export type NamedMember = {
   /** Present if the folder does not run it, so that `deploy` cannot repair it. "unknown" if the holder was not read. */
   readonly otherHolder?: string | undefined;
 };
+
+/** A member that has left, or was evicted, is no longer on the contract, so no other check names it. */
+export function checkSeats(
+  { invited = {} }: Pick<Deployment, "invited">,
+  members: readonly Pick<NamedMember, "name">[],
+): readonly Diagnosis[] {
+  return Object.entries(invited).flatMap(([name, { revoked }]) => {
+    if (revoked) return healthy(`${name}: seat`, "the owner has revoked it");
+    if (members.some((member) => member.name === name)) return [];
+    const found = "it has no member, because its holder has not joined, has left, or was evicted";
+    return doubtful(`${name}: seat`, found, holderUpdate);
+  });
+}
 
 /** @param deployment null inside a CVM */
 export async function nameMembers(

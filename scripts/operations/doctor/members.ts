@@ -29,7 +29,7 @@ import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkAppOs } from "./appOs.ts";
 import { checkWeaknesses } from "./audit.ts";
-import { checkBehind, holderUpdate } from "./behind.ts";
+import { checkBehind, holderUpdate, readWantedCode } from "./behind.ts";
 import { checkChainAccess } from "./chainAccess.ts";
 import { checkChainGrace, readOwnerDelayMs } from "./chainGrace.ts";
 import { checkDeadlines } from "./deadlines.ts";
@@ -37,7 +37,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
-import { type NamedMember, nameMembers } from "./holders.ts";
+import { checkSeats, type NamedMember, nameMembers } from "./holders.ts";
 import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
@@ -61,7 +61,7 @@ const foreignRemedies = {
 export type MembersOptions = AuditSources & {
   readonly contract: Address;
   /** null inside a CVM. */
-  readonly deployment: Pick<Deployment, "members" | "lost" | "osImages"> | null;
+  readonly deployment: Pick<Deployment, "members" | "lost" | "osImages" | "invited"> | null;
   /** By name. They lead to the members that have not registered. */
   readonly addresses?: ReadonlyMap<string, MemberAddress> | null;
   /** The hash of the deployment's app-compose.json; null if there is none. */
@@ -87,7 +87,7 @@ export async function checkMembers(
   const issuers = await readAllowedIssuers(rpc, contract);
   const dailyCost = estimateDailyCost(anchorEveryMs, await readPrices(rpc));
   const { namedMembers, holders } = await nameMembers(rpc, cluster, deployment);
-  const folder = { composeHash, osImages: deployment?.osImages ?? [] };
+  const folder = await readWantedCode(rpc, contract, composeHash, deployment?.osImages ?? []);
   const delayMs = await readOwnerDelayMs(rpc, contract);
   const checks = namedMembers.map(async (namedMember) => {
     const { name, member } = namedMember;
@@ -149,6 +149,7 @@ export async function checkMembers(
     ...(await checkTimelock([rpc, ...otherEndpoints], contract, { members, timeoutMs })),
     ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
     ...holders,
+    ...checkSeats(deployment ?? {}, namedMembers),
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
     ...others.flat(),
