@@ -1,7 +1,8 @@
 /** `join`: adds a node to the cluster that runs on a data directory, or runs the members of a token's holder. */
 import { type Command, Option } from "commander";
-import { collectVmmUrls, parseEther } from "../../lib/arguments.ts";
+import { collectVmmUrls, parseEther, signerFlags } from "../../lib/arguments.ts";
 import { type Result, UsageError } from "../../lib/command.ts";
+import { groupOptions } from "../../lib/optionGroups.ts";
 import type { JoinOptions } from "../../operations/holder/joinPlan.ts";
 import { changeCommand, runChange } from "./change.ts";
 import { requireOneKind, withHolderOptions } from "./holderOptions.ts";
@@ -27,7 +28,7 @@ export function command(): Command {
       collectVmmUrls,
     )
     .addOption(new Option("--phala").hideHelp());
-  return withHolderOptions(join, "only the token with this name or id, even if you have left it")
+  withHolderOptions(join, "only the token with this name or id, even if you have left it")
     .option("--replace", "replace the unhealthy members whose CVMs these hosts lack", false)
     .option("--dry-run", "show what is missing without changing anything", false)
     .option(
@@ -37,6 +38,11 @@ export function command(): Command {
     )
     .option("--root <file>", "the root certificate of quotes (default: Intel's)")
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
+  return groupOptions(join, {
+    "A local cluster": ["--data-dir", "--timeout"],
+    "A holder's members": ["--vmm", "--token", "--replace", "--dir", "--member-dir", "--rpc"],
+    "Signing and sending": [...signerFlags, "--dry-run", "--yes", "--fund"],
+  });
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
