@@ -118,12 +118,12 @@ test("a recovery goes on only with an operation that has its number, its backup,
     return await findScheduledRecovery(rpc, contract, { number: 1, ticketHash: zero });
   }
   for (const calls of [
-    [call(encodeDeclaration({ number: 2n })), mint("another number")],
-    [call(encodeDeclaration({ ticketHash: Hex.padLeft("0x01") })), mint("another backup")],
+    [call(encodeDeclaration({ number: 2n })), mint("node1")],
+    [call(encodeDeclaration({ ticketHash: Hex.padLeft("0x01") })), mint("node2")],
     [declaration],
-    [declaration, mint("a foreign call"), call("0x", from)],
-    [mint("no declaration")],
+    [declaration, mint("node3"), call("0x", from)],
+    [mint("node4")],
   ])
     expect(await findAfter(calls)).toBeNull();
-  expect(await findAfter([declaration, mint("wanted")])).toMatchObject({ tokenNames: ["wanted"] });
+  expect(await findAfter([declaration, mint("node5")])).toMatchObject({ tokenNames: ["node5"] });
 });
