@@ -2,6 +2,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { addDataFees, gasLimits } from "../../operations/deploy/gas.ts";
+import { listSeats } from "../../operations/deploy/invitations.ts";
 import type { FutureStep } from "../../operations/deploy/planTypes.ts";
 import { formatEther, stepCost } from "../../operations/deploy/report.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
@@ -56,7 +57,12 @@ function listLaterListings(plan: ProvisionPlan): readonly FutureStep[] {
   const { choices, deployment, formerHashes } = plan;
   const timelockGas =
     deployment.timelock === undefined ? 0n : gasLimits.timelockOperation + gasLimits.timelockCall;
-  const pins = plan.newcomers.map((name) => `allow the device of ${name}, once it has booted`);
+  const pins = [
+    ...plan.newcomers.map((name) => `allow the device of ${name}, once it has booted`),
+    ...listSeats(deployment).flatMap(([name, { devices }]) =>
+      devices.map((id) => `allow the device ${id}, for ${name}`),
+    ),
+  ];
   return [
     ...((choices.anyDevice ?? deployment.devices === "any")
       ? [...pins, "then allow no other devices"]

@@ -123,7 +123,13 @@ step("three seats take one operation, and the parties end with 2, 2 and 1", asyn
 });
 
 step("an upgrade succeeds with late holders, and a pruning needs a quorum", async () => {
-  expect(await pasteAsOwner("--release", 1)).toMatch(/bob1.*bob2.*carol/s);
+  await reader.scheduleOnly(findBlock("holders", "--release"));
+  await runAsOwner("true", 0);
+  const whilePending = await runAs("bob", "npx dstack-cluster doctor");
+  expect(whilePending).toMatch(/^warning +compose hash .* not allowed yet/m);
+  expect(whilePending).not.toContain("bob1: code");
+  await reader.waitForDelay();
+  expect(await pasteAsOwner("--release", 0)).toMatch(/bob1.*bob2.*carol/s);
   await expect(pasteAsOwner("--prune", 0)).rejects.toThrow("quorum");
   await pasteAs("bob", '"$HOST4" "$HOST5" --account bob');
   const warning = /^warning .*carol/m;
@@ -132,6 +138,9 @@ step("an upgrade succeeds with late holders, and a pruning needs a quorum", asyn
   await shop.expectUndisturbed();
 
   await pasteAsOwner("--prune", 1);
+  await expect
+    .poll(() => runAs("carol", "npx dstack-cluster doctor || true"))
+    .toMatch(/^warning +carol: seat/m);
   await pasteAs("carol", '"$HOST6" --account carol');
   expect(await verify()).toContain(noQuorum);
   await expectWritesAfterLoss();
@@ -180,7 +189,11 @@ step("a recovery keeps the seats of the tokens' present holders", async () => {
 });
 
 step("the owner revokes a seat", async () => {
-  await pasteAsOwner("--remove bob1", 1);
+  // The owner's members have moved since the guide's first sections.
+  await runAsOwner(
+    findBlock("holders", "--remove bob1").replace('"$HOST1" "$HOST2"', '"$HOST3"'),
+    1,
+  );
   expect(await verify()).not.toContain(await run('echo "$BOB"'));
   await expectWritesAfterLoss();
   await expect(pasteAs("bob", "--replace")).rejects.toThrow("revoked");

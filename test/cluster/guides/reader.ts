@@ -116,6 +116,7 @@ export function createReader(clone: string) {
     open,
     run,
     scheduleOnly,
+    waitForDelay,
     follow,
     /** Pastes the guide's block that has this text. */
     paste: (guide: Guide, text: string) => run(findBlock(guide, text)),

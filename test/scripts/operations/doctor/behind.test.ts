@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { checkBehind } from "../../../../scripts/operations/doctor/behind.ts";
+import { checkSeats } from "../../../../scripts/operations/doctor/holders.ts";
 
 const current: Bytes32 = `0x${"11".repeat(32)}`;
 const old: Bytes32 = `0x${"22".repeat(32)}`;
@@ -29,4 +30,13 @@ test.each([{ composeHash: old }, { osImageHash: old }])(
 test("the owner's member that is behind is left to deploy, and not evicted", () => {
   const [warning] = checkBehind({ ...member, composeHash: old }, folder);
   expect(warning?.remedy).toMatch(/`dstack-cluster deploy`$/);
+});
+
+test("a seat without a member is a warning, unless the owner has revoked it", () => {
+  const seat = { holder: `0x${"b0".repeat(20)}` as const, devices: [] };
+  const invited = { bob1: seat, bob2: { ...seat, revoked: true as const }, carol: seat };
+  expect(checkSeats({ invited }, [{ name: "bob1" }])).toMatchObject([
+    { check: "bob2: seat", result: "well" },
+    { check: "carol: seat", result: "doubtful" },
+  ]);
 });
