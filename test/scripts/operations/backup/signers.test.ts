@@ -6,6 +6,7 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import type { BackupHeader } from "../../../../node/src/runtime/backup/format.ts";
 import { toKeyringRoot } from "../../../../node/src/startup/keyIssuers.ts";
+import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { requireBackup } from "../../../../scripts/operations/backup/backupFile.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import {
@@ -71,7 +72,7 @@ test("a recovery refuses a backup that its new members would refuse", async () =
   const { contract, source, header, plan } = await takeBackup();
   const { certified } = header;
   const { checkpoint } = certified;
-  const later = { ...header, clusterVersion: header.clusterVersion + 1 };
+  const later = { ...header, clusterVersion: newestVersion + 1 };
   const cases: readonly (readonly [Partial<BackupHeader>, string])[] = [
     [{ certified: { ...certified, chainId: 1 } }, "belongs to another cluster"],
     [
