@@ -78,7 +78,7 @@ export type ChainPlan = Omit<Plan, "delayedTokens"> &
     /** The contract's lists before any step is sent. */
     readonly allowed: Allowlists;
     readonly apps: Apps;
-    /** What the owner and the invited holders do after the run. */
+    /** The next steps for the owner and the invited holders. */
     readonly holderHint: readonly string[];
     /** The contract's owner before any step is sent. */
     readonly owner: Address;

@@ -1,4 +1,4 @@
-/** What `join` and `leave` share: the signer's tokens, and how one of them becomes free. */
+/** Reads the signer's tokens, and frees one of them. Both `join` and `leave` use this. */
 import { existsSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";

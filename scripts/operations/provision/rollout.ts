@@ -46,7 +46,7 @@ export type Rollout = App &
     readonly gateway: string;
     /** The contract's members that are not among `members`. */
     readonly fetchOthers: () => Promise<readonly OtherMember[]>;
-    /** What the operator can do if these keep a member from restarting. */
+    /** Advice for the operator if these members block a restart. */
     readonly adviseOnOthers?: (unhealthy: readonly OtherMember[]) => string;
     /** How to replace a silent member, if not with `deploy`. */
     readonly replacementAdvice?: string;
