@@ -50,7 +50,7 @@ test("a node whose app lacks the KMS says so", async () => {
   );
 });
 
-test("of two nodes on one guest agent, the one that has lost its entry says why", async () => {
+test("a node that has lost its entry to another on the same guest agent says why", async () => {
   const bed = createTestBed(simulator, 3);
   const first = await bed.start();
   await until(async () => expect((await first.status()).waitingFor).toMatch(/and has 1$/));
