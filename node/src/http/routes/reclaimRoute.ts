@@ -1,12 +1,12 @@
 /** The route with which root frees the share of the store that callers without a login have used. */
 import type { Context } from "hono";
-import { CallError } from "../../runtime/calls/calls.ts";
 import { reclaimAnonymousShare } from "../../runtime/hosting/reclaimer.ts";
-import { readClusterVersion, sharesVersion } from "../../stateMachine/clusterVersion.ts";
+import { sharesVersion } from "../../stateMachine/clusterVersion.ts";
 import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
 import { readChoice, readQuery } from "../message/query.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
 import { type AppOptions, type Endpoint, getCredentials, getQueryString } from "./endpoint.ts";
+import { requireVersion } from "./requireVersion.ts";
 
 export const reclaimRoute: Endpoint = {
   method: "POST",
@@ -34,11 +34,7 @@ async function reclaim({ service, services }: AppOptions, context: Context): Pro
     keepRest: isSet("keepRest"),
   };
   const { store } = service;
-  const version = await store.read("local", readClusterVersion);
-  if (version < sharesVersion) {
-    const reason = `the cluster's version is ${version}, and this needs ${sharesVersion}: upgrade all members first`;
-    throw new CallError({ code: "command.refused", reason }, reason);
-  }
+  await requireVersion(service, sharesVersion);
   const beforeBytes = store.size().shares.anonymous.liveBytes;
   const { signal } = context.req.raw;
   await reclaimAnonymousShare(

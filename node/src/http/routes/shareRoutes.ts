@@ -1,8 +1,7 @@
 /** The routes with which root sees who uses the store, changes shares, and drops an owner's data (docs/shares.md). */
 import type { Context } from "hono";
 import { z } from "zod";
-import { CallError } from "../../runtime/calls/calls.ts";
-import { ownersVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
+import { ownersVersion } from "../../stateMachine/clusterVersion.ts";
 import { type DropResult, type DropRound, dropService } from "../../stateMachine/owners/drop.ts";
 import { dropScopes } from "../../stateMachine/owners/dropRecord.ts";
 import {
@@ -21,6 +20,7 @@ import { readBody } from "../message/body.ts";
 import { invalid, parseJsonBody } from "../message/jsonBody.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
 import { type AppOptions, type Endpoint, getCredentials } from "./endpoint.ts";
+import { requireVersion } from "./requireVersion.ts";
 
 export const shareRoutes: readonly Endpoint[] = [
   {
@@ -126,11 +126,7 @@ async function readRootRequest<Body>(
     );
     throw invalid("body", problems.join("; "));
   }
-  const version = await service.store.read("local", readClusterVersion);
-  if (version < ownersVersion) {
-    const reason = `the cluster's version is ${version}, and this needs ${ownersVersion}: upgrade all members first`;
-    throw new CallError({ code: "command.refused", reason }, reason);
-  }
+  await requireVersion(service, ownersVersion);
   const origin = { caller: await identifyCaller(service, credentials), idempotencyKey: null };
   return {
     body: parsed.data,

@@ -138,3 +138,10 @@ test("a dropped timer of a service that is not loaded is no longer reported", as
     expect(Object.keys(await diagnose(node))).toEqual(["lots: effect notify"]),
   );
 });
+
+test("root's routes wait for a new cluster to set its version", async () => {
+  const node = await createTestBed(simulator).start();
+  await until(async () => expect((await node.request("GET /health")).status).toBe(200), 1);
+  const { status, text } = await node.request("POST /@cluster/reclaim");
+  expect(status, text).toBe(200);
+});
