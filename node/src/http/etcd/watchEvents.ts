@@ -3,7 +3,7 @@
 import { toKeyValue, withoutPrefix } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, KeyValue, WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin, noBytes } from "../../store/bytes.ts";
-import { changesAfter, isKept, type Keyspace, versionAt } from "../../store/keyspace.ts";
+import { changesAfter, isKept, type Keyspace, resolveVersion } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Version } from "../../store/version.ts";
 import { measureEvent } from "./fragments.ts";
@@ -80,7 +80,7 @@ export function* collectEvents(
     count += 1;
     if (count > builtMax) continue;
     const previous =
-      options.prev_kv && upTo > erasedRevision ? versionAt(data, version.key, upTo - 1) : null;
+      options.prev_kv && upTo > erasedRevision ? resolveVersion(version, upTo - 1) : null;
     const newEvent = toEvent(version, previous, hiddenPrefix);
     bytes += measureEvent(newEvent);
     events.push(newEvent);

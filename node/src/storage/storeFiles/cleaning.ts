@@ -7,7 +7,7 @@
  * values. So the files stay below twice the size of the live values. When the disk is short of space, a round begins
  * sooner, and also takes files with little garbage.
  */
-import { findVersion, type Keyspace, visitVersions } from "../../store/keyspace.ts";
+import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { StoredVersion, sizeInFile, splitIntoBatches } from "../../store/storedValues.ts";
 import type { ValueFiles } from "./valueFiles.ts";
@@ -118,8 +118,4 @@ export function* groupByFile(
     contents.bytes += sizeInFile(version);
   });
   return byFile;
-}
-
-export function isRetained(data: Keyspace, version: StoredVersion): boolean {
-  return findVersion(data, version.key, version.modRevision) === version;
 }

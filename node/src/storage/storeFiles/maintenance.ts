@@ -4,10 +4,10 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { runInTurns } from "../../runtime/lib/runInTurns.ts";
-import type { Keyspace } from "../../store/keyspace.ts";
+import { filterRetained, type Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
-import { clean, isCleaningDue, isRetained, measureWaste } from "./cleaning.ts";
+import { clean, isCleaningDue, measureWaste } from "./cleaning.ts";
 import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
@@ -59,7 +59,8 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   function* retryUnavailable(data: Keyspace): Steps<void> {
     yield sleep(retryMs);
     for (const batch of splitIntoBatches([...unavailable], retriedBytesMax)) {
-      for (const version of batch) if (!isRetained(data, version)) unavailable.delete(version);
+      const retained = new Set(filterRetained(data, batch));
+      for (const version of batch) if (!retained.has(version)) unavailable.delete(version);
       const stillUnavailable = batch.filter((version) => unavailable.has(version));
       // If the repair cannot write a value back, it adds the value to `unavailable` again.
       yield* waitFor(

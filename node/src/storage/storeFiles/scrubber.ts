@@ -8,11 +8,11 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { runInTurns } from "../../runtime/lib/runInTurns.ts";
 import type { Count, Log } from "../../runtime/ports.ts";
-import type { Keyspace } from "../../store/keyspace.ts";
+import { filterRetained, type Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type StoredVersion, sizeInFile } from "../../store/storedValues.ts";
 import { isSystemError } from "../faults.ts";
-import { batchesInFileOrder, groupByFile, isRetained } from "./cleaning.ts";
+import { batchesInFileOrder, groupByFile } from "./cleaning.ts";
 import { FileReader } from "./dataFile.ts";
 import { listPieces, type Manifest } from "./manifest.ts";
 import { matchesPiece } from "./readIndex.ts";
@@ -156,8 +156,8 @@ function* checkValues(round: Round): Steps<void> {
 function* checkFile(file: OpenValueFile, versions: StoredVersion[], round: Round): Steps<void> {
   const { data, values, unavailable, remaining, bytesPerMs, count } = round;
   for (const batch of batchesInFileOrder(versions)) {
-    const due = batch.filter(
-      (version) => version.file === file && isRetained(data, version) && !unavailable.has(version),
+    const due = filterRetained(data, batch).filter(
+      (version) => version.file === file && !unavailable.has(version),
     );
     const [first] = due;
     if (first === undefined) continue;
