@@ -1,4 +1,6 @@
 /** The options of `bench`. */
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Workload, workloads } from "../../lab/bench/load/etcd/workloads.ts";
 import { type RowName, rowNames } from "../../lab/bench/production/rows.ts";
@@ -45,6 +47,8 @@ export type BenchOptions = {
   readonly anchored: readonly number[] | null;
   /** If set, only the starts of commands and clusters are timed, in this many rounds. */
   readonly starts: number | null;
+  /** If set, only this program runs, which is etcd's own `benchmark`. */
+  readonly etcdTool: string | null;
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
   /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
@@ -77,7 +81,9 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
   }
   const isGiven = (name: keyof BenchOptions) => parsed.getOptionValueSource(name) === "cli";
   if (options.production && options.vsEtcd) return completeComparison(options, isGiven);
-  const misplaced = (["rows", "rounds", "sidecars"] as const).find(isGiven);
+  const misplaced = (["rows", "rounds", "sidecars"] as const).find(
+    (name) => isGiven(name) && (name !== "rounds" || options.etcdTool === null),
+  );
   if (misplaced !== undefined) {
     throw new UsageError(
       `--${misplaced} applies only to --production --vs-etcd; give both, or leave --${misplaced} out`,
@@ -122,6 +128,7 @@ const optionGroups: OptionGroups = {
     "--rpc-calls",
     "--anchored",
     "--starts",
+    "--etcd-tool",
     "--overload",
     "--scale",
     "--size",
@@ -194,6 +201,7 @@ export function command(): Command {
     rpcCallsOption(),
     anchoredOption(),
     startsOption(),
+    etcdToolOption(),
     new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
@@ -329,6 +337,23 @@ function startsOption(): Option {
     .preset("5")
     .default(null)
     .conflicts([...otherLoadOptions, "outages", "rpcCalls", "warmUp", "anchored", "production"]);
+}
+
+function etcdToolOption(): Option {
+  const others = ["outages", "rpcCalls", "warmUp", "anchored", "production", "starts"];
+  return new Option(
+    "--etcd-tool <path>",
+    "only run etcd's own program `benchmark` against both systems, with and without TLS and logins, for --rounds",
+  )
+    .argParser(parseProgram)
+    .default(null)
+    .implies({ vsEtcd: true })
+    .conflicts([...otherLoadOptions.filter((name) => name !== "vsEtcd"), ...others]);
+}
+
+function parseProgram(path: string): string {
+  if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) return resolve(path);
+  throw new InvalidArgumentError("Expected the program that etcd's tools/benchmark builds.");
 }
 
 function roundTripOption(): Option {

@@ -23,8 +23,9 @@ import { formatOutages } from "../../lab/bench/outages/report.ts";
 import { runOutages } from "../../lab/bench/outages/run.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
+import { measureWithEtcdTool } from "../../lab/bench/production/etcdTool.ts";
 import { enablePermissions } from "../../lab/bench/production/logins.ts";
-import { formatComparison } from "../../lab/bench/production/report.ts";
+import { formatComparison, tabulateEtcdTool } from "../../lab/bench/production/report.ts";
 import { compareProduction } from "../../lab/bench/production/run.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
 import {
@@ -84,6 +85,8 @@ async function runBenchmark(options: BenchOptions): Promise<Result> {
     if (etcd !== null) printError(describeEtcdVersion(etcd.version));
     const setup = { options, etcd, dataDir };
     // These modes start many clusters, and stop each one themselves.
+    if (options.etcdTool !== null && program !== null)
+      return await runEtcdTool(setup, { program: options.etcdTool, etcd: program }, interrupted);
     if (options.production && program !== null)
       return await runComparison(setup, program, interrupted);
     if (options.scale !== null) return await runScaleTests(setup, options.scale, interrupted);
@@ -272,6 +275,16 @@ async function runComparison(
   if (figures.failures.length === 0) return result;
   const error = `these rows failed: ${figures.failures.map(({ row }) => row).join(", ")}`;
   return { ...result, exitCode: exitCodes.failure, document: { ...result.document, error } };
+}
+
+async function runEtcdTool(
+  setup: BenchSetup,
+  programs: { readonly program: string; readonly etcd: string },
+  signal: AbortSignal,
+): Promise<Result> {
+  const { options, dataDir } = setup;
+  const rows = await measureWithEtcdTool({ ...programs, rounds: options.rounds, dataDir, signal });
+  return saveResults({ etcdTool: rows }, setup, columns(tabulateEtcdTool(rows)).join("\n"));
 }
 
 async function runRoundTrips(

@@ -1,10 +1,11 @@
-/** etcd as a system under test: members of Debian's `etcd-server`, with default settings. */
+/** etcd as a system under test: members of version 3.5 or later, with default settings. */
 import { execFileSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
-import { z } from "zod";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { findBasePort, host } from "../../clusterAccess/ports.ts";
+import { get } from "../../clusterAccess/request.ts";
+import { anyKey } from "../../clusterAccess/tls.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
 import { createSupervisor, type Service, type Supervisor } from "../../lib/supervisor.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -17,10 +18,6 @@ const peerPortOffset = 100;
 const readyTimeoutMs = 30_000;
 const stopGraceMs = 4_000;
 const requestTimeoutMs = 1_000;
-const statusSchema = z.object({
-  header: z.object({ member_id: z.string() }),
-  leader: z.string().optional(),
-});
 
 /** @throws StartError with installation instructions if etcd is not found */
 export function findEtcd(path: string | undefined): string {
@@ -56,12 +53,12 @@ export function readEtcdVersion(program: string): string {
   throw new StartError(`\`${program} --version\` printed no version of etcd; check the PATH`);
 }
 
-/** Describes the etcd version used for comparison, and warns if it is older than the baseline, 3.5. */
+/** Describes the etcd version used for comparison, and warns if it is older than 3.5. */
 export function describeEtcdVersion(version: string): string {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   const line = `compared with etcd ${version}`;
   if (major > 3 || (major === 3 && minor >= 5)) return line;
-  return `${line}\nwarning: this etcd is older than 3.5, which is the baseline; put a newer one first on the PATH`;
+  return `${line}\nwarning: this etcd is older than 3.5, and the manual's figures are for 3.7; put a newer one first on the PATH`;
 }
 
 export type EtcdOptions = {
@@ -249,15 +246,13 @@ function isServing(url: string): Promise<boolean> {
   );
 }
 
+/** It reads the metrics, because etcd 3.7 wants a login for its status. Rejects if no member responds. */
 async function findLeader(urls: readonly string[]): Promise<number> {
-  const statuses = await Promise.all(urls.map(fetchStatus));
-  const leader = statuses.find((status) => status !== null)?.leader;
-  if (leader === undefined) return -1;
-  return statuses.findIndex((status) => status?.header.member_id === leader);
-}
-
-function fetchStatus(url: string): Promise<z.infer<typeof statusSchema> | null> {
-  return call(url, "maintenance/status", {}, requestTimeoutMs)
-    .then((response) => statusSchema.parse(response))
-    .catch(() => null);
+  const pages = urls.map((url) => get(`${url}/metrics`, requestTimeoutMs, { pin: anyKey }));
+  await Promise.any(pages);
+  const claims = (await Promise.allSettled(pages)).map(
+    (page) => page.status === "fulfilled" && /^etcd_server_is_leader 1$/m.test(page.value.text),
+  );
+  // A deposed leader may not know that yet.
+  return claims.filter(Boolean).length === 1 ? claims.indexOf(true) : -1;
 }

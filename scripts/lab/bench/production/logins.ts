@@ -3,12 +3,14 @@ import { z } from "zod";
 import { authenticate, type Credentials, callEtcd } from "../../../clusterAccess/callEtcd.ts";
 import { anyKey } from "../../../clusterAccess/tls.ts";
 
+export type KeyRanges = readonly { readonly key: string; readonly range_end: string }[];
+
 export const benchUser: Credentials = { name: "bench", password: "bench" };
 const benchRanges = ["bench", "large"].map((prefix) => ({
   key: btoa(`${prefix}/`),
   range_end: btoa(`${prefix}0`),
 }));
-const allKeys = { key: "AA==", range_end: "AA==" };
+export const allKeys = { key: "AA==", range_end: "AA==" };
 const connection = { pin: anyKey, timeoutMs: 60_000 };
 const revisionSchema = z.object({ header: z.object({ revision: z.string() }) });
 
@@ -31,7 +33,7 @@ export async function enableLogins(url: string, root: Credentials): Promise<void
 export async function addBenchUser(
   url: string,
   root: Credentials,
-  ranges = benchRanges,
+  ranges: KeyRanges = benchRanges,
 ): Promise<void> {
   const asRoot = await authenticate({ ...connection, url }, root);
   const { name } = benchUser;

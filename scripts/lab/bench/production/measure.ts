@@ -2,11 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { printError } from "../../../lib/terminal.ts";
 import { readProcessUsage } from "../../../lib/usage.ts";
-import { pollUntil } from "../../../lib/wait.ts";
 import type { Load, Targets } from "../load/etcd/clients.ts";
 import type { Limits, Tally } from "../load/rounds.ts";
 import { type LoadGenerator, startGenerator } from "../load/workers.ts";
-import { awaitLeader, measureBusiestCpuShare, measurePeakMemory } from "../scale/members.ts";
+import { awaitLeader, measurePeakMemory, waitUntilQuiet } from "../scale/members.ts";
 import type { Member } from "../subject.ts";
 import { benchUser, compact, signIn } from "./logins.ts";
 import { createProxies, type RunningProxy } from "./proxies.ts";
@@ -60,8 +59,6 @@ type Side = {
 
 /** Multiples of `seconds`. By default the idle rounds add up to a minute, in which each member reads the chain once. */
 export const roundFactors = { idle: 6, large: 2 };
-/** A system has finished its deferred work once no member uses more than `share` of a core for `forMs`. */
-const quiet = { share: 0.15, forMs: 200, timeoutMs: 10_000 };
 
 /** Both systems are measured at the same time. */
 export async function measureIdle(
@@ -132,7 +129,7 @@ async function withSides<Result>(
 
   async function prepare(system: SecuredSystem): Promise<Side> {
     const proxy = isProxied ? await proxies.start(system) : null;
-    const url = system.urls[await awaitLeader(system)] ?? "";
+    const url = system.urls[await awaitLeader(system, signal)] ?? "";
     const token = isProxied && system.proxy.signsIn ? "" : await signIn(url, benchUser);
     return { system, generator, proxy, token, rootToken: await signIn(url, system.root) };
   }
@@ -179,10 +176,7 @@ async function runRound(
     tally = await run(limits);
     if (hasLargeValues({ load })) await compact(system.urls[leader] ?? "", side.rootToken);
     // Deferred work counts for this system, and must not slow down the other's round.
-    await pollUntil(
-      async () => (await measureBusiestCpuShare(system, quiet.forMs)) <= quiet.share,
-      quiet.timeoutMs,
-    );
+    await waitUntilQuiet(system);
   });
   const { count, failed, elapsedSeconds } = tally;
   if (count === 0) throw new Error(`${system.name} refused all ${failed} calls of a round`);

@@ -2,6 +2,7 @@
 import { columns } from "../../../lib/columns.ts";
 import type { SidecarFigures, SidecarPhase } from "../sidecars/measure.ts";
 import { formatSidecars } from "../sidecars/report.ts";
+import type { ToolRow } from "./etcdTool.ts";
 import type { LoadFigures, Round } from "./measure.ts";
 import { hasLargeValues, loadRows } from "./rows.ts";
 import type { Comparison } from "./run.ts";
@@ -55,6 +56,14 @@ export function listWarnings({ loads, failures }: Comparison): readonly string[]
     }
   }
   return warnings;
+}
+
+/** The first row is the head. */
+export function tabulateEtcdTool(rows: readonly ToolRow[]): readonly Cells[] {
+  return [
+    ["load", "TLS and logins", "dstack-cluster", "etcd", "ratio", "spread"],
+    ...rows.map((row) => [row.label, row.isSecured ? "yes" : "no", ...compare(row, median)]),
+  ];
 }
 
 function tabulateLoad({ row, ours, etcd }: LoadFigures): readonly Cells[] {

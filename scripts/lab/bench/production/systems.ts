@@ -14,7 +14,7 @@ import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { reportExits } from "../scale/clusters.ts";
 import type { BenchSystem } from "../subject.ts";
-import { addBenchUser, enableLogins } from "./logins.ts";
+import { addBenchUser, enableLogins, type KeyRanges } from "./logins.ts";
 
 export type SecuredSystem = BenchSystem & {
   readonly root: Credentials;
@@ -34,6 +34,8 @@ export type SystemOptions = {
   readonly dataDir: string;
   /** Puts a relay between the members, which can delay their traffic. */
   readonly withRelay: boolean;
+  /** The keys that the loads' user may access, if they are not those of this project's loads. */
+  readonly ranges?: KeyRanges;
   readonly signal: AbortSignal;
 };
 
@@ -57,7 +59,8 @@ export async function startSystems(
   const ours = await startOurs(options, started);
   options.signal.throwIfAborted();
   const etcd = await startSecuredEtcd(options, started);
-  for (const { urls, root } of [ours, etcd]) await addBenchUser(urls[0] ?? "", root);
+  for (const { urls, root } of [ours, etcd])
+    await addBenchUser(urls[0] ?? "", root, options.ranges);
   return { ours, etcd };
 }
 

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { rangeRequest, rangeResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { describeError } from "../../../lib/failure.ts";
 import { readProcessUsage, type Usage } from "../../../lib/usage.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import { openChannel } from "../load/etcd/channel.ts";
@@ -22,16 +23,28 @@ const readPauseMs = 50;
 const sampleEveryMs = 100;
 /** A member is idle if it uses less than `share` of a core for `forMs`. */
 const idleThreshold = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
+/** A system has finished its deferred work once no member uses more than `share` of a core for `forMs`. */
+const quiet = { share: 0.15, forMs: 200, timeoutMs: 10_000 };
 
 /** @returns the position of the leader, once there is one */
-export async function awaitLeader(system: BenchSystem): Promise<number> {
+export async function awaitLeader(system: BenchSystem, signal?: AbortSignal): Promise<number> {
   let leader = -1;
+  let lastError = "";
   const isKnown = async () => {
-    leader = await system.leader().catch(() => -1);
+    signal?.throwIfAborted();
+    leader = await system.leader().catch((error: unknown) => {
+      lastError = `: ${describeError(error)}`;
+      return -1;
+    });
     return leader >= 0;
   };
   if (await pollUntil(isKnown, leaderTimeoutMs)) return leader;
-  throw new Error(`there is no leader after ${leaderTimeoutMs / 1_000} s`);
+  throw new Error(`${system.name} has no leader after ${leaderTimeoutMs / 1_000} s${lastError}`);
+}
+
+export async function waitUntilQuiet(system: BenchSystem): Promise<void> {
+  const isQuiet = async () => (await measureBusiestCpuShare(system, quiet.forMs)) <= quiet.share;
+  await pollUntil(isQuiet, quiet.timeoutMs);
 }
 
 /** Starts a member that was killed. */
