@@ -128,7 +128,7 @@ export type LeaseTimes = {
   renew(lease: Bytes, ttl: number): void;
   /** Records that the lease's record was deleted. Its timer keeps running until the deletion is committed. */
   markRevoked(lease: Bytes): void;
-  /** In seconds, rounded up; null if the lease has no timer. */
+  /** In seconds, with their fraction; 0 once the lease has run out; null if the lease has no timer. */
   remaining(lease: Bytes): number | null;
   /** The current lease time (leaseCheckpoints.ts). The first call of a term starts it at `storedMs`. */
   leaseTimeMs(storedMs: number): number;

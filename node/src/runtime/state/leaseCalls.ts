@@ -127,16 +127,16 @@ async function timeToLive(
   return read((store, moment, lookup) => {
     const grantedTTL = findSettledTtl(store, moment, lease);
     // A new leader may not have started to count the lease's time.
-    const TTL = clock.remaining(lease);
+    const remaining = clock.remaining(lease);
     const keys = isWithKeys ? listLeaseKeysIfFew(store.system, lease, moment.system) : [];
-    if (grantedTTL === null || TTL === null || keys === null) return null;
+    if (grantedTTL === null || remaining === null || keys === null) return null;
     if (isWithKeys) {
       const rights = resolveRights(lookup, caller);
       rights.requireUser();
       for (const key of keys) rights.requireRead(singleKey(key));
     }
     const header = create(schema.header, { revision: moment.data });
-    const response = { header, ID, TTL, grantedTTL, keys };
+    const response = { header, ID, TTL: Math.floor(remaining), grantedTTL, keys };
     return { index, term, result: encodeText(schema.leaseTimeToLiveResponse, response) };
   });
 }

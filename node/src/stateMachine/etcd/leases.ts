@@ -180,13 +180,13 @@ export function recordRenewals(transaction: Transaction, leases: string): void {
 }
 
 /**
- * The lease's remaining time in seconds, rounded up. A new leader may be asked before it has started the lease's timer.
+ * The lease's remaining time in seconds, rounded down. A new leader may be asked before it has started the lease's timer.
  */
 export function findRemaining(transaction: Transaction, lease: Bytes, ttl: number): number {
   const remainingSeconds = transaction.leaseTimes.remaining(lease);
-  if (remainingSeconds !== null || !isLong(ttl)) return remainingSeconds ?? ttl;
+  if (remainingSeconds !== null || !isLong(ttl)) return Math.floor(remainingSeconds ?? ttl);
   const now = updateCheckpoint(transaction);
-  return Math.ceil(readRemainingMs(transaction.lookup, { lease, ttl }, now) / 1_000);
+  return Math.floor(readRemainingMs(transaction.lookup, { lease, ttl }, now) / 1_000);
 }
 
 /**

@@ -143,6 +143,19 @@ test("9.4 keep-alives append no log entry, and keep-alives of one event loop tur
   expect(await timeToLive(1n)).toMatchObject({ TTL: -1 });
 });
 
+test("time-to-live rounds down, and a lease in its last second can still be renewed", async () => {
+  const world = createWorld();
+  const { grant, keepAlive, timeToLive, pass, begin } = startLeader(world);
+  grant(7n, 10);
+  pass(9);
+  world.realMs += 300;
+  expect(await timeToLive(7n)).toMatchObject({ TTL: 0, grantedTTL: 10 });
+  const command = encodeText(schema.leaseTimeToLiveRequest, { ID: 7n, keys: false });
+  const { result } = begin(makeRequest("lease-time-to-live", command))();
+  expect(decode(schema.leaseTimeToLiveResponse, encodeLatin1(result)).TTL).toBe(0);
+  expect(await keepAlive(7n)).toBe(10);
+});
+
 test.each([10, 600])("9.4 a deposed leader does not renew a lease of %i s", async (ttl) => {
   const world = createWorld();
   const { grant, keepAlive, timeToLive, pass } = startLeader(world);

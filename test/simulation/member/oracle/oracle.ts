@@ -280,7 +280,8 @@ export class Oracle {
     }
     if (!response.ttl) return;
     if (remainingSeconds !== undefined) {
-      const endMs = nowMs() + (remainingSeconds + 1) * 1_000;
+      // The response is rounded down, which costs up to one more second.
+      const endMs = nowMs() + (remainingSeconds + 2) * 1_000;
       if (matching.some(({ promisedMs }) => endMs >= promisedMs)) return;
       throw wrong("no lease ends early", `${remainingSeconds} s left, expected more`);
     }
