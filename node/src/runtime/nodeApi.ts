@@ -284,6 +284,13 @@ export type Query<Value> = (
   ...args: [...Parameters<StoreReader<Value>>, readPoint: ReadPoint]
 ) => Value;
 
+export type ReadOptions = {
+  /** A linearizable read waits for a leader. Pass false if the caller has a deadline of its own. */
+  readonly waitsForLeader?: boolean;
+  /** Which of this member's acknowledged writes a local read waits for; by default all. See calls/ownWrites.ts. */
+  readonly awaits?: "all" | "auth";
+};
+
 /** Access to the store for services with an interface of their own. Calls reject like those of `NodeApi`. */
 export type StoreAccess = {
   /**
@@ -297,14 +304,12 @@ export type StoreAccess = {
     signal: Pick<AbortSignal, "aborted">,
     beforeWrite?: () => void,
   ): Promise<CommandResult>;
-  /** @param options a linearizable read waits for a leader, unless the caller has a deadline of its own */
+  /** A local read sees the writes that this member has acknowledged. Unless it waits for one, `read` runs at once. */
   read<Value>(
     consistency: Consistency,
     read: StoreReader<Value>,
-    options?: { readonly waitsForLeader: boolean },
+    options?: ReadOptions,
   ): Promise<Value>;
-  /** Resolves once local reads see the writes that this member has acknowledged; null if they do already. */
-  readonly waitForOwnWrites?: () => Promise<void> | null;
   /**
    * Calls `listener` whenever more entries are committed here.
    * @returns a function that unsubscribes

@@ -106,11 +106,15 @@ export async function findCaller(service: NodeApi, socket: unknown): Promise<Cal
   service.requireOpen?.();
   const user = await findCertificateUser(service, socket);
   if (user === null) return null;
-  return service.store.read("local", (_store, _revisions, lookup) => {
-    // A sidecar that is told of no roles would ask the owner for a grant.
-    if (haveRolesExpired(lookup, user)) throw asCallError(new EtcdError("rolesExpired"));
-    return { user, roles: readRoles(lookup, user) };
-  });
+  return service.store.read(
+    "local",
+    (_store, _revisions, lookup) => {
+      // A sidecar that is told of no roles would ask the owner for a grant.
+      if (haveRolesExpired(lookup, user)) throw asCallError(new EtcdError("rolesExpired"));
+      return { user, roles: readRoles(lookup, user) };
+    },
+    { awaits: "auth" },
+  );
 }
 
 /** Marks the refusal of a workload that is not a user, because a sidecar waits until it is one. */

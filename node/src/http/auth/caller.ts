@@ -74,8 +74,10 @@ export async function readCallerRights(
   consistency: Consistency = "local",
 ): Promise<Rights> {
   const caller = await identifyCaller(service, credentials, consistency);
-  return service.store.read(consistency, (_store, _revisions, lookup) =>
-    resolveRights(lookup, caller),
+  return service.store.read(
+    consistency,
+    (_store, _revisions, lookup) => resolveRights(lookup, caller),
+    { awaits: "auth" },
   );
 }
 

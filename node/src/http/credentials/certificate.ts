@@ -45,14 +45,18 @@ export async function findCertificateUser(
   if (peer.kind === "user") return settle(socket, peer.endsMs < nowMs ? null : peer.name);
   const isCurrent = isUnexpired(peer.endsMs, nowMs);
   const check = (consistency: Consistency) =>
-    service.store.read(consistency, (_store, _revisions, lookup) => {
-      const user = isCurrent ? verifyWorkload(peer, lookup) : null;
-      // Entries that are not committed may be dropped, so they decide nothing about the connection.
-      return {
-        user: consistency === "uncommitted" ? user : settle(socket, user),
-        needsLogin: isEnabled(lookup),
-      };
-    });
+    service.store.read(
+      consistency,
+      (_store, _revisions, lookup) => {
+        const user = isCurrent ? verifyWorkload(peer, lookup) : null;
+        // Entries that are not committed may be dropped, so they decide nothing about the connection.
+        return {
+          user: consistency === "uncommitted" ? user : settle(socket, user),
+          needsLogin: isEnabled(lookup),
+        };
+      },
+      { awaits: "auth" },
+    );
   const first = await check(consistency);
   const isFinal = socket.destroyed || !mayAskLeader || consistency === "uncommitted";
   if (first.user !== null || isFinal) return first.user;

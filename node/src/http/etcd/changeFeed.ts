@@ -141,8 +141,10 @@ export class ChangeFeed {
     while (this.#needsScan) {
       this.#needsScan = false;
       try {
-        await this.#store.read("local", ({ data }, revisions) =>
-          clientWork.runSteps(this.#scan(data, revisions)),
+        await this.#store.read(
+          "local",
+          ({ data }, revisions) => clientWork.runSteps(this.#scan(data, revisions)),
+          { awaits: "auth" },
         );
       } catch {
         // Each reader gets the error from its own read.

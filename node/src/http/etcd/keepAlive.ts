@@ -40,7 +40,7 @@ export async function checkLeasesExist(call: Call, leases: readonly Bytes[]) {
         owners: leases.map((lease) => readLeaseOwner(lookup, lease)),
         revision: revisions.data,
       }),
-      { waitsForLeader: false },
+      { waitsForLeader: false, awaits: "auth" },
     );
   const local = await read("local");
   return local.areGranted.every(Boolean)
@@ -114,10 +114,14 @@ function createOwnerCheck({ service, credentials }: Call): RequireOwner {
   let caller: string | null = null;
   return async (owner) => {
     if (credentials !== undefined) caller ??= await identify(service, credentials);
-    const { privatePrefix } = await service.store.read("local", (_store, _moment, lookup) => {
-      requireCurrentRoles(lookup, caller);
-      return resolveRights(lookup, caller);
-    });
+    const { privatePrefix } = await service.store.read(
+      "local",
+      (_store, _moment, lookup) => {
+        requireCurrentRoles(lookup, caller);
+        return resolveRights(lookup, caller);
+      },
+      { awaits: "auth" },
+    );
     if (privatePrefix !== owner) throw new EtcdError("permissionDenied");
   };
 }

@@ -191,10 +191,16 @@ type Outcome = "first" | "deleted" | "withdrawn";
 /** @throws EtcdError deadline if the call ends first */
 async function waitUntilFirst(call: Call, claim: Claim): Promise<Outcome> {
   for (;;) {
-    const found = await call.service.store.read("local", (store, revisions) =>
-      clientWork.runSteps(
-        runUnlessCompacted(findKeysToWatch(claim, store.data, revisions), { store, at: revisions }),
-      ),
+    const found = await call.service.store.read(
+      "local",
+      (store, revisions) =>
+        clientWork.runSteps(
+          runUnlessCompacted(findKeysToWatch(claim, store.data, revisions), {
+            store,
+            at: revisions,
+          }),
+        ),
+      { awaits: "auth" },
     );
     requireWaiting(call);
     if (typeof found === "string") return found;

@@ -32,11 +32,15 @@ export async function waitForChange(call: Call, keys: ReadKeys): Promise<void> {
   };
   signal.addEventListener("abort", wake);
   try {
-    await call.service.store.read("local", (store, revisions) => {
-      if (signal.aborted || mayHaveChanged(keys, store, revisions)) return wake();
-      feed.add(reader, store, revisions);
-      feed.advance(reader, revisions.data);
-    });
+    await call.service.store.read(
+      "local",
+      (store, revisions) => {
+        if (signal.aborted || mayHaveChanged(keys, store, revisions)) return wake();
+        feed.add(reader, store, revisions);
+        feed.advance(reader, revisions.data);
+      },
+      { awaits: "auth" },
+    );
     await promise;
   } finally {
     feed.remove(reader);

@@ -239,8 +239,10 @@ export async function identify(
     return findCertificateUser(service, socket, consistency, { mayAskLeader });
   }
   const read = (consistency: Consistency) =>
-    service.store.read(consistency, (_store, _revisions, lookup) =>
-      verifyToken(lookup, token, service.timeMs()),
+    service.store.read(
+      consistency,
+      (_store, _revisions, lookup) => verifyToken(lookup, token, service.timeMs()),
+      { awaits: "auth" },
     );
   return read(consistency).catch((error: unknown) => {
     // A node that lags may not know the token's credential yet.

@@ -61,17 +61,22 @@ export function listReturned(
 
 async function estimateBytes(call: Call, returned: readonly Returned[]): Promise<number> {
   try {
-    const estimate = await readInSteps(call, "local", function* (rights, { data }, revisions) {
-      let bytes = 0;
-      for (const keys of returned) {
-        // Otherwise the waiting time would reveal the size of other people's keys.
-        rights.requireRead(toInterval(keys.key, keys.range_end ?? noBytes));
-        bytes += yield* measure(data, revisions.data, keys);
-        if (bytes >= entryBytesMax) return { bytes: entryBytesMax };
-        yield;
-      }
-      return { bytes };
-    });
+    const estimate = await readInSteps(
+      call,
+      "local",
+      function* (rights, { data }, revisions) {
+        let bytes = 0;
+        for (const keys of returned) {
+          // Otherwise the waiting time would reveal the size of other people's keys.
+          rights.requireRead(toInterval(keys.key, keys.range_end ?? noBytes));
+          bytes += yield* measure(data, revisions.data, keys);
+          if (bytes >= entryBytesMax) return { bytes: entryBytesMax };
+          yield;
+        }
+        return { bytes };
+      },
+      { awaits: "auth" },
+    );
     return estimate.bytes;
   } catch {
     // This member's copy may be behind, so only the execution may refuse the call.

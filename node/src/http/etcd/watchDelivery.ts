@@ -81,13 +81,17 @@ function runPassLater(stream: WatchStream): void {
 /** The streams share one read of the store. Those for which this turn has no time left read it again later. */
 function runPasses(access: StoreAccess, streams: readonly WatchStream[]): void {
   access
-    .read("local", (store, revisions, lookup) => {
-      const shared = streams.length > 1 ? shareLookup(lookup) : lookup;
-      for (const stream of streams) {
-        if (clientWork.hasTime()) void runPass(stream, pass(stream, store, revisions, shared));
-        else runPassLater(stream);
-      }
-    })
+    .read(
+      "local",
+      (store, revisions, lookup) => {
+        const shared = streams.length > 1 ? shareLookup(lookup) : lookup;
+        for (const stream of streams) {
+          if (clientWork.hasTime()) void runPass(stream, pass(stream, store, revisions, shared));
+          else runPassLater(stream);
+        }
+      },
+      { awaits: "auth" },
+    )
     .catch((error: unknown) => {
       for (const stream of streams) failStream(stream, error);
     });

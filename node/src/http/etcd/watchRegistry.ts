@@ -56,6 +56,7 @@ function openRegistry({ store }: NodeApi): Registry {
         "local",
         (_store, _revisions, lookup) =>
           isEnabled(lookup) && clientWork.runSteps(wakeOutdated(streams, lookup)),
+        { awaits: "auth" },
       )
       .catch(() => {
         // Each stream gets the error from its own read.

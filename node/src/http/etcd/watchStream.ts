@@ -1,4 +1,5 @@
 /** The state of one client's watch stream, and the operations that its requests and its delivery share. */
+import type { ReadOptions, StoreReader } from "../../runtime/nodeApi.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import type { Lookup } from "../../stateMachine/etcd/rights.ts";
 import {
@@ -9,7 +10,7 @@ import {
 import type { Bytes } from "../../store/bytes.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
-import { type Call, createResponseHeader } from "./context.ts";
+import { type Call, createResponseHeader, retryWithoutLeader } from "./context.ts";
 import type { StreamMemory } from "./streamMemory.ts";
 import type { ResponseStream } from "./streamTypes.ts";
 import { areCurrent, findDenialReason, readRights, type WatchRights } from "./watchRights.ts";
@@ -47,17 +48,21 @@ export type WatchStream = {
   rights: WatchRights | null;
 };
 
-/** Reads the committed state for a stream, after `enforceRights`. An error ends the stream. */
+/**
+ * Reads the committed state for a stream, after `enforceRights`. An error ends the stream. A member that lags keeps
+ * waiting, because "no leader" would make the client give up its watches.
+ */
 export async function readForStream(
   stream: WatchStream,
   read: (store: Store, revisions: Moment, rights: WatchRights) => unknown,
+  awaits: ReadOptions["awaits"] = "auth",
 ): Promise<void> {
   if (isEnded(stream)) return;
   try {
-    await stream.call.service.store.read("local", (store, revisions, lookup) => {
-      if (isEnded(stream)) return;
-      return read(store, revisions, enforceRights(stream, revisions, lookup));
-    });
+    const { call } = stream;
+    const reader: StoreReader<unknown> = (store, revisions, lookup) =>
+      isEnded(stream) || read(store, revisions, enforceRights(stream, revisions, lookup));
+    await retryWithoutLeader(call, () => call.service.store.read("local", reader, { awaits }));
   } catch (error) {
     failStream(stream, error);
   }

@@ -86,8 +86,10 @@ export function createRateLimit(
     const user =
       token === undefined
         ? findCertificateUser(service, socket, "local", { mayAskLeader: false })
-        : service.store.read("local", (_store, _revisions, lookup) =>
-            verifyToken(lookup, token, service.timeMs()),
+        : service.store.read(
+            "local",
+            (_store, _revisions, lookup) => verifyToken(lookup, token, service.timeMs()),
+            { awaits: "auth" },
           );
     // An invalid token is refused later. Here it counts as anonymous.
     const validUser = user.catch(() => null);

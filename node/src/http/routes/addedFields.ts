@@ -91,10 +91,14 @@ async function queryLocally(
     ageMs: service.stateAgeMs(),
   };
   const chain = () => service.getServiceContext(definition).chain;
-  const { status, value } = await service.store.read("local", (store, revisions, lookup) => {
-    const local = { store, at: revisions, lookup, seen, nowMs: service.timeMs(), chain };
-    const input = { params: {}, query: null, caller };
-    return runWithServiceDeadline(definition, () => executeQuery(definition, call, input, local));
-  });
+  const { status, value } = await service.store.read(
+    "local",
+    (store, revisions, lookup) => {
+      const local = { store, at: revisions, lookup, seen, nowMs: service.timeMs(), chain };
+      const input = { params: {}, query: null, caller };
+      return runWithServiceDeadline(definition, () => executeQuery(definition, call, input, local));
+    },
+    { awaits: "auth" },
+  );
   return status === 200 ? value : null;
 }

@@ -22,7 +22,14 @@ import { clientWork } from "../lib/clientWork.ts";
 import { coalesce } from "../lib/coalesce.ts";
 import { createThrottle } from "../lib/throttle.ts";
 import type { Member } from "../memberTypes.ts";
-import type { Attestation, CommandResult, Consistency, NodeApi, Query } from "../nodeApi.ts";
+import type {
+  Attestation,
+  CommandResult,
+  Consistency,
+  NodeApi,
+  Query,
+  ReadOptions,
+} from "../nodeApi.ts";
 import {
   getClusterTime,
   listServiceFailures,
@@ -79,7 +86,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     }
     throw error;
   };
-  const writer = createWriter(options);
+  const { waitForOwnWrites, ...writer } = createWriter(options);
   const throttle = createThrottle();
   /**
    * An uncommitted read includes all entries that this node holds. After a restart there may be thousands of them, all
@@ -91,15 +98,18 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     store: {
       executeRequest: (request, signal, beforeWrite) =>
         writer.executeRequest(request, signal, beforeWrite).catch(countFailure),
-      async read(consistency, read, { waitsForLeader } = { waitsForLeader: true }) {
+      async read(consistency, read, readOptions) {
         if (consistency === "uncommitted") {
           return readUncommitted((store, moment, lookup) => read(store, moment, lookup));
         }
-        if (consistency === "local") return requireCaughtUp(nodeState).replicated.read(read);
-        const member = await (waitsForLeader ? catchUp() : catchUpOnce());
+        if (consistency === "local") {
+          const applied = waitForOwnWrites(readOptions?.awaits);
+          if (applied !== null) await applied;
+          return requireCaughtUp(nodeState).replicated.read(read);
+        }
+        const member = await (readOptions?.waitsForLeader === false ? catchUpOnce() : catchUp());
         return member.replicated.read(read);
       },
-      waitForOwnWrites: () => writer.ownWrites.waitUntilApplied(requireCaughtUp(nodeState)),
       subscribe: (listener) => requireCaughtUp(nodeState).replicated.subscribe(listener),
       leaseEndMs: (lease) => requireCaughtUp(nodeState).leaseEndMs(lease),
       size: () => requireCaughtUp(nodeState).replicated.size(),
@@ -117,6 +127,8 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
         return readUncommitted(query);
       }
       const isLocal = consistency === "local";
+      const applied = isLocal ? waitForOwnWrites() : null;
+      if (applied !== null) await applied;
       const member = isLocal ? requireCaughtUp(nodeState) : await catchUp();
       return await clientWork.run(() => {
         const readPoint = getReadPoint(refuseDuringRestore(member), consistency);
@@ -146,6 +158,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       return shiftLogPage(replicated.readLogPage(runner.replica(), request), shift);
     },
     async receipt(index, mayRead) {
+      await waitForOwnWrites();
       const { receipts, replicated } = requireCaughtUp(nodeState);
       // After a restore, a service may have responded with its own `index`, which is far above the log's.
       const offset = replicated.read((_store, _moment, lookup) => readIndexOffset(lookup));
@@ -185,9 +198,10 @@ function createWriter(options: NodeApiOptions) {
   const getWakeUpDelay = createWakeUpDelay(options.nowMs);
 
   function execute(request: Request, forwardOptions: ForwardOptions): Promise<CommandResult> {
-    const followedTerm = options.nodeState.member?.runner.replica().following?.term;
+    const { member } = options.nodeState;
+    const followedTerm = member?.runner.replica().following?.term;
     return executeOrForward(options, request, forwardOptions).then((result) => {
-      ownWrites.record(request, result, followedTerm);
+      if (member !== null) ownWrites.record(member, request, result, followedTerm);
       return result;
     });
   }
@@ -203,7 +217,10 @@ function createWriter(options: NodeApiOptions) {
     return execute(fullRequest, { forward: true, signal, forwardAs, beforeWrite });
   };
 
-  return { ownWrites, execute, executeRequest };
+  const waitForOwnWrites = (awaits?: ReadOptions["awaits"]) =>
+    ownWrites.waitUntilApplied(requireCaughtUp(options.nodeState), awaits);
+
+  return { waitForOwnWrites, execute, executeRequest };
 }
 
 function createMachineReports(

@@ -1,13 +1,31 @@
 /**
- * Lets serializable reads see the writes that this member has acknowledged. A follower gets the leader's response a moment
+ * Lets local reads see the writes that this member has acknowledged. A follower gets the leader's response a moment
  * before it hears that the entry is committed, and the writer should not wait for that. So the reader waits instead.
  *
  * The response itself proves the commit. So a follower that holds the entry applies it even if it has been cut off since.
+ *
+ * `store.read`, `query` and `receipt` wait here, so a new reader needs no code for it. These are the readers:
+ *
+ * - They wait for all writes: serializable ranges, requests on a watch stream, the revision in a response's header,
+ *   Status, alarms, HashKV, snapshots, local queries of services, streams of tables, and receipts.
+ * - They wait only for changes of users and roles (`awaits: "auth"`), because they must not stall at a member that lags:
+ *   - Checks of tokens, certificates and permissions, and the size estimate of a transaction. Writes pass through them.
+ *   - Keep-alives and `timetolive`. The leader has the last word, whether the lease is found here or not.
+ *   - The delivery of events, and the queues of locks and elections. They follow the store from a known revision.
+ *   - The services' fields in a member's own reports, such as `/status`.
+ * - They never wait: `/log`, sizes, health and metrics, which show how far this member is, and uncommitted reads.
+ * - They are linearizable: transactions, lists of leases, proofs, and the first read of an observer or a table's stream.
  */
+import { positionAt } from "../../consensus/state/log.ts";
+import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
+import { authHandlers } from "../../stateMachine/etcd/authHandlers.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import type { Member } from "../memberTypes.ts";
-import type { CommandResult } from "../nodeApi.ts";
+import type { CommandResult, ReadOptions } from "../nodeApi.ts";
 import { keepAliveCommand } from "./keepAliveBatches.ts";
+
+type Follower = Pick<Member, "runner" | "calls" | "replicated">;
+type OwnWrite = Pick<CommandResult, "index" | "term"> & { readonly isProof: boolean };
 
 export type OwnWrites = {
   /**
@@ -15,26 +33,39 @@ export type OwnWrites = {
    *
    * @param followedTerm the term that this member followed when the call began. Any other may be of another log (protocol.md, 17.6)
    */
-  record(request: Request, result: CommandResult, followedTerm: number | undefined): void;
+  record(
+    member: Follower,
+    request: Request,
+    result: CommandResult,
+    followedTerm: number | undefined,
+  ): void;
   /** @returns null if all are applied. Rejects with CallError read.timeout */
-  waitUntilApplied(member: Pick<Member, "runner" | "calls" | "replicated">): Promise<void> | null;
+  waitUntilApplied(member: Follower, awaits?: ReadOptions["awaits"]): Promise<void> | null;
 };
 
 export function createOwnWrites(): OwnWrites {
-  let newest: Pick<CommandResult, "index" | "term"> | null = null;
-  let isProof = false;
+  const newest: Record<"all" | "auth", OwnWrite | null> = { all: null, auth: null };
   return {
-    record({ service, idempotencyKey }, { index, term }, followedTerm) {
-      // These change no key. A result that is repeated for an idempotency key may be from the log before a restore.
+    record({ runner, replicated }, { service, idempotencyKey }, { index, term }, followedTerm) {
+      if (index <= replicated.appliedIndex()) return;
+      // These change no key.
       if (service === keepAliveCommand || service === "etcd/lease-time-to-live") return;
-      if (idempotencyKey !== null || index <= (newest?.index ?? 0)) return;
-      newest = { index, term };
-      isProof = term === followedTerm;
+      // A result that is repeated for an idempotency key may be from the log before a restore.
+      const mayBeForeign =
+        idempotencyKey !== null &&
+        replicated.read((_store, _moment, lookup) => readIndexOffset(lookup)) > 0;
+      if (mayBeForeign && positionAt(runner.replica().log, index)?.term !== term) return;
+      const write = { index, term, isProof: !mayBeForeign && term === followedTerm };
+      if (index > (newest.all?.index ?? 0)) newest.all = write;
+      if (Object.hasOwn(authHandlers, service) && index > (newest.auth?.index ?? 0))
+        newest.auth = write;
     },
-    waitUntilApplied({ runner, calls, replicated }) {
-      if (newest === null || newest.index <= replicated.appliedIndex()) return null;
-      if (isProof) runner.input({ kind: "write-committed", ...newest });
-      return calls.waitUntilApplied(newest.index);
+    waitUntilApplied({ runner, calls, replicated }, awaits = "all") {
+      const write = newest[awaits];
+      if (write === null || write.index <= replicated.appliedIndex()) return null;
+      const { index, term } = write;
+      if (write.isProof) runner.input({ kind: "write-committed", index, term });
+      return calls.waitUntilApplied(index);
     },
   };
 }

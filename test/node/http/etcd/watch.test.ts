@@ -44,12 +44,19 @@ test("a large revision is sent in fragments if requested, and otherwise in one m
   expect(fragmented.map(({ fragment = false }) => fragment)).toEqual([true, true, false]);
 });
 
-test("a watch of an empty range is refused, as in etcd", async () => {
+test.each([
+  ["of an empty range", { range_end: base64("a") }, "mvcc: watcher range is empty"],
+  [
+    "from a negative revision",
+    { start_revision: -4 },
+    "etcdserver: mvcc: required revision has been compacted",
+  ],
+])("a watch %s is refused, as in etcd", async (_name, fields, cancel_reason) => {
   const { listen } = client();
   const watching = new AbortController();
   onTestFinished(() => watching.abort());
   const responses: object[] = [];
-  const create_request = { key: base64("b"), range_end: base64("a") };
+  const create_request = { key: base64("b"), ...fields };
   void listen(
     watchPath,
     { create_request },
@@ -58,9 +65,7 @@ test("a watch of an empty range is refused, as in etcd", async () => {
   );
   await expect
     .poll(() => responses, patience)
-    .toMatchObject([
-      { watch_id: "-1", canceled: true, cancel_reason: "mvcc: watcher range is empty" },
-    ]);
+    .toMatchObject([{ watch_id: "-1", canceled: true, cancel_reason }]);
 });
 
 const watchPath = "etcdserverpb.Watch/Watch";

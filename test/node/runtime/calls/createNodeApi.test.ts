@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { boot, type Replica } from "../../../../node/src/consensus/state/replica.ts";
+import { fromJson } from "../../../../node/src/http/etcd/json.ts";
+import { identify } from "../../../../node/src/http/etcd/tokens.ts";
+import { watch } from "../../../../node/src/http/etcd/watch.ts";
 import { CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
 import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
 import {
@@ -19,6 +22,7 @@ import {
   forwardedWritesVersion,
 } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
+import { watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
@@ -39,6 +43,7 @@ import {
 } from "../../consensus/support.ts";
 
 import { client } from "../../http/etcd/client.ts";
+import { fixture } from "../../http/fixture.ts";
 
 const nowMs = () => 1_000;
 
@@ -461,6 +466,69 @@ test.each([
     expect(await waiting).toHaveProperty("header");
   },
 );
+
+/** A follower that has acknowledged a write at index 7, and has not applied it. */
+async function acknowledgeWrite(write: Partial<Request> = {}) {
+  const calls = createCalls({ commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 }, nowMs);
+  const runner = { replica: followerOfA, input: (_input) => undefined } as Member["runner"];
+  const overrides = { runner, calls };
+  const service = createApi(async () => committed, undefined, undefined, undefined, overrides);
+  await service.command({ ...request, ...write }, true);
+  return { service, calls };
+}
+
+const localReaders: Readonly<Record<string, (service: NodeApi) => Promise<unknown>>> = {
+  "a read of the store": ({ store }) => store.read("local", () => null),
+  "a service's query": (service) => service.query("local", count),
+  "a response's revision": ({ store }) =>
+    client({ store }).ask("etcdserverpb.Cluster/MemberList", {}),
+};
+
+test.each(Object.entries(localReaders))(
+  "%s waits for an acknowledged write, even for one with an idempotency key",
+  async (_name, read) => {
+    const { service, calls } = await acknowledgeWrite({ idempotencyKey: "k" });
+    const reading = read(service);
+    await expect.poll(calls.waiting).toBe(1);
+    calls.onApplied(7);
+    await reading;
+  },
+);
+
+test.each([
+  { service: "etcd/txn", waiting: 0 },
+  { service: "etcd/user-password", waiting: 1 },
+])("the check of a token waits for $waiting writes after $service", async (write) => {
+  const { service, calls } = await acknowledgeWrite({ service: write.service });
+  const caller = identify({ ...service, timeMs: nowMs }, { token: "any", socket: null });
+  expect(calls.waiting()).toBe(write.waiting);
+  calls.onApplied(7);
+  expect(await caller).toBeNull();
+});
+
+test("a watch stream's requests wait for an acknowledged write, and keep their order", async () => {
+  const { service, calls } = await acknowledgeWrite();
+  const watching = new AbortController();
+  const responses: object[] = [];
+  const { receive } = watch(
+    {
+      service: fixture({ store: service.store }).service,
+      caller: null,
+      address: "",
+      signal: watching.signal,
+    },
+    { send: (response) => responses.push(response) > 0, end: () => expect.unreachable() },
+  );
+  receive(fromJson(watchRequest, { create_request: { key: "YQ==", watch_id: 5 } }));
+  expect(responses).toEqual([]);
+  calls.onApplied(7);
+  receive(fromJson(watchRequest, { cancel_request: { watch_id: 5 } }));
+  receive(fromJson(watchRequest, { progress_request: {} }));
+  await expect
+    .poll(() => responses)
+    .toMatchObject([{ created: true }, { canceled: true }, { watch_id: -1 }]);
+  watching.abort();
+});
 
 test("after a freeze, a write is dropped if its connection turns out to be closed", async () => {
   const sent: string[] = [];

@@ -75,7 +75,7 @@ async function runAndWait(
       service.admitAnchoredCall({ app, recoveriesMax }),
     );
     // An app that has lost its roles must not spend gas on its refusals.
-    await readWithRights(call, "local", (rights) => rights.requireUser());
+    await readWithRights(call, "local", (rights) => rights.requireUser(), { awaits: "auth" });
     const outcome = await runBound(call, anchored, async (bound) => {
       const result = await method.run(bound, request);
       const release = await clientWork.runSteps(holdResponse(method, result, reservation));
