@@ -1,9 +1,12 @@
 /** Counts the bodies that routes are still receiving towards the same limit as incomplete requests of etcd's API. */
-import type { ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { getClientNetwork } from "./clientAddress.ts";
 import { incompleteMessages, requestBytesMax } from "./etcd/messages.ts";
 import { RequestError } from "./message/problem.ts";
 import { onResponseOver } from "./message/responseOver.ts";
+
+/** Requests whose body may stay open for as long as their response, so the time limit for a request does not apply. */
+export const openEndedRequests = new WeakSet<IncomingMessage>();
 
 /** @param refuse must respond with the error, and close the connection */
 export function trackBody(response: ServerResponse, refuse: (error: RequestError) => void): void {

@@ -15,7 +15,7 @@ import { clientWork } from "../runtime/lib/clientWork.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import { acceptProxyProtocol } from "../runtime/network/proxyProtocol.ts";
 import { otherPath } from "./app.ts";
-import { trackBody } from "./incompleteBodies.ts";
+import { openEndedRequests, trackBody } from "./incompleteBodies.ts";
 import { linger } from "./load/linger.ts";
 import { type ConnectionLimits, type Connections, watchConnections } from "./load/slowReaders.ts";
 import { problemResponse, RequestError } from "./message/problem.ts";
@@ -106,6 +106,8 @@ export function acceptRequests(
     // The client would mistake an error response for the response to its open request. That is only correct if the
     // error is in that same, incomplete request.
     const current = connections.currentResponse(socket);
+    const isOpenEnded = current?.req.complete === false && openEndedRequests.has(current.req);
+    if (isOpenEnded && error.code === "ERR_HTTP_REQUEST_TIMEOUT") return;
     if (current !== null && (current.req.complete || current.headersSent)) {
       connections.drop(socket, "broken");
       return;
