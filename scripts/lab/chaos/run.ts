@@ -20,6 +20,7 @@ import { runFlagClients } from "./clients/flagClients.ts";
 import { startJobClients } from "./clients/jobClients.ts";
 import { runLockClients } from "./clients/lockClients.ts";
 import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
+import { runOwnWriteClient } from "./clients/ownWriteClient.ts";
 import { startStoreClients } from "./clients/storeClients.ts";
 import { startWatches } from "./clients/watches.ts";
 import { createRecorder, type Operation, type Recorder } from "./history.ts";
@@ -92,6 +93,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const { watchedRevision } = watches;
   const longReads = createLongReadClient({ nodes: endpoints, members: nodes, watchedRevision });
   const flags = runFlagClients(clientOptions(1_000));
+  const reads = runOwnWriteClient(clientOptions(5_000));
   const jobs = startJobClients(clientOptions(2_000), nodes);
   const recovery = createRecoverySignal();
   const locking = runLockClients({ ...clientOptions(3_000), recovered: recovery.recovered });
@@ -118,7 +120,7 @@ export async function run(options: RunOptions): Promise<Run> {
   stopping.abort();
   await Promise.all([...clients, write.settled()]);
   const lengthNs = recorder.nowNs();
-  const tenures = await locking;
+  const [tenures, readsAfterPuts] = await Promise.all([locking, reads]);
   // Wait for these before reading the final logs, because expiring leases still append entries.
   const [storeEvidence, jobHistory, deploymentHistory, chainHistory] = await Promise.all([
     store.finish(),
@@ -136,6 +138,7 @@ export async function run(options: RunOptions): Promise<Run> {
     operations: recorder.operations,
     store: storeEvidence,
     longReads: longReads.reads,
+    readsAfterPuts,
     tenures,
     flags: await flags,
     jobs: jobHistory,

@@ -11,11 +11,13 @@ import type { FlagChange } from "./flagHistory.ts";
 import type { JobHistory } from "./jobHistory.ts";
 import type { Tenure } from "./lockHistory.ts";
 import type { LongRead } from "./longReads.ts";
+import type { ReadAfterPut } from "./ownWrites.ts";
 
 export type Evidence = {
   readonly operations: readonly Operation[];
   readonly store: StoreEvidence;
   readonly longReads: readonly LongRead[];
+  readonly readsAfterPuts: readonly ReadAfterPut[];
   readonly tenures: readonly Tenure[];
   readonly flags: readonly FlagChange[];
   readonly jobs: JobHistory;

@@ -23,6 +23,7 @@ import {
   checkReads,
 } from "./logChecks.ts";
 import { checkLongReads } from "./longReads.ts";
+import { findOwnWriteViolations } from "./ownWrites.ts";
 import { type Replay, replay } from "./replay.ts";
 import { checkRecovery, checkWriteAvailability, faultsThatAllowWrites } from "./serviceChecks.ts";
 import { checkLeases, checkTransactions, checkWatches } from "./storeChecks.ts";
@@ -70,6 +71,11 @@ export function judge(evidence: Evidence): Judgement {
       checkTransactions(store),
     ],
     ["watches tell each revision once", `${store.observed.size} revisions`, checkWatches(store)],
+    [
+      "local reads and new watches see own writes",
+      `${evidence.readsAfterPuts.length} reads`,
+      onlyViolations(findOwnWriteViolations(evidence.readsAfterPuts, operations)),
+    ],
     [
       "reads at old revisions have all keys",
       `${evidence.longReads.length} reads`,

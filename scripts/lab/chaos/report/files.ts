@@ -9,8 +9,8 @@ import { countPerSecond, measureAvailability, measureRecoveries } from "./tally.
 /** @returns what `report.json` holds */
 export function writeReport(folder: string, report: Report): object {
   const { evidence, samples, lengthNs, judgement, seed, nodes, notes } = report;
-  const { operations, store, longReads, tenures, jobs, entries, strikes, deployment, ...rest } =
-    evidence;
+  const { operations, store, longReads, readsAfterPuts, tenures, ...others } = evidence;
+  const { jobs, entries, strikes, deployment, ...rest } = others;
   const books = "unseen" in jobs.books ? null : jobs.books;
   const content = {
     verdict: decideVerdict(judgement),
@@ -38,6 +38,7 @@ export function writeReport(folder: string, report: Report): object {
     leases: store.leases,
     changes,
     longReads,
+    readsAfterPuts,
     locks: tenures,
     jobs: [...(books?.jobs.values() ?? [])],
     jobHistory: [...(books?.history ?? [])].map(([id, row]) => ({ id, ...row })),

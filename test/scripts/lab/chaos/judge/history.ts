@@ -97,6 +97,7 @@ export const validEvidence: Evidence = {
     watchGap: null,
   },
   longReads: [],
+  readsAfterPuts: [],
   tenures: [],
   flags: [],
   deployment: null,
