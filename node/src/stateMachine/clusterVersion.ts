@@ -7,7 +7,8 @@
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
  * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
  * 6: one entry may switch to the files that a restore has built, and keys may be private. 7: every stored row has
- * an owner, the state records how it is protected, and silent members are suspended. 8: files are masked.
+ * an owner, the state records how it is protected, and silent members are suspended. 8: files are masked, and
+ * the use of login tokens is recorded.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -46,6 +47,8 @@ export const ownersVersion = 7;
 export const suspensionsVersion = 7;
 /** From this version on, every member can read masked files (storage/mask.ts). */
 export const masksVersion = 8;
+/** From this version on, every member accepts a login token that its use has extended. */
+export const tokenUsesVersion = 8;
 
 export const versionKey = toBytes("clusterVersion");
 

@@ -13,6 +13,7 @@ import {
 import { compactHistory, compactHistoryService } from "./compactHistory.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
+import { recordTokenUse, recordTokenUseService } from "./etcd/tokenUses.ts";
 import type { Handlers, Outcome, Stage } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
@@ -39,6 +40,7 @@ const builtInHandlers: Handlers = {
   [setShareService]: setShare,
   [dropService]: drop,
   [chargeAnchorService]: chargeAnchor,
+  [recordTokenUseService]: recordTokenUse,
   ...shareHandlers,
   ...storeHandlers,
   ...authHandlers,

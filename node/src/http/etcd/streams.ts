@@ -10,6 +10,7 @@ import { keepAlive } from "./keepAlive.ts";
 import { observe } from "./observe.ts";
 import { snapshot } from "./snapshot.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
+import { countTokenUse } from "./tokens.ts";
 import { watch } from "./watch.ts";
 
 export type StreamingMethod = {
@@ -46,9 +47,23 @@ export function openStreamHandler(
   responses: ResponseStream<unknown>,
 ): StreamHandler<unknown> | null {
   try {
-    return open(call, responses);
+    return withTokenUse(call, open(call, responses));
   } catch (error) {
     responses.end(error);
     return null;
   }
+}
+
+/** A stream's requests keep its token in use. A check can cost more than a request, so there is at most one a second. */
+function withTokenUse(call: Call, handler: StreamHandler<unknown>): StreamHandler<unknown> {
+  let countedSecond = -1;
+  return {
+    ...handler,
+    receive(request) {
+      const second = Math.floor(call.service.timeMs() / 1_000);
+      if (second !== countedSecond) countTokenUse(call);
+      countedSecond = second;
+      return handler.receive(request);
+    },
+  };
 }

@@ -6,8 +6,10 @@
  * is signed with a secret that the members share. It becomes invalid when it expires, when the password changes, when
  * the user is deleted, or when the secret changes, which happens whenever the password of any root user changes. A host
  * can slow down its clocks, so a token may outlive its expiry time.
+ *
+ * A token that was issued for a password does not expire while it is in use (stateMachine/etcd/tokenUses.ts).
  */
-import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
+import { createHmac, hash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
 import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
@@ -23,11 +25,13 @@ import {
   secretKey,
 } from "../../stateMachine/etcd/rights.ts";
 import { authSecretCommand, headerResponse } from "../../stateMachine/etcd/schema.ts";
+import { isExtended } from "../../stateMachine/etcd/tokenUses.ts";
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { findCertificateUser } from "../credentials/certificate.ts";
 import { credentialLifetimeMs, isUnexpired } from "../credentials/lifetime.ts";
 import { getConnection } from "../streamSocket.ts";
 import type { Call, RequestCredentials } from "./context.ts";
+import { extendToken } from "./extendToken.ts";
 import { executeCommand } from "./method.ts";
 import { type Credentials, verifyPassword } from "./passwords.ts";
 
@@ -80,6 +84,8 @@ function getPasswordlessFingerprint(lookup: Lookup, name: string): string {
 }
 
 type TokenClaims = { readonly name: string; readonly fingerprint: string; readonly endsMs: number };
+/** `id` is that of a `TokenUse`. It is null unless the token was issued for a password. */
+type VerifiedClaims = TokenClaims & { readonly id: string | null };
 
 async function signToken(call: Call, { name, fingerprint, endsMs }: TokenClaims): Promise<string> {
   const secret = await ensureSharedSecret(call);
@@ -116,9 +122,33 @@ export async function ensureSharedSecret(call: Call): Promise<Bytes> {
 /** @returns the user's name; null while permissions are not enabled. @throws EtcdError invalidToken */
 export function verifyToken(lookup: Lookup, token: string | null, nowMs: number): string | null {
   if (!isEnabled(lookup) || token === null) return null;
+  return requireCurrentClaims(lookup, token, nowMs).name;
+}
+
+function requireCurrentClaims(lookup: Lookup, token: string, nowMs: number): VerifiedClaims {
   const claims = readValidClaims(lookup, token);
-  if (claims === null || !isUnexpired(claims.endsMs, nowMs)) throw new EtcdError("invalidToken");
-  return claims.name;
+  if (claims === null) throw new EtcdError("invalidToken");
+  const { id, endsMs } = claims;
+  if (isUnexpired(endsMs, nowMs) || (id !== null && isExtended(lookup, id, nowMs))) return claims;
+  throw new EtcdError("invalidToken");
+}
+
+/** Like `verifyToken`, and counts as a use of the token. */
+function acceptToken(service: NodeApi, lookup: Lookup, token: string): string | null {
+  if (!isEnabled(lookup)) return null;
+  const { name, id, endsMs } = requireCurrentClaims(lookup, token, service.timeMs());
+  if (id !== null) extendToken(service, lookup, { id, endsMs });
+  return name;
+}
+
+/** Counts a request that needs no valid token as a use of its token. An invalid token is ignored. */
+export function countTokenUse({ service, token }: Pick<Call, "service" | "token">): void {
+  if (token === undefined) return;
+  service.store
+    .read("local", (_store, _revisions, lookup) => acceptToken(service, lookup, token), {
+      awaits: "auth",
+    })
+    .catch(() => undefined);
 }
 
 /**
@@ -146,7 +176,7 @@ function parseClaims(payload: string): TokenClaims {
 }
 
 /** @returns null if this cluster did not sign the token, or its credential is no longer valid */
-function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
+function readValidClaims(lookup: Lookup, token: string): VerifiedClaims | null {
   const secret = lookup(secretKey);
   const claims = secret === null ? null : readSignedClaims(secret, token);
   if (claims === null) return null;
@@ -162,19 +192,24 @@ function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
 }
 
 /** Cache of tokens with a valid signature. A client sends the same token with every call. */
-const verifiedTokens = new Map<string, { readonly secret: Bytes; readonly claims: TokenClaims }>();
+const verifiedTokens = new Map<
+  string,
+  { readonly secret: Bytes; readonly claims: VerifiedClaims }
+>();
 const verifiedMax = 1_000;
 const verifiedCharactersMax = 1_024;
 
 /** @returns null unless the secret signed the token */
-function readSignedClaims(secret: Bytes, token: string): TokenClaims | null {
+function readSignedClaims(secret: Bytes, token: string): VerifiedClaims | null {
   const cached = verifiedTokens.get(token);
   if (cached?.secret === secret) return cached.claims;
   const { payload, signature } = splitToken(token);
   const expected = Buffer.from(sign(secret, payload));
   const supplied = Buffer.from(signature);
   if (supplied.length !== expected.length || !timingSafeEqual(supplied, expected)) return null;
-  const claims = parseClaims(payload);
+  const parsed = parseClaims(payload);
+  const id = `${hashBriefly(parsed.fingerprint, 8)}/${hashBriefly(payload, 22)}`;
+  const claims = { ...parsed, id: isPasswordToken(token) ? id : null };
   if (verifiedTokens.size >= verifiedMax) verifiedTokens.clear();
   if (token.length <= verifiedCharactersMax) verifiedTokens.set(token, { secret, claims });
   return claims;
@@ -241,7 +276,7 @@ export async function identify(
   const read = (consistency: Consistency) =>
     service.store.read(
       consistency,
-      (_store, _revisions, lookup) => verifyToken(lookup, token, service.timeMs()),
+      (_store, _revisions, lookup) => acceptToken(service, lookup, token),
       { awaits: "auth" },
     );
   return read(consistency).catch((error: unknown) => {
@@ -250,6 +285,10 @@ export async function identify(
     if (error instanceof EtcdError && mayLag) return read("linearizable");
     throw error;
   });
+}
+
+function hashBriefly(text: string, characters: number): string {
+  return hash("sha256", text, "base64url").slice(0, characters);
 }
 
 function sign(secret: Bytes, payload: string): string {

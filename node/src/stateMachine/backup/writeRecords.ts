@@ -20,6 +20,7 @@ const skippedPrefixes = [
   grantsStartKey,
   // The holder of a backup must not be able to make tokens.
   "auth/secret",
+  "auth/used/",
   // Without these, every lease gets its full TTL, in which its holder can find the new cluster.
   ...["lease/checkpoint", "lease/renewed/"],
 ];

@@ -106,6 +106,7 @@ export const rowKinds: Readonly<Record<SpaceName, readonly RowKind[]>> = {
       "anchorBudgets",
       "auth/enabled",
       "auth/secret",
+      "auth/used/",
       "backup/",
       "clusterVersion",
       "compaction",

@@ -50,6 +50,7 @@ const rows: (readonly [space: SpaceName, key: string, owner: string, value?: str
   ["system", "alarm/noSpace", "cluster"],
   ["system", "auth/enabled", "cluster"],
   ["system", "auth/secret", "cluster"],
+  ["system", "auth/used/01000000/password/token", "cluster"],
   ["system", "backup/last", "cluster"],
   ["system", "clusterVersion", "cluster"],
   ["system", "compaction", "cluster"],
