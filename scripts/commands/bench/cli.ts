@@ -86,7 +86,7 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
   );
   if (misplaced !== undefined) {
     throw new UsageError(
-      `--${misplaced} applies only to --production --vs-etcd; give both, or leave --${misplaced} out`,
+      `--${misplaced} applies only to --production --vs-etcd${misplaced === "rounds" ? ", and to --etcd-tool" : ""}; add those, or leave --${misplaced} out`,
     );
   }
   if (options.recovery === null) return options;

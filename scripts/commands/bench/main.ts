@@ -2,7 +2,7 @@
  * Benchmarks dstack-cluster, alternating with etcd. The members, the load generator and this program share one
  * machine's cores and disk, so results are comparable only within a run. No result is checked against a threshold.
  */
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -357,7 +357,10 @@ function saveResults(figures: object, { options, etcd }: BenchSetup, report: str
   const file = join(outputDir, `${at.replaceAll(":", "-")}.json`);
   const machine = { cores: cpus().length, cpu: cpus()[0]?.model ?? "unknown" };
   const node = process.version;
-  const document = { at, machine, node, etcdVersion: etcd?.version ?? null, options, ...figures };
+  const manifest = readFileSync(new URL("../../../package.json", import.meta.url), "utf8");
+  const { version: release } = JSON.parse(manifest) as { readonly version: string };
+  const etcdVersion = etcd?.version ?? null;
+  const document = { at, release, machine, node, etcdVersion, options, ...figures };
   writeFileSync(file, `${JSON.stringify(document, null, 2)}\n`);
   const baseline = etcd === null ? "" : `${describeEtcdVersion(etcd.version)}\n`;
   const text = `\n${report}\n\n${baseline}written to ${file}`;

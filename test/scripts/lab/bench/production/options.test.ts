@@ -9,6 +9,7 @@ test.each([
   [`${both} --seconds 10 --warm-up 10`, { seconds: 10, warmUp: 10 }],
   [`${both} --rows put,sidecars --sidecars 7`, { rows: ["put", "sidecars"], sidecars: 7 }],
   ["--production", { seconds: 10, warmUp: 10 }],
+  ["--etcd-tool package.json --rounds 2", { vsEtcd: true, rounds: 2 }],
   ["--vs-etcd", { seconds: 10, warmUp: 10 }],
 ])("bench accepts %s", (args, expected) => {
   expect(parseBenchOptions(args.split(" "))).toMatchObject(expected);
@@ -17,6 +18,8 @@ test.each([
 test.each([
   ["--production --rows put", "--rows applies only to --production --vs-etcd"],
   ["--vs-etcd --rounds 3", "--rounds applies only to --production --vs-etcd"],
+  ["--etcd-tool missing", "Expected the program that etcd's tools/benchmark builds"],
+  ["--etcd-tool package.json --production", "cannot be used with"],
   [`${both} --rows lease`, "Expected one or more of sidecars, idle"],
   [`${both} --rounds 0`, "from 1 to 100"],
   [`${both} --loads put`, "select them with --rows"],
