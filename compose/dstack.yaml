@@ -125,6 +125,8 @@ services:
       HEALTH_FILE: ""
       # "on" for clients that read the names of fields in snake_case.
       SNAKE_CASE: "off"
+      # "3.5.24" for clients that refuse a newer etcd.
+      REPORTED_ETCD_VERSION: ""
       # This container's: the rest of the file goes with them.
       HTTP_HOST: "0.0.0.0"
       HTTP_PORT: "8080"

@@ -159,7 +159,8 @@ async function listLogRequests(): Promise<readonly Request[]> {
 
 /** Each method gets all that an outsider can guess: a key's name, the prefixes above it, and the lease. */
 function listEtcdRequests(): readonly Request[] {
-  expect(new Set(Object.values(paths))).toEqual(
+  // RangeStream has no JSON route: rangeStream.test.ts tries it on private keys.
+  expect(new Set([...Object.values(paths), "etcdserverpb.KV/RangeStream"])).toEqual(
     new Set(Object.keys({ ...calls, ...streams }).filter((name) => !name.startsWith("grpc."))),
   );
   const key = btoa(`${bot.prefix}guessed`);

@@ -43,6 +43,7 @@ export type Config = {
   /** Maximum requests per second from one caller; null for no rate limit. */
   readonly rateLimit: number | null;
   /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is trusted. */
+  readonly etcdVersion: string;
   readonly trustedProxies: readonly string[];
   /** Addresses and networks whose connections to the client port and the member port must begin with a PROXY header. */
   readonly proxyProtocolFrom: readonly string[];
@@ -282,6 +283,7 @@ function toConfig(variables: Variables): Config {
     rootPassword: variables.ROOT_PASSWORD ?? null,
     corsOrigins: variables.CORS_ORIGINS,
     rateLimit: variables.RATE_LIMIT ?? null,
+    etcdVersion: variables.REPORTED_ETCD_VERSION,
     trustedProxies: variables.TRUSTED_PROXIES,
     proxyProtocolFrom: variables.PROXY_PROTOCOL_FROM,
     healthFile: variables.HEALTH_FILE ?? null,

@@ -489,6 +489,15 @@ export const variables = {
     setBy: "operator",
     threat: threats.refusedClients,
   },
+  REPORTED_ETCD_VERSION: {
+    // kubeadm 1.34 refuses a version before 3.5.24, and Go's client 3.7 can refuse one before 3.6.
+    schema: oneOf(["3.7.1", "3.5.24"]).default("3.7.1"),
+    group: "clients",
+    description:
+      "The [version of etcd](docs/reference/store.md#the-reported-version) that clients see. It changes only the number.",
+    setBy: "operator",
+    threat: threats.refusedClients,
+  },
   MEASURED_SERVICE: {
     schema: text("the name of a service", (value) => value).optional(),
     group: "attestation",

@@ -361,6 +361,8 @@ export type NodePosition = {
  */
 export type NodeApi = {
   readonly store: StoreAccess;
+  /** The version that etcd's clients see, such as "3.7.1". */
+  readonly etcdVersion: string;
   readonly admitAnchoredCall: AdmitAnchoredCall;
   /**
    * Sends a request to the leader.

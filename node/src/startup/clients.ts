@@ -37,6 +37,7 @@ export async function serveClients(
   const { publicRoutes: routes } = config;
   const isDebug = config.logLevel === "debug";
   const nodeApi = createNodeApi({
+    etcdVersion: config.etcdVersion,
     nodeState,
     nowMs: () => performance.now(),
     callMsMax: config.callMsMax,

@@ -17,6 +17,7 @@ const jsonBytesMax = (requestBytesMax * 4) / 3;
 
 const readOnlyMethods: ReadonlySet<string> = new Set([
   "etcdserverpb.KV/Range",
+  "etcdserverpb.KV/RangeStream",
   "etcdserverpb.Watch/Watch",
   "etcdserverpb.Maintenance/Hash",
   "etcdserverpb.Maintenance/HashKV",

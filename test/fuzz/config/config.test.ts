@@ -93,6 +93,7 @@ const texts: Readonly<Record<string, fc.Arbitrary<string>>> = {
   CLIENT_CA: fc.constant("MIIB"),
   PCCS_CERTIFICATE: fc.constant("MIIB"),
   COLD_START: fc.constantFrom("all", "majority"),
+  REPORTED_ETCD_VERSION: fc.constantFrom("3.7.1", "3.5.24"),
   ALLOW_RESTORE: fc.constantFrom("off", "on"),
   ACCEPT_DATA_LOSS: fc.constantFrom("0123456789abcdef", "0123456789abcdef, fedcba9876543210"),
   DURABILITY: fc.constantFrom("fsync", "none"),

@@ -43,6 +43,7 @@ test("only the required variables are needed, and the others have defaults", () 
     services: [],
     servicesOn: null,
     servicesOff: [],
+    etcdVersion: "3.7.1",
     trustedProxies: [],
     proxyProtocolFrom: [],
     healthFile: null,

@@ -169,6 +169,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
   const logged: string[] = [];
   const service: NodeApi = {
     store: loneStore(),
+    etcdVersion: "3.7.1",
     getServiceContext() {
       const reason = "no service here serves anything itself";
       throw new CallError({ code: "node.unavailable", reason }, reason);

@@ -71,7 +71,7 @@ async function listOpenMethods(): Promise<readonly string[]> {
 function callMethod(path: string): Promise<object> {
   const { ask, listen } = client({ store });
   if (path in calls) return ask(path, etcdRequests[path.split("/")[1] ?? ""] ?? {});
-  const request = path === "etcdserverpb.Watch/Watch" ? { create_request: { key } } : {};
+  const request = path === "etcdserverpb.Watch/Watch" ? { create_request: { key } } : { key };
   const abort = new AbortController();
   return new Promise<object>((resolve, reject) => {
     listen(path, request, abort.signal, (response) => {

@@ -13,6 +13,7 @@ export const canceled = codeNames.indexOf("Canceled");
 
 /** The streaming methods in which the client sends only one message. All other `streams` are bidirectional. */
 const serverStreams = new Set([
+  "etcdserverpb.KV/RangeStream",
   "etcdserverpb.Maintenance/Snapshot",
   "v3electionpb.Election/Observe",
   "grpc.health.v1.Health/Watch",

@@ -54,25 +54,24 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
     schema.downgradeResponse,
     async (call, request) => {
       await requireRoot(call);
-      return downgrade(request);
+      return downgrade(request, call.service.etcdVersion);
     },
   ),
 };
 
-/**
- * The etcd version that nodes implement, and the previous version, which is the only downgrade target that etcd
- * accepts.
- */
-const versions = { current: "3.5", previous: "3.4" };
-
 /** Members are downgraded one by one without preparation, so a downgrade is never in progress. */
-function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>) {
+function downgrade(
+  { action, version }: ValueOf<typeof schema.downgradeRequest>,
+  etcdVersion: string,
+) {
   if (action === "CANCEL") throw new EtcdError("noDowngrade");
   const [, target] = /^(\d{1,9}\.\d{1,9})(?:\.\d{1,9})?$/.exec(version) ?? [];
   if (target === undefined) throw new EtcdError("downgradeFormat");
-  if (target !== versions.previous) throw new EtcdError("downgradeTarget");
+  const minor = Number(etcdVersion.split(".")[1]);
+  // etcd accepts only the previous minor version.
+  if (target !== `3.${minor - 1}`) throw new EtcdError("downgradeTarget");
   if (action === "ENABLE") throw new EtcdError("downgradeByMember");
-  return { version: versions.current };
+  return { version: `3.${minor}` };
 }
 
 /** Keys hashed per step, which takes about 0.3 ms. */
@@ -101,7 +100,12 @@ async function hashKeys({ service, signal }: Call, requested: number) {
     const hash = await clientWork.runSteps(steps);
     // After a compaction, `resolveRevision` refuses a requested revision, or takes the newest one again.
     if (hash === null) continue;
-    return { header: create(header, { revision }), hash, compact_revision: compacted };
+    return {
+      header: create(header, { revision }),
+      hash,
+      compact_revision: compacted,
+      hash_revision: revision,
+    };
   }
 }
 

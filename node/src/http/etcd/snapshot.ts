@@ -13,7 +13,7 @@ import { encodeListing, type Listing } from "../../store/snapshot.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { toAbortSignal } from "./callSignal.ts";
 import { type Call, createResponseHeader } from "./context.ts";
-import { requireRoot } from "./methods.ts";
+import { requireRoot, toStorageVersion } from "./methods.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 
 const sectorBytes = 512;
@@ -48,12 +48,13 @@ export function snapshot(
   /** `remaining_bytes` does not count the hash. */
   function* sendCopy(listing: Listing): Steps<void> {
     const header = createResponseHeader(call, listing.at.data);
+    const version = toStorageVersion(call.service.etcdVersion);
     const hash = createHash("sha256");
     let remainingBytes = Math.ceil(listing.bytes / sectorBytes) * sectorBytes;
 
     function* sendBlob(blob: Buffer, remaining_bytes: number): Steps<void> {
       drained = Promise.withResolvers();
-      const message = { header, remaining_bytes, blob: toBytes(blob.toString("latin1")) };
+      const message = { header, version, remaining_bytes, blob: toBytes(blob.toString("latin1")) };
       const isFlushed = responses.send(create(snapshotResponse, message));
       if (isFlushed || call.signal.aborted) yield;
       else yield* waitFor(untilDrained());

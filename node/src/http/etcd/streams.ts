@@ -8,6 +8,7 @@ import type { Call } from "./context.ts";
 import { healthRequest, healthResponse, watchHealth } from "./health.ts";
 import { keepAlive } from "./keepAlive.ts";
 import { observe } from "./observe.ts";
+import { rangeStream } from "./rangeStream.ts";
 import { snapshot } from "./snapshot.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 import { countTokenUse } from "./tokens.ts";
@@ -29,6 +30,11 @@ export function streaming<Request, Response>(
 }
 
 export const streams: Readonly<Record<string, StreamingMethod>> = {
+  "etcdserverpb.KV/RangeStream": streaming(
+    schema.rangeRequest,
+    schema.rangeStreamResponse,
+    rangeStream,
+  ),
   "etcdserverpb.Watch/Watch": streaming(schema.watchRequest, schema.watchResponse, watch),
   "etcdserverpb.Lease/LeaseKeepAlive": streaming(
     schema.leaseKeepAliveRequest,

@@ -55,6 +55,7 @@ export type NodeApiOptions = {
   readonly nodeState: NodeState;
   readonly nowMs: () => number;
   readonly callMsMax: number;
+  readonly etcdVersion: string;
   /** Writes are refused while the view of the chain is older than this; null for no limit. */
   readonly chainLagMsMax: number | null;
   readonly attest: (nonce: string | null) => Promise<Attestation>;
@@ -135,6 +136,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
         return member.replicated.read((...store) => query(...store, readPoint));
       });
     },
+    etcdVersion: options.etcdVersion,
     wasLeaderlessSince: (sinceMs) => lastRetryMs >= sinceMs,
     isLeaderLost: () => nodeState.member?.isLeaderLost() ?? false,
     leaderHeardAgoMs: () => leaderHeardAgoMs(nodeState),

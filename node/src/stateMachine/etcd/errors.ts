@@ -140,6 +140,8 @@ export const errors = {
     `etcdserver: the answer is too large: expected at most ${responseBytesMax / mebibyte} MiB; ask for fewer keys at a time, by a limit`,
     codes.resourceExhausted,
   ],
+  streamSorted: ["RangeStream does not support custom sort orders", codes.unimplemented],
+  streamFiltered: ["RangeStream does not support revision filters", codes.unimplemented],
   unknownService: ["unknown service", codes.notFound],
   compressed: ["grpc: compressed messages are not supported", codes.unimplemented],
   noSpace: ["etcdserver: mvcc: database space exceeded", codes.resourceExhausted],

@@ -16,6 +16,7 @@ export const hashKVResponse = message({
   ...headerField,
   hash: uint32(2),
   compact_revision: int(3),
+  hash_revision: int(4),
 });
 export const moveLeaderRequest = message({ targetID: uint64(1) });
 export const moveLeaderResponse = message(headerField);
@@ -24,4 +25,5 @@ export const snapshotResponse = message({
   ...headerField,
   remaining_bytes: int(2),
   blob: bytes(3),
+  version: text(4),
 });

@@ -1,9 +1,9 @@
-/** Reads keys like etcd's Range. */
+/** Reads keys like etcd's Range and RangeStream. */
 
-import { type Bytes, type Interval, singleKey } from "../../store/bytes.ts";
+import { type Bytes, type Interval, intersect, singleKey } from "../../store/bytes.ts";
 import { findErasure } from "../../store/erasures.ts";
 import { countSomeKeys } from "../../store/keyCount.ts";
-import { isKept, type Keyspace, readKeyPage } from "../../store/keyspace.ts";
+import { isKept, type Keyspace, readKeyPage, visitInSteps } from "../../store/keyspace.ts";
 import { type Steps, sortSteps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import { ValueUnavailableError, valueSize } from "../../store/storedValues.ts";
@@ -46,9 +46,7 @@ export function toInterval(key: Bytes, end: Bytes): Interval {
 /** @throws EtcdError compacted, futureRevision, emptyKey, rangeTooLarge */
 export function* range(reading: ReadView, request: RangeRequest): Steps<RangeResponse> {
   const { key, range_end, limit, keys_only } = request;
-  if (key === "") throw new EtcdError("emptyKey");
-  const revision = resolveRevision(reading, request.revision);
-  if (revision < reading.findErased(key)) throw new EtcdError("compacted");
+  const revision = resolveRangeRevision(reading, request);
   const selection = createSelection(request, reading.data);
   let count = 0;
   for (const interval of visibleIntervals(toInterval(key, range_end))) {
@@ -82,6 +80,51 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
     const isCleaned = error instanceof ValueUnavailableError && !isKept(reading.data, revision);
     throw isCleaned ? new EtcdError("compacted") : error;
   }
+}
+
+function resolveRangeRevision(reading: ReadView, request: RangeRequest): number {
+  if (request.key === "") throw new EtcdError("emptyKey");
+  const revision = resolveRevision(reading, request.revision);
+  if (revision < reading.findErased(request.key)) throw new EtcdError("compacted");
+  return revision;
+}
+
+/** @throws EtcdError emptyKey, streamSorted, streamFiltered */
+export function requireStreamable(request: RangeRequest): void {
+  if (request.key === "") throw new EtcdError("emptyKey");
+  if (createComparator(request) !== null) throw new EtcdError("streamSorted");
+  if (isFiltered(request)) throw new EtcdError("streamFiltered");
+}
+
+/** A chunk ends with the key that reaches this size. With the largest value it stays below gRPC's default of 4 MiB. */
+const chunkBytes = 262_144;
+
+/**
+ * Selects the next keys of a streamed range: those that begin at `from`, and at most `limit`. It reads no value from disk,
+ * and the caller must stop it if its revision is dropped.
+ *
+ * @throws EtcdError compacted
+ */
+export function* selectChunk(
+  reading: ReadView,
+  request: RangeRequest,
+  from: Bytes,
+): Steps<{ readonly kvs: readonly KeyValue[]; readonly bytes: number }> {
+  const revision = resolveRangeRevision(reading, request);
+  const kvs: KeyValue[] = [];
+  let bytes = 0;
+  const hasRoom = () => bytes < chunkBytes && kvs.length < request.limit;
+  for (const interval of visibleIntervals(toInterval(request.key, request.range_end))) {
+    const rest = intersect(interval, { from, to: null });
+    if (rest === null || !hasRoom()) continue;
+    yield* visitInSteps(reading.data, rest, revision, (version) => {
+      const kv = toKeyValue(version, request.keys_only);
+      kvs.push(kv);
+      bytes += numbersBytes + measureKeyValue(kv);
+      return hasRoom();
+    });
+  }
+  return { kvs, bytes };
 }
 
 function* readSelected(selected: readonly Version[], keysOnly: boolean): Steps<KeyValue[]> {

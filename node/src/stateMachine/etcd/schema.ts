@@ -1,7 +1,7 @@
 /**
  * etcd's messages, version 3, with the names and numbers that its clients use.
  *
- * @see https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/
+ * @see https://etcd.io/docs/v3.7/dev-guide/api_reference_v3/
  */
 import {
   bool,
@@ -70,6 +70,7 @@ export const rangeResponse = message({
   more: bool(3),
   count: int(4),
 });
+export const rangeStreamResponse = message({ range_response: nested(1, () => rangeResponse) });
 export const putRequest = message({
   key: bytes(1),
   value: bytes(2),
@@ -241,6 +242,7 @@ export const alarmResponse = message({
   alarms: repeatedNested(2, () => alarmMember),
 });
 export const statusRequest = emptyMessage;
+const downgradeInfo = message({ enabled: bool(1), targetVersion: text(2) });
 export const statusResponse = message({
   ...headerField,
   version: text(2),
@@ -252,6 +254,9 @@ export const statusResponse = message({
   errors: list(8, "string"),
   dbSizeInUse: int(9),
   isLearner: bool(10),
+  storageVersion: text(11),
+  dbSizeQuota: int(12),
+  downgradeInfo: nested(13, () => downgradeInfo),
 });
 export const defragmentRequest = emptyMessage;
 export const defragmentResponse = headerOnly;
@@ -306,6 +311,7 @@ export type Header = ValueOf<typeof header>;
 export type KeyValue = ValueOf<typeof keyValue>;
 export type RangeRequest = ValueOf<typeof rangeRequest>;
 export type RangeResponse = ValueOf<typeof rangeResponse>;
+export type RangeStreamResponse = ValueOf<typeof rangeStreamResponse>;
 export type PutRequest = ValueOf<typeof putRequest>;
 export type PutResponse = ValueOf<typeof putResponse>;
 export type DeleteRangeRequest = ValueOf<typeof deleteRangeRequest>;

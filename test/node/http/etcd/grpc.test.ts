@@ -85,6 +85,26 @@ test("a response of more than 20 MiB arrives whole, by gRPC and as JSON", async 
   );
 });
 
+test("RangeStream sends more than a client's window, in messages of less than 4 MiB", async () => {
+  const { session } = await open();
+  const keys = ["k1", "k2", "k3", "k4", "k5"];
+  for (const key of keys) await call(session, "etcdserverpb.KV/Put", put(key, key.repeat(500_000)));
+  const all = encodeFramed(schema.rangeRequest, { key: toBytes("k"), range_end: toBytes("l") });
+  const stream = openStream(session, "etcdserverpb.KV/RangeStream").end(all);
+  const trailers = once(stream, "trailers");
+  const received: string[] = [];
+  for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0; ) {
+    const end = 5 + rest.readUInt32BE(1);
+    expect(end).toBeLessThan(4 * 1_048_576);
+    const { range_response } = decode(schema.rangeStreamResponse, rest.subarray(5, end));
+    for (const { key, value } of range_response?.kvs ?? [])
+      if (value === key.repeat(500_000)) received.push(key);
+    rest = rest.subarray(end);
+  }
+  expect(received).toEqual(keys);
+  expect((await trailers)[0]).toMatchObject({ "grpc-status": "0" });
+});
+
 test("a large revision reaches a watch whole, before what follows it, by gRPC and as JSON", async () => {
   const { session, url } = await open();
   const value = "v".repeat(1_000_000);

@@ -43,6 +43,10 @@ test("the hash of a revision is the same before and after compacting to it", asy
   }
   expect(await etcd.ask("etcdserverpb.Maintenance/HashKV", {})).toMatchObject({
     compact_revision: "5",
+    hash_revision: "7",
+  });
+  expect(await etcd.ask("etcdserverpb.Maintenance/HashKV", { revision: 6 })).toMatchObject({
+    hash_revision: "6",
   });
 });
 
@@ -80,12 +84,12 @@ test("a downgrade is validated as in etcd, and never starts", async () => {
   const { ask } = client();
   const downgrade = (action: string, version: string) =>
     ask("etcdserverpb.Maintenance/Downgrade", { action, version });
-  for (const version of ["3.4", "3.4.0"]) {
-    expect(await downgrade("VALIDATE", version)).toMatchObject({ version: "3.5" });
+  for (const version of ["3.6", "3.6.0"]) {
+    expect(await downgrade("VALIDATE", version)).toMatchObject({ version: "3.7" });
   }
   await expect(downgrade("VALIDATE", "3.3")).rejects.toThrow("invalid downgrade target version");
   await expect(downgrade("VALIDATE", "old")).rejects.toThrow("wrong downgrade target version");
-  await expect(downgrade("ENABLE", "3.4")).rejects.toThrow("earlier release, one by one");
+  await expect(downgrade("ENABLE", "3.6")).rejects.toThrow("earlier release, one by one");
   await expect(downgrade("CANCEL", "")).rejects.toThrow("no inflight downgrade job");
 });
 
@@ -97,6 +101,7 @@ test("a snapshot contains the store, and ends with its hash as etcdctl expects",
   const { signal } = new AbortController();
   await etcd.listen("etcdserverpb.Maintenance/Snapshot", {}, signal, (response) => {
     const { blob, remaining_bytes = "0" } = response as { blob: string; remaining_bytes?: string };
+    expect(response).toMatchObject({ version: "3.7.0" });
     blobs.push(Buffer.from(blob, "base64"));
     return remainingBytes.push(Number(remaining_bytes)) > 0;
   });

@@ -36,6 +36,7 @@ function newService() {
     attestationRoot: "other" as const,
   };
   return createNodeApi({
+    etcdVersion: "3.7.1",
     nodeState: newNodeState(self),
     nowMs: () => 1_000,
     callMsMax: 1_000,

@@ -100,6 +100,7 @@ function createApi(
     attestationRoot: "other" as const,
   };
   return createNodeApi({
+    etcdVersion: "3.7.1",
     nodeState: { ...newNodeState(self), member: member as Member },
     nowMs,
     callMsMax: 1_000,
@@ -410,6 +411,7 @@ test("the measured file is served once it is known, unless it is private", () =>
   });
   const unused = () => expect.unreachable();
   const { appCompose } = createNodeApi({
+    etcdVersion: "3.7.1",
     nodeState,
     nowMs: () => 0,
     callMsMax: 1_000,

@@ -90,6 +90,7 @@ export function startNode(options: NodeOptions): Node {
     attestationRoot: "other",
   });
   const service = createNodeApi({
+    etcdVersion: "3.7.1",
     nodeState,
     nowMs: () => performance.now(),
     callMsMax: options.scenario.callMsMax,

@@ -1,15 +1,26 @@
 /** The streaming calls of a program behind `connect --namespace`. As in calls.ts, a call that is not listed is refused. */
 import { leaderRequest, leaderResponse } from "../../../stateMachine/etcd/concurrencySchema.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";
-import { watchRequest, watchResponse } from "../../../stateMachine/etcd/schema.ts";
+import {
+  rangeRequest,
+  rangeStreamResponse,
+  watchRequest,
+  watchResponse,
+} from "../../../stateMachine/etcd/schema.ts";
 import { toBytes } from "../../../store/bytes.ts";
 import { observe } from "../observe.ts";
+import { rangeStream } from "../rangeStream.ts";
 import { type StreamingMethod, streaming, streams } from "../streams.ts";
 import { watch } from "../watch.ts";
 import { prefixName, stripLeader } from "./calls.ts";
 import { getNamespace, prefixRange } from "./keys.ts";
 
 const translated: Readonly<Record<string, StreamingMethod>> = {
+  "etcdserverpb.KV/RangeStream": streaming(rangeRequest, rangeStreamResponse, (call, responses) => {
+    const prefix = getNamespace(call);
+    const handler = rangeStream(call, responses, prefix);
+    return { ...handler, receive: (request) => handler.receive(prefixRange(prefix, request)) };
+  }),
   "etcdserverpb.Watch/Watch": streaming(watchRequest, watchResponse, (call, responses) => {
     const prefix = getNamespace(call);
     // One revision may have a million events, so the watch removes the prefix while it builds them in steps.
