@@ -1,7 +1,7 @@
 /**
  * Messages of etcd's locks and elections, which have their own protobuf packages.
  *
- * @see https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/
+ * @see https://etcd.io/docs/v3.7/dev-guide/api_concurrency_reference_v3/
  */
 import { bytes, int, int64, message, nested } from "./message.ts";
 import { header, keyValue } from "./schema.ts";
