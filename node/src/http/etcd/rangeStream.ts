@@ -104,11 +104,16 @@ function readPinned<Value extends object>(
   { key, range_end, revision }: RangeRequest,
   read: (view: ReadView) => Steps<Value>,
 ): Promise<Value> {
-  return readInSteps(call, "local", function* (rights, store, revisions) {
-    rights.requireRead(toInterval(key, range_end));
-    const steps = read(createReadView(store, revisions));
-    const value = yield* runUnlessCompacted(steps, { store, at: { data: revision } });
-    if (value === null) throw new EtcdError("compacted");
-    return value;
-  });
+  return readInSteps(
+    call,
+    "local",
+    function* (rights, store, revisions) {
+      rights.requireRead(toInterval(key, range_end));
+      const steps = read(createReadView(store, revisions));
+      const value = yield* runUnlessCompacted(steps, { store, at: { data: revision } });
+      if (value === null) throw new EtcdError("compacted");
+      return value;
+    },
+    { awaits: "auth" },
+  );
 }
