@@ -38,6 +38,9 @@ function passwordMethod<Request extends Credentials>(
 ): Method {
   return method(request, response, async (call, message) => {
     await readWithRights(call, "linearizable", (rights) => rights.requireRoot());
+    // If the hash were ignored, the user would get the empty password.
+    if ("hashedPassword" in message && message.hashedPassword !== "")
+      throw new EtcdError("hashedPassword");
     const password = await hashCredentials(call, message);
     return executeCommand(call, service, { request, response }, { ...message, password });
   });

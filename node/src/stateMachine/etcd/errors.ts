@@ -95,6 +95,11 @@ export const errors = {
     "etcdserver: authentication failed, invalid user ID or password",
     codes.invalidArgument,
   ],
+  /** Not in etcd. */
+  hashedPassword: [
+    "etcdserver: hashedPassword is not supported: expected the password itself, in the field password",
+    codes.invalidArgument,
+  ],
   authNotEnabled: ["etcdserver: authentication is not enabled", codes.failedPrecondition],
   invalidToken: ["etcdserver: invalid auth token", codes.unauthenticated],
   /** Not in etcd. Clients reopen the stream, with a new token if they can get one. */

@@ -286,7 +286,12 @@ export const userAddRequest = message({
 export const userNameRequest = message({ name: text(1) });
 export const userGetResponse = message({ ...headerField, roles: list(2, "string") });
 export const userListResponse = message({ ...headerField, users: list(2, "string") });
-export const userPasswordRequest = message({ name: text(1), password: text(2) });
+export const userPasswordRequest = message({
+  name: text(1),
+  password: text(2),
+  /** Refused at the member that receives it, so it is never in a command. */
+  hashedPassword: text(3),
+});
 export const userGrantRoleRequest = message({ user: text(1), role: text(2) });
 export const userRevokeRoleRequest = message({ name: text(1), role: text(2) });
 export const roleAddRequest = message({ name: text(1) });

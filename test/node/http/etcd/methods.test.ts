@@ -76,3 +76,12 @@ test("a read-only transaction sees one revision despite a concurrent compaction"
   const counts = new Set(responses.map(({ response_range }) => response_range.count));
   expect([...counts]).toBeOneOf([["9999"], ["10000"]]);
 });
+
+test("a password's change by its hash is refused, and does not set the empty password", async () => {
+  const { ask } = client();
+  await ask("etcdserverpb.Auth/UserAdd", { name: "ann", options: { no_password: true } });
+  const change = { name: "ann", hashedPassword: base64("a hash") };
+  await expect(ask("etcdserverpb.Auth/UserChangePassword", change)).rejects.toThrow(
+    "hashedPassword is not supported",
+  );
+});
