@@ -124,22 +124,25 @@ linuxTest("HTTP_HOST, PEER_HOST: the node listens on no other address", async ()
   }
 });
 
-test.each([
-  ["", "3.7.1", "3.7.0"],
-  ["3.5.24", "3.5.24", "3.5.0"],
-])("REPORTED_ETCD_VERSION=%s: Status and /version report %s", async (value, version, storage) => {
-  const node = await createTestBed(simulator).serve({ REPORTED_ETCD_VERSION: value });
-  expect((await node.request("GET /version")).body).toEqual({
-    etcdserver: version,
-    etcdcluster: version,
-    storage,
-  });
-  expect((await node.request("POST /v3/maintenance/status", {})).body).toMatchObject({
-    version,
-    storageVersion: storage,
-    dbSizeQuota: expect.stringMatching(/^[1-9]\d{6,}$/),
-    downgradeInfo: {},
-  });
+test("REPORTED_ETCD_VERSION: Status and /version report it", async () => {
+  const cases = [
+    { value: "", version: "3.7.1", storage: "3.7.0" },
+    { value: "3.5.24", version: "3.5.24", storage: "3.5.0" },
+  ];
+  for (const { value, version, storage } of cases) {
+    const node = await createTestBed(simulator).serve({ REPORTED_ETCD_VERSION: value });
+    expect((await node.request("GET /version")).body).toEqual({
+      etcdserver: version,
+      etcdcluster: version,
+      storage,
+    });
+    expect((await node.request("POST /v3/maintenance/status", {})).body).toMatchObject({
+      version,
+      storageVersion: storage,
+      dbSizeQuota: expect.stringMatching(/^[1-9]\d{6,}$/),
+      downgradeInfo: {},
+    });
+  }
 });
 
 test("a WebSocket's handshake counts towards the rate limit", async () => {
