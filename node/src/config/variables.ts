@@ -474,7 +474,7 @@ export const variables = {
     schema: wholeNumber(1, 1_000_000).optional(),
     group: "clients",
     description:
-      "The maximum number of requests per second for each user, or for each address if there is no user. Further requests get 429 with `Retry-After`, or `RESOURCE_EXHAUSTED`. In a gRPC stream each message counts, and is delayed instead of refused. `/health` and `/metrics` are exempt.",
+      "The maximum number of requests per second for each user, or for each address if there is no user. Further requests get 429 with `Retry-After`, or `RESOURCE_EXHAUSTED`. In a stream of gRPC or JSON each message counts, and is delayed instead of refused. `/health` and `/metrics` are exempt.",
     setBy: "operator",
     threat: threats.refusedClients,
   },
