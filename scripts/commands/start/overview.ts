@@ -153,7 +153,7 @@ function exampleCommands(cluster: Cluster, requiresToken: boolean): readonly str
   const authHeader = requiresToken ? ' -H "Authorization: $token"' : "";
   const signIn = [
     `token=$(${curl} -s ${urlAt(0)}/v3/auth/authenticate -d ${shellWord(credentials)} |`,
-    "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # valid for an hour",
+    "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # valid while it is in use",
   ];
   return [
     ...(requiresToken ? signIn : []),

@@ -7,7 +7,8 @@ import type { BacklogEntry } from "./sendBacklog.ts";
 /** Maximum size of one request. Base64 makes it a third longer. */
 export const bodyBytesMax = Math.floor((requestBytesMax * 4) / 3);
 
-const [quote, backslash, openingBrace, closingBrace] = Buffer.from('"\\{}');
+const [quote, backslash] = Buffer.from('"\\');
+const [openingBrace, closingBrace, openingBracket, closingBracket] = Buffer.from("{}[]");
 const whiteSpace = new Set(Buffer.from(" \t\r\n"));
 
 /**
@@ -54,7 +55,7 @@ export async function* readJsonRequests(
   }
 }
 
-/** @returns a function that takes the next bytes, and returns the offset after the object's end; null if it goes on */
+/** @returns a function that takes the next bytes, and returns the offset after the value's end; null if it goes on */
 function createEndFinder(): (chunk: Buffer) => number | null {
   let depth = 0;
   let place: "outside" | "string" | "escape" = "outside";
@@ -64,8 +65,8 @@ function createEndFinder(): (chunk: Buffer) => number | null {
       if (place === "escape") place = "string";
       else if (byte === quote) place = place === "string" ? "outside" : "string";
       else if (place === "string") place = byte === backslash ? "escape" : "string";
-      else if (byte === openingBrace) depth += 1;
-      else if (byte === closingBrace) {
+      else if (byte === openingBrace || byte === openingBracket) depth += 1;
+      else if (byte === closingBrace || byte === closingBracket) {
         depth = Math.max(0, depth - 1);
         if (depth === 0) return offset + 1;
       }

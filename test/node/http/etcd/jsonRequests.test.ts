@@ -63,6 +63,12 @@ test("a malformed first request gets 400", async () => {
   expect((await openCall("watch", `junk ${create}`)).status).toBe(400);
 });
 
+test("an array of requests is refused whole, and not as incomplete JSON", async () => {
+  const { status, next } = await openCall("watch", `[${create}]`);
+  expect(status).toBe(400);
+  expect(await next()).toMatchObject({ message: "the message: expected an object" });
+});
+
 test("a request that is too large gets 413, or ends the stream if that has begun", async () => {
   const large = `{"a":"${"x".repeat(bodyBytesMax)}`;
   expect((await openCall("watch", large)).status).toBe(413);
