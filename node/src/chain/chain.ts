@@ -141,8 +141,8 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ),
   );
   const identification = { endpoints, quorum: rpcQuorum, contract, getReader, log };
-  const { record: recordResults, disagreeing } = createDisagreementLog(log, count);
-  const views = createViews({ ...identification, confirmations, onSettled: recordResults });
+  const { beginRead, disagreeing } = createDisagreementLog(log, count);
+  const views = createViews({ ...identification, confirmations, beginRead });
   const { newestBlockNumber } = views;
   const recentReads = createRecentReads({
     readView: views.read,

@@ -6,7 +6,7 @@ import {
   recordHead,
 } from "../../runtime/contract/chainProgress.ts";
 import type { ChainView } from "../../runtime/ports.ts";
-import type { Settled } from "../endpoints/quorumRead.ts";
+import type { Disagreements } from "../endpoints/disagreements.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
 import { readContractWithQuorum } from "./commonBlock.ts";
 import { type ConfirmationOptions, createConfirmationCheck } from "./confirmation.ts";
@@ -29,9 +29,9 @@ export type Views = {
 };
 
 export function createViews(
-  options: ConfirmationOptions & { readonly onSettled: (settled: Settled<Snapshot>) => void },
+  options: ConfirmationOptions & Pick<Disagreements, "beginRead">,
 ): Views {
-  const { endpoints, quorum, getReader, onSettled } = options;
+  const { endpoints, quorum, getReader, beginRead } = options;
   const isConfirmed = createConfirmationCheck(options);
   let newest: { readonly text: string; readonly chainView: ChainView } | null = null;
 
@@ -58,7 +58,7 @@ export function createViews(
       toKey: ({ text }) => text,
       // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
       isPreferred: ({ state }) => state.block.number >= newestBlockNumber(),
-      onSettled,
+      onSettled: beginRead(),
       turn,
     }).catch((error: unknown) => {
       hasFailed = true;

@@ -2,11 +2,11 @@
 import type { Count, Log } from "../../runtime/ports.ts";
 import { differsOnlyByLag } from "../contract/commonBlock.ts";
 import type { Snapshot } from "../contract/contractReader.ts";
-import type { Settled } from "./quorumRead.ts";
+import type { EndpointFailure, EndpointResult, Settled } from "./quorumRead.ts";
 
 export type Disagreements = {
-  /** Call this with the result of every read. */
-  readonly record: (settled: Settled<Snapshot>) => void;
+  /** Call this when a read begins, and the returned function with its result. */
+  readonly beginRead: () => (settled: Settled<Snapshot>) => void;
   /** Names of the endpoints that were outvoted, or contradicted each other, when they were last asked. */
   readonly disagreeing: () => readonly string[];
 };
@@ -15,15 +15,25 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
   /** The problem of each endpoint at the last read. */
   const problems = new Map<string, string>();
   let disagreeing: readonly string[] = [];
+  /** The number of the newest read that each endpoint has been judged by. */
+  const judgedReads = new Map<string, number>();
+  let readCount = 0;
 
-  function record({ results, failed, agreed }: Settled<Snapshot>): void {
-    const references = results.filter(({ key }) => agreed === null || key === agreed.key);
+  function record(readNumber: number, settled: Settled<Snapshot>): void {
+    const { agreed } = settled;
+    // A slow response may arrive after that to a later read, and is then out of date.
+    const isNewest = ({ endpoint }: EndpointFailure | EndpointResult<Snapshot>) =>
+      readNumber > (judgedReads.get(endpoint.name) ?? 0);
+    const results = settled.results.filter(isNewest);
+    const failed = settled.failed.filter(isNewest);
+    const references = settled.results.filter(({ key }) => agreed === null || key === agreed.key);
     const outvoted = results.filter(
       ({ key, value }) =>
         key !== agreed?.key &&
         !references.some((other) => other.key !== key && differsOnlyByLag(value, other.value)),
     );
     const asked = [...results, ...failed].map(({ endpoint }) => endpoint.name);
+    for (const name of asked) judgedReads.set(name, readNumber);
     disagreeing = [
       ...disagreeing.filter((name) => !asked.includes(name)),
       ...outvoted.map(({ endpoint }) => endpoint.name),
@@ -60,7 +70,14 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
     }
   }
 
-  return { record, disagreeing: () => disagreeing };
+  return {
+    beginRead() {
+      readCount += 1;
+      const readNumber = readCount;
+      return (settled) => record(readNumber, settled);
+    },
+    disagreeing: () => disagreeing,
+  };
 }
 
 function summarize({ state }: Snapshot): object {

@@ -40,7 +40,14 @@ function openEndpoints(snapshots: readonly Snapshot[]) {
   }
   const { log } = recordingLog();
   const onSettled = () => undefined;
-  const views = createViews({ endpoints, quorum: 2, getReader, confirmations: 1, log, onSettled });
+  const views = createViews({
+    endpoints,
+    quorum: 2,
+    getReader,
+    confirmations: 1,
+    log,
+    beginRead: () => onSettled,
+  });
   return async (order: readonly number[]): Promise<bigint> => {
     const reading = views.read();
     for (const position of order) {
