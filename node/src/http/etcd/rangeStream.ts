@@ -4,7 +4,7 @@
  *
  * The keys are counted first, which fixes the revision. Each chunk is then a read of its own, made when the client has
  * taken the one before. So a slow client holds one chunk and no files, and the stream fails if its revision is compacted
- * or its caller loses the permission.
+ * or its caller loses the permission or its token.
  */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readValues, withoutPrefix } from "../../stateMachine/etcd/keyValues.ts";
@@ -30,6 +30,7 @@ import { toAbortSignal } from "./callSignal.ts";
 import { type Call, createResponseHeader, readInSteps } from "./context.ts";
 import { readRange } from "./methods.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
+import { isCredentialValid } from "./tokens.ts";
 
 /** Smaller chunks need no reservation, so a short list never waits for the readers of long ones. */
 const reservedBytesMin = 65_536;
@@ -107,7 +108,8 @@ function readPinned<Value extends object>(
   return readInSteps(
     call,
     "local",
-    function* (rights, store, revisions) {
+    function* (rights, store, revisions, lookup) {
+      if (!isCredentialValid(lookup, call.token)) throw new EtcdError("tokenEnded");
       rights.requireRead(toInterval(key, range_end));
       const steps = read(createReadView(store, revisions));
       const value = yield* runUnlessCompacted(steps, { store, at: { data: revision } });

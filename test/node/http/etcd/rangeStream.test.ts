@@ -47,13 +47,17 @@ const listKeys = (chunks: readonly Chunk[]) =>
   chunks.map(({ kvs = [] }) => kvs.map(({ key }) => atob(key)));
 
 /** Opens a stream whose client lags after every chunk, and waits for the first one. */
-async function openSlowly(store: ReturnType<typeof loneStore>, reservation?: Reservation) {
+async function openSlowly(
+  store: ReturnType<typeof loneStore>,
+  reservation?: Reservation,
+  login: { caller?: string; token?: string } = {},
+) {
   const chunks: Chunk[] = [];
   const ends: string[] = [];
   const controller = new AbortController();
   const { service } = fixture({ store });
   const handler = rangeStream(
-    { service, signal: controller.signal, caller: null, address: "" },
+    { service, signal: controller.signal, caller: null, address: "", ...login },
     {
       send({ range_response }) {
         chunks.push(toJson(rangeResponse, range_response ?? expect.unreachable()));
@@ -140,6 +144,23 @@ test("a stream fails once its caller may no longer read the keys", async () => {
   await etcd.ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
   await etcd.ask("etcdserverpb.Auth/AuthEnable", {});
   expect(await readRest()).toContain("user name is empty");
+  expect(chunks).toHaveLength(1);
+});
+
+test("a stream fails once its caller's password has changed", async () => {
+  const { store, etcd } = await createStore();
+  const root = { name: "root", password: "old" };
+  await etcd.ask("etcdserverpb.Auth/UserAdd", root);
+  await etcd.ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
+  await etcd.ask("etcdserverpb.Auth/AuthEnable", {});
+  const { token } = (await etcd.ask("etcdserverpb.Auth/Authenticate", root)) as { token: string };
+  const { chunks, readRest } = await openSlowly(store, undefined, { caller: "root", token });
+  await etcd.ask(
+    "etcdserverpb.Auth/UserChangePassword",
+    { ...root, password: "new" },
+    { caller: "root" },
+  );
+  expect(await readRest()).toContain("auth token has ended");
   expect(chunks).toHaveLength(1);
 });
 
