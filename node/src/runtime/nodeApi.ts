@@ -288,7 +288,7 @@ export type ReadOptions = {
   /** A linearizable read waits for a leader. Pass false if the caller has a deadline of its own. */
   readonly waitsForLeader?: boolean;
   /** Which of this member's acknowledged writes a local read waits for; by default all. See calls/ownWrites.ts. */
-  readonly awaits?: "all" | "auth";
+  readonly awaits?: "all" | "auth" | "briefly";
 };
 
 /** Access to the store for services with an interface of their own. Calls reject like those of `NodeApi`. */

@@ -16,8 +16,11 @@ export async function handleAlarm(
 ): Promise<AlarmResponse> {
   const { action, memberID } = request;
   // `etcdctl endpoint health` lists the alarms, whoever runs it.
-  await readWithRights(call, "local", (rights) =>
-    action === "GET" ? rights.requireUser() : rights.requireRoot(),
+  await readWithRights(
+    call,
+    "local",
+    (rights) => (action === "GET" ? rights.requireUser() : rights.requireRoot()),
+    { awaits: "auth" },
   );
   if (action === "GET") {
     // A partitioned member responds from its own store.
@@ -53,8 +56,10 @@ export async function listAlarmedMembers(
   { service }: Call,
   consistency: "linearizable" | "local",
 ): Promise<readonly bigint[]> {
-  const alarmedMembers = await service.store.read(consistency, (_store, _revisions, lookup) =>
-    readAlarmedMembers(lookup),
+  const alarmedMembers = await service.store.read(
+    consistency,
+    (_store, _revisions, lookup) => readAlarmedMembers(lookup),
+    { awaits: "briefly" },
   );
   const selfIfFull = service.store.size().isFull ? [toEtcdId(service.status().node.wallet)] : [];
   return [...new Set([...alarmedMembers, ...selfIfFull])];

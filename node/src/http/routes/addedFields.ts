@@ -98,7 +98,7 @@ async function queryLocally(
       const input = { params: {}, query: null, caller };
       return runWithServiceDeadline(definition, () => executeQuery(definition, call, input, local));
     },
-    { awaits: "auth" },
+    { awaits: "briefly" },
   );
   return status === 200 ? value : null;
 }

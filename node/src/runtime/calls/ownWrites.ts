@@ -6,19 +6,22 @@
  *
  * `store.read`, `query` and `receipt` wait here, so a new reader needs no code for it. These are the readers:
  *
- * - They wait for all writes: serializable ranges, requests on a watch stream, the revision in a response's header,
- *   Status, alarms, HashKV, snapshots, local queries of services, streams of tables, and receipts.
+ * - They wait for all writes: serializable ranges, requests on a watch stream, HashKV, snapshots, local queries of services,
+ *   streams of tables, and receipts.
+ * - They wait for all writes, but then respond without them (`awaits: "briefly"`), because operators ask them why a member
+ *   lags: Status, alarms, the revision in the header of MemberList and its like, and the services' fields in `/status`.
  * - They wait only for changes of users and roles (`awaits: "auth"`), because they must not stall at a member that lags:
  *   - Checks of tokens, certificates and permissions, and the size estimate of a transaction. Writes pass through them.
  *   - Keep-alives and `timetolive`. The leader has the last word, whether the lease is found here or not.
  *   - The delivery of events, and the queues of locks and elections. They follow the store from a known revision.
- *   - The services' fields in a member's own reports, such as `/status`.
  * - They never wait: `/log`, sizes, health and metrics, which show how far this member is, and uncommitted reads.
  * - They are linearizable: transactions, lists of leases, proofs, and the first read of an observer or a table's stream.
  */
+import { setTimeout as pause } from "node:timers/promises";
 import { positionAt } from "../../consensus/state/log.ts";
 import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { authHandlers } from "../../stateMachine/etcd/authHandlers.ts";
+import { recordTokenUseService } from "../../stateMachine/etcd/tokenUses.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import type { Member } from "../memberTypes.ts";
 import type { CommandResult, ReadOptions } from "../nodeApi.ts";
@@ -43,13 +46,19 @@ export type OwnWrites = {
   waitUntilApplied(member: Follower, awaits?: ReadOptions["awaits"]): Promise<void> | null;
 };
 
+/** No client waits to see what these commands write. */
+const unseenCommands = new Set([
+  keepAliveCommand,
+  "etcd/lease-time-to-live",
+  recordTokenUseService,
+]);
+const briefWaitMs = 250;
+
 export function createOwnWrites(): OwnWrites {
   const newest: Record<"all" | "auth", OwnWrite | null> = { all: null, auth: null };
   return {
     record({ runner, replicated }, { service, idempotencyKey }, { index, term }, followedTerm) {
-      if (index <= replicated.appliedIndex()) return;
-      // These change no key.
-      if (service === keepAliveCommand || service === "etcd/lease-time-to-live") return;
+      if (index <= replicated.appliedIndex() || unseenCommands.has(service)) return;
       // A result that is repeated for an idempotency key may be from the log before a restore.
       const mayBeForeign =
         idempotencyKey !== null &&
@@ -61,11 +70,13 @@ export function createOwnWrites(): OwnWrites {
         newest.auth = write;
     },
     waitUntilApplied({ runner, calls, replicated }, awaits = "all") {
-      const write = newest[awaits];
+      const write = newest[awaits === "auth" ? "auth" : "all"];
       if (write === null || write.index <= replicated.appliedIndex()) return null;
       const { index, term } = write;
       if (write.isProof) runner.input({ kind: "write-committed", index, term });
-      return calls.waitUntilApplied(index);
+      const applied = calls.waitUntilApplied(index);
+      if (awaits !== "briefly") return applied;
+      return Promise.race([applied.catch(() => undefined), pause(briefWaitMs)]);
     },
   };
 }

@@ -16,7 +16,6 @@ const key = btoa("chaos/own");
 const readers = [
   { reader: "watch", path: "watch", body: { create_request: { key } } },
   { reader: "serializable read", path: "kv/range", body: { key, serializable: true } },
-  { reader: "status", path: "maintenance/status", body: {} },
 ] as const;
 const timeoutMs = 3_000;
 const withHeader = z.object({ header: z.object({ revision: z.coerce.number() }) });

@@ -4,7 +4,7 @@ import { isWrite, type Operation } from "../history.ts";
 /** A read that followed an acknowledged put on the same connection. */
 export type ReadAfterPut = {
   readonly node: string;
-  readonly reader: "watch" | "serializable read" | "status";
+  readonly reader: "watch" | "serializable read";
   readonly putRevision: number;
   /** The revision that the reader saw. A watch delivers everything after it. */
   readonly seenRevision: number;

@@ -23,6 +23,7 @@ import {
 } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { recordTokenUseService } from "../../../../node/src/stateMachine/etcd/tokenUses.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
@@ -496,6 +497,17 @@ test.each(Object.entries(localReaders))(
     await reading;
   },
 );
+
+test("MemberList responds at a member that never applies an acknowledged write", async () => {
+  const { service } = await acknowledgeWrite();
+  const { ask } = client({ store: service.store });
+  expect(await ask("etcdserverpb.Cluster/MemberList", {})).toHaveProperty("header");
+});
+
+test("a local read does not wait for the record of a token's use", async () => {
+  const { service } = await acknowledgeWrite({ service: recordTokenUseService });
+  expect(await service.store.read("local", () => "read")).toBe("read");
+});
 
 test.each([
   { service: "etcd/txn", waiting: 0 },
