@@ -3,7 +3,7 @@ import type { Call } from "../../../../node/src/http/etcd/context.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Machine } from "../cluster/machine.ts";
 import type { Outcome, Request, Result } from "../model/api.ts";
-import { checkUnavailable } from "../oracle/fileChecks.ts";
+import { type CallStart, checkUnavailable, recordCallStart } from "../oracle/fileChecks.ts";
 import type { Oracle } from "../oracle/oracle.ts";
 import { outside, post, random } from "../system/scheduler.ts";
 import { handle } from "./handlers.ts";
@@ -68,11 +68,12 @@ export function pickMachine({ cluster }: Pick<Clients, "cluster">): Machine {
 export function call(clients: Clients, request: Request, machine = pickMachine(clients)) {
   const { oracle } = clients;
   const begun = oracle.begin(machine.site, request);
+  const start = recordCallStart(clients.cluster);
   return new Promise<Outcome>((resolve) => {
     let outcome: Outcome = { unknown: "no response" };
     const connection = connect(machine, String(begun.number), () => {
       oracle.end(begun, outcome);
-      checkIfUnavailable(clients, outcome, begun.begunMs);
+      checkIfUnavailable(clients, outcome, start);
       if (isResult(outcome)) clients.revision = Math.max(clients.revision, outcome.revision);
       resolve(outcome);
     });
@@ -87,9 +88,9 @@ export function call(clients: Clients, request: Request, machine = pickMachine(c
   });
 }
 
-export function checkIfUnavailable({ cluster }: Clients, outcome: Outcome, begunMs: number): void {
+export function checkIfUnavailable({ cluster }: Clients, outcome: Outcome, start: CallStart): void {
   const found = "declined" in outcome && /value written at revision (\d+)/.exec(outcome.declined);
-  if (found) checkUnavailable(cluster, Number(found[1]), begunMs);
+  if (found) checkUnavailable(cluster, Number(found[1]), start);
 }
 
 export function isResult(outcome: Outcome): outcome is Result {

@@ -1,6 +1,8 @@
 /** A client that watches keys, sometimes reads slowly, asks for progress, and resumes at other members. */
+
+import { recordCallStart } from "../oracle/fileChecks.ts";
 import type { WatchCheck, WatchResponse } from "../oracle/watchCheck.ts";
-import { note, nowMs, outside, post, random } from "../system/scheduler.ts";
+import { note, outside, post, random } from "../system/scheduler.ts";
 import { type Clients, checkIfUnavailable, connect, pickMachine } from "./client.ts";
 import { describeError, type OpenWatch, openWatch } from "./handlers.ts";
 
@@ -9,7 +11,7 @@ export function watchForAWhile(clients: Clients, check: WatchCheck): Promise<voi
   const machine = pickMachine(clients);
   const checkResponse = check.open(machine.site);
   const startRevision = check.seen === null ? 0 : check.seen + 1;
-  const begunMs = nowMs();
+  const start = recordCallStart(clients.cluster);
   const isSlow = !clients.isOver && random().chance(0.3);
   note(() => `the watch of ${check.keys.key} opens at site ${machine.site} from ${startRevision}`);
   return new Promise((resolve) => {
@@ -33,7 +35,7 @@ export function watchForAWhile(clients: Clients, check: WatchCheck): Promise<voi
         end(error: unknown): void {
           const outcome = describeError(error);
           connection.reply(() => {
-            checkIfUnavailable(clients, outcome, begunMs);
+            checkIfUnavailable(clients, outcome, start);
             connection.close();
           });
         },

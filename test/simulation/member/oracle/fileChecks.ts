@@ -21,8 +21,18 @@ type Cluster = { readonly machines: readonly Machine[]; readonly calmSinceMs: nu
 /** After a fault, channels must open again and members catch up, before they can supply values. */
 const settleMs = 3_000;
 
+/** When a call began, and the revision that each machine's store had then. */
+export type CallStart = { readonly begunMs: number; readonly revisions: readonly number[] };
+
+export function recordCallStart({ machines }: Cluster): CallStart {
+  const revisions = machines.map(
+    ({ running }) => running?.member?.replicated.read(({ data }) => data.revision) ?? 0,
+  );
+  return { begunMs: nowMs(), revisions };
+}
+
 /** A client was told that a value of this revision is unavailable. @throws Violation if a member could supply it */
-export function checkUnavailable(cluster: Cluster, revision: number, begunMs: number): void {
+export function checkUnavailable(cluster: Cluster, revision: number, start: CallStart): void {
   const { machines, calmSinceMs } = cluster;
   const wrong = (detail: string) =>
     new Violation(
@@ -31,8 +41,10 @@ export function checkUnavailable(cluster: Cluster, revision: number, begunMs: nu
     );
   cover("value unavailable");
   if (!machines.some(({ mayLackValues }) => mayLackValues)) throw wrong("was never damaged");
-  if (begunMs < calmSinceMs + settleMs) return;
-  const copies = machines.flatMap((machine) =>
+  if (start.begunMs < calmSinceMs + settleMs) return;
+  // A member that has caught up only during the call may have been asked too early.
+  const holders = machines.filter((_, index) => (start.revisions[index] ?? 0) >= revision);
+  const copies = holders.flatMap((machine) =>
     listStored(machine)
       .filter(({ modRevision }) => modRevision === revision)
       .map((version) => ({ key: version.key, isIntact: isOnDisk(machine, version) })),
