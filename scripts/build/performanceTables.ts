@@ -4,10 +4,10 @@
  */
 import type { AnchoredRow } from "../lab/bench/anchored/measure.ts";
 import { tabulateAnchored } from "../lab/bench/anchored/report.ts";
-import { isRouteWorkload } from "../lab/bench/load/etcd/workloads.ts";
 import { type OutageFigures, tabulateOutages } from "../lab/bench/outages/report.ts";
 import { outages } from "../lab/bench/outages/schedule.ts";
-import { listWarnings, tabulateComparison } from "../lab/bench/production/report.ts";
+import type { ToolRow } from "../lab/bench/production/etcdTool.ts";
+import { listWarnings, tabulateComparison, tabulateEtcdTool } from "../lab/bench/production/report.ts";
 import { rowNames } from "../lab/bench/production/rows.ts";
 import type { Comparison } from "../lab/bench/production/run.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
@@ -17,14 +17,14 @@ import { tabulateStarts } from "../lab/bench/starts/report.ts";
 import { type Pages, readText } from "./manual/files.ts";
 import { fillSections, formatTable, type Table } from "./manual/markdown.ts";
 
-type Measurement = {
-  readonly subject: string;
-  readonly workload: string;
-  readonly connections: number;
-  readonly perSecond: number;
-  readonly latencyMs: { readonly p50: number; readonly p99: number };
-  readonly cpuMicros: { readonly all: number };
+/** The fields that every report has. */
+type ReportHead = {
+  readonly release: string;
+  readonly etcdVersion: string | null;
+  readonly machine: { readonly cores: number; readonly cpu: string };
 };
+
+type Sections = Readonly<Record<string, Table | string>>;
 
 type FaultResult = {
   readonly fault: string;
@@ -50,19 +50,7 @@ type ScaleRow = {
 
 export function generatePerformancePages(): Pages {
   return new Map([
-    fillPage("docs/performance.md", {
-      production: productionSection(
-        readReport<{ production: Comparison }>("production").production,
-      ),
-      calls: callsTable(),
-      ratios: ratiosTable(),
-      "round-trips": roundTripsTable(),
-      recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
-      outages: outagesTable(),
-      anchored: tabulateAnchored(readReport<{ anchored: AnchoredRow[] }>("anchored").anchored),
-      starts: tabulateStarts(readReport<{ starts: StartTimes[] }>("starts").starts),
-      scale: scaleTable(),
-    }),
+    fillPage("docs/performance.md", addOrigins(createPerformanceSections())),
     fillPage("docs/reference/gas.md", {
       "membership-gas": membershipGasTable(),
       "other-gas": otherGasTable(),
@@ -70,14 +58,37 @@ export function generatePerformancePages(): Pages {
   ]);
 }
 
-function fillPage(
-  path: string,
-  contents: Readonly<Record<string, Table | string>>,
-): [string, string] {
-  const sections = Object.entries(contents).map(([name, content]) => [
-    name,
-    typeof content === "string" ? content : formatTable(content),
-  ]);
+/** Each section has the name of its report. */
+function createPerformanceSections(): Sections {
+  return {
+    production: productionSection(readReport<{ production: Comparison }>("production").production),
+    "etcd-tool": tabulateEtcdTool(readReport<{ etcdTool: ToolRow[] }>("etcd-tool").etcdTool),
+    "round-trips": roundTripsTable(),
+    recovery: recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
+    outages: outagesTable(),
+    anchored: tabulateAnchored(readReport<{ anchored: AnchoredRow[] }>("anchored").anchored),
+    starts: tabulateStarts(readReport<{ starts: StartTimes[] }>("starts").starts),
+    scale: scaleTable(),
+  };
+}
+
+/** Says below each table which programs and machine it has measured. */
+function addOrigins(sections: Sections): Sections {
+  const entries = Object.entries(sections).map(([name, content]) => {
+    const { release, etcdVersion, machine } = readReport<ReportHead>(name);
+    const baseline = etcdVersion === null ? "" : ` and etcd ${etcdVersion}`;
+    const origin = `Release ${release}${baseline}, on ${machine.cores} cores (${machine.cpu}).`;
+    return [name, `${formatSection(content)}\n\n${origin}`];
+  });
+  return Object.fromEntries(entries);
+}
+
+function formatSection(content: Table | string): string {
+  return typeof content === "string" ? content : formatTable(content);
+}
+
+function fillPage(path: string, contents: Sections): [string, string] {
+  const sections = Object.entries(contents).map(([name, each]) => [name, formatSection(each)]);
   return [path, fillSections(readText(path), Object.fromEntries(sections))];
 }
 
@@ -93,50 +104,6 @@ export function productionSection(comparison: Comparison): string {
   }
   const warnings = listWarnings(comparison).map((warning) => `The run warned of ${warning}.`);
   return [formatTable(tabulateComparison(comparison)), ...warnings].join("\n\n");
-}
-
-function callsTable(): Table {
-  const rows = readPairs("calls")
-    .filter(({ ours }) => ours.connections === 64 && ours.workload !== "lease")
-    .flatMap(({ ours, etcd }) => [ours, etcd])
-    .map((measurement) => [
-      `\`${measurement.workload}\``,
-      measurement.subject,
-      ...listFigures(measurement).map((figure) => formatNumber(figure)),
-    ]);
-  return [["load", "system", "requests/s", "p50, ms", "p99, ms", "CPU, µs"], ...rows];
-}
-
-function ratiosTable(): Table {
-  const rows = readPairs("calls").map(({ ours, etcd }) => [
-    `\`${ours.workload}\``,
-    String(ours.connections),
-    ...listFigures(ours).map((figure, index) =>
-      formatNumber(figure / (listFigures(etcd)[index] ?? Number.NaN), 2),
-    ),
-  ]);
-  return [["load", "connections", "requests/s", "p50", "p99", "CPU"], ...rows];
-}
-
-/** Pairs each dstack-cluster measurement with the etcd measurement for the same load, if etcd can run it. */
-function readPairs(report: string): readonly { ours: Measurement; etcd: Measurement }[] {
-  const { measurements } = readReport<{ measurements: readonly Measurement[] }>(report);
-  return measurements
-    .filter(({ subject, workload }) => subject !== "etcd" && !isRouteWorkload(workload))
-    .map((ours) => {
-      const etcd = measurements.find(
-        ({ subject, workload, connections }) =>
-          subject === "etcd" && workload === ours.workload && connections === ours.connections,
-      );
-      if (etcd === undefined) {
-        throw new Error(`${report}.json has no figures for etcd. Run bench with --vs-etcd.`);
-      }
-      return { ours, etcd };
-    });
-}
-
-function listFigures({ perSecond, latencyMs, cpuMicros }: Measurement): readonly number[] {
-  return [perSecond, latencyMs.p50, latencyMs.p99, cpuMicros.all];
 }
 
 function roundTripsTable(): Table {

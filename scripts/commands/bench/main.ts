@@ -252,8 +252,16 @@ async function measureLeaderFailures(
   await settle(setup.options);
   await warmUp(systems, setup.options.warmUp);
   const measured = await measureRecoveries(systems, times, printError);
-  const conditions = setup.options.chains;
-  const chains = await measureChainRecoveries(systems, { conditions, times }, printError);
+  const chains: RecoveryFigures["measured"][number][] = [];
+  // After about twenty failovers in a row, members wait longer for each. So each condition gets a new cluster.
+  for (const [index, condition] of setup.options.chains.entries()) {
+    await Promise.all(systems.splice(0).map((system) => system.stop()));
+    const dataDir = join(setup.dataDir, `chain-${index}`);
+    await startSystems({ ...setup, etcd: null, dataDir }, systems);
+    await settle(setup.options);
+    const plan = { conditions: [condition], times };
+    chains.push(...(await measureChainRecoveries(systems, plan, printError)));
+  }
   return { times, measured, chains };
 }
 
