@@ -7,7 +7,11 @@ import { tabulateAnchored } from "../lab/bench/anchored/report.ts";
 import { type OutageFigures, tabulateOutages } from "../lab/bench/outages/report.ts";
 import { outages } from "../lab/bench/outages/schedule.ts";
 import type { ToolRow } from "../lab/bench/production/etcdTool.ts";
-import { listWarnings, tabulateComparison, tabulateEtcdTool } from "../lab/bench/production/report.ts";
+import {
+  listWarnings,
+  tabulateComparison,
+  tabulateEtcdTool,
+} from "../lab/bench/production/report.ts";
 import { rowNames } from "../lab/bench/production/rows.ts";
 import type { Comparison } from "../lab/bench/production/run.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
