@@ -1,4 +1,4 @@
-/** Who may reach a node, and as whom. */
+/** A running node admits and identifies its callers as it is configured. */
 import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectTcp, createServer } from "node:net";

@@ -1,4 +1,4 @@
-/** Who can get the state out of a node, and into it. */
+/** A running node lets only permitted callers take or restore a backup. */
 import { buffer } from "node:stream/consumers";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, test } from "vitest";
