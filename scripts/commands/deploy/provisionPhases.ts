@@ -7,23 +7,21 @@ import { finishImageMove } from "../../operations/deploy/apps.ts";
 import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { listSeats } from "../../operations/deploy/invitations.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
-import { storeSecrets } from "../../operations/provision/defaults.ts";
-import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
-import { fetchMemberState } from "../../operations/provision/memberState.ts";
-import { isCrowded } from "../../operations/provision/placement.ts";
-import type { Image } from "../../operations/provision/provider.ts";
 import {
   awaitHealth,
   awaitResponse,
-  awaitWallet,
-  changeImage,
-  createCvm,
-  listMembers,
-  observeOutage,
   requireStart,
-  updateMember,
-  updateMembers,
-} from "../../operations/provision/rollout.ts";
+} from "../../operations/provision/awaitMember.ts";
+import { storeSecrets } from "../../operations/provision/defaults.ts";
+import { recordEnvironment } from "../../operations/provision/memberEnvironment.ts";
+import { fetchMemberState } from "../../operations/provision/memberState.ts";
+import { awaitWallet, createCvm } from "../../operations/provision/newMembers.ts";
+import { observeOutage } from "../../operations/provision/observeCluster.ts";
+import { isCrowded } from "../../operations/provision/placement.ts";
+import type { Image } from "../../operations/provision/provider.ts";
+import { updateMembers } from "../../operations/provision/rollingRestart.ts";
+import { listMembers } from "../../operations/provision/rollout.ts";
+import { changeImage, updateMember } from "../../operations/provision/updateMember.ts";
 import { HopelessError, waitUntilSolved } from "../../operations/provision/wait.ts";
 import { type Holders, readHolders } from "./provisionHolders.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";

@@ -22,17 +22,12 @@ import {
 import type { Step } from "../deploy/planTypes.ts";
 import { formatEther, formatPlan, stepsToJson, totalCost } from "../deploy/report.ts";
 import { sendSteps } from "../deploy/sendSteps.ts";
+import { awaitHealth, awaitResponse } from "../provision/awaitMember.ts";
 import { recordEnvironment } from "../provision/memberEnvironment.ts";
-import {
-  awaitHealth,
-  awaitResponse,
-  awaitWallet,
-  changeImage,
-  createCvm,
-  listMembers,
-  updateMember,
-  updateMembers,
-} from "../provision/rollout.ts";
+import { awaitWallet, createCvm } from "../provision/newMembers.ts";
+import { updateMembers } from "../provision/rollingRestart.ts";
+import { listMembers } from "../provision/rollout.ts";
+import { changeImage, updateMember } from "../provision/updateMember.ts";
 import { HopelessError } from "../provision/wait.ts";
 import { type Holding, listNames, releaseToken, warnOfApproval } from "./holding.ts";
 import { type JoinOptions, type JoinPlan, planJoin, type Seat } from "./joinPlan.ts";

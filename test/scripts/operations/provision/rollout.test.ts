@@ -2,20 +2,19 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { awaitHealth } from "../../../../scripts/operations/provision/awaitMember.ts";
 import {
   readBootRecord,
   recordBoot,
 } from "../../../../scripts/operations/provision/bootRecords.ts";
+import { createCvm } from "../../../../scripts/operations/provision/newMembers.ts";
 import type { Cvm, Provider } from "../../../../scripts/operations/provision/provider.ts";
+import { updateMembers } from "../../../../scripts/operations/provision/rollingRestart.ts";
+import { listMembers, type Rollout } from "../../../../scripts/operations/provision/rollout.ts";
 import {
-  awaitHealth,
   changeImage,
-  createCvm,
-  listMembers,
-  type Rollout,
   updateMember,
-  updateMembers,
-} from "../../../../scripts/operations/provision/rollout.ts";
+} from "../../../../scripts/operations/provision/updateMember.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { serveHttp } from "../../../support/servers.ts";
