@@ -11,7 +11,7 @@ import { join, resolve } from "node:path";
 import { mnemonicToAccount } from "viem/accounts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { calls } from "../../node/src/http/etcd/api.ts";
-import { paths } from "../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../node/src/http/etcd/gatewayPaths.ts";
 import { streams } from "../../node/src/http/etcd/streams.ts";
 import { waitForResponse } from "../../node/src/lib/httpResponse.ts";
 import { useCluster } from "../support/cluster.ts";

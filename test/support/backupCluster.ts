@@ -14,7 +14,7 @@ import { createHandlers, listKeysWithOption } from "../../node/src/framework/com
 import type { Host } from "../../node/src/framework/commandTypes.ts";
 import { declareProtection } from "../../node/src/framework/protection.ts";
 import { createApp } from "../../node/src/http/app.ts";
-import { paths } from "../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../node/src/http/etcd/gatewayPaths.ts";
 import { createBackups } from "../../node/src/runtime/backup/backups.ts";
 import { createPrivateSeal } from "../../node/src/runtime/backup/privateSeal.ts";
 import { createRestores } from "../../node/src/runtime/backup/restores.ts";

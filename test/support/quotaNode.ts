@@ -10,7 +10,7 @@ import {
 } from "../../node/src/framework/command.ts";
 import { listTimersDueBy } from "../../node/src/framework/duties.ts";
 import { createApp } from "../../node/src/http/app.ts";
-import { paths } from "../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../node/src/http/etcd/gatewayPaths.ts";
 import {
   createReclaimer,
   reclaimAnonymousShare,

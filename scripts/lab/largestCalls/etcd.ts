@@ -1,7 +1,7 @@
 /** The largest calls of etcd's API, over gRPC and JSON, for every method that the node implements. */
 
 import { calls } from "../../../node/src/http/etcd/api.ts";
-import { paths } from "../../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../../node/src/http/etcd/gatewayPaths.ts";
 import { toJson } from "../../../node/src/http/etcd/json.ts";
 import { requestBytesMax } from "../../../node/src/http/etcd/messages.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { calls } from "../../../node/src/http/etcd/api.ts";
-import { paths } from "../../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../../node/src/http/etcd/gatewayPaths.ts";
 import { toJson } from "../../../node/src/http/etcd/json.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";

@@ -1,7 +1,7 @@
 /** A program in a namespace sees an etcd of its own, and everything that it stores is private. */
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { paths } from "../../../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../../../node/src/http/etcd/gatewayPaths.ts";
 import { namespaceCalls } from "../../../../node/src/http/etcd/namespace/calls.ts";
 import { namespaceStreams } from "../../../../node/src/http/etcd/namespace/streams.ts";
 import {

@@ -5,7 +5,7 @@
 import { request } from "node:http";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { paths } from "../../../../node/src/http/etcd/gateway.ts";
+import { paths } from "../../../../node/src/http/etcd/gatewayPaths.ts";
 import { namespaceCalls } from "../../../../node/src/http/etcd/namespace/calls.ts";
 import { namespaceStreams } from "../../../../node/src/http/etcd/namespace/streams.ts";
 import {
