@@ -18,7 +18,7 @@ import { writeResponse } from "./message/requestId.ts";
 import type { HttpResponse } from "./message/response.ts";
 import { callCommand, type DeclaredCall } from "./routes/calls.ts";
 import type { AppOptions } from "./routes/endpoint.ts";
-import { statusResponse } from "./routes/nodeRoutes.ts";
+import { statusResponse } from "./routes/statusHandlers.ts";
 
 export type HotCalls = ReadonlyMap<string, DeclaredCall>;
 

@@ -5,6 +5,7 @@ import { executeQuery } from "../../framework/query.ts";
 import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
 import type { NodeApi, NodeStatus } from "../../runtime/nodeApi.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
+import { type HttpResponse, jsonResponse } from "../message/response.ts";
 
 /** A request that this node is handling, with the caller's credentials. */
 export type RouteRequest = {
@@ -40,6 +41,10 @@ export async function withAddedFields(
   response: object,
 ): Promise<object> {
   return { ...response, ...(await computeAddedFields(services, request, response)) };
+}
+
+export function appendFields(response: HttpResponse, fields: object): HttpResponse {
+  return { ...response, body: joinJsonObjects(response.body, jsonResponse(fields).body) };
 }
 
 /** Joins the texts of two JSON objects that have no name in common. This is cheaper than serialising a merged copy. */
