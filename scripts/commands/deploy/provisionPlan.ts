@@ -1,57 +1,36 @@
 /** Decides what `deploy --phala` or `deploy --vmm` will do. It asks the chain and the provider, and changes nothing. */
 
-import * as Hex from "ox/Hex";
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
-import { createViemActions } from "../../lib/viem.ts";
 import { phalaEpochProblem, readEpochs } from "../../operations/deploy/appKeyRotation.ts";
-import { chooseRemovedImages, readApps } from "../../operations/deploy/apps.ts";
-import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
-import { isDerivedFrom } from "../../operations/deploy/confirmKmsRoot.ts";
+import { union } from "../../operations/deploy/chooseDeployment.ts";
 import {
-  type Address,
   type Bytes32,
   type Deployment,
-  fileNames,
   type Hosting,
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
-import { findQuorumProblem } from "../../operations/deploy/endpointQuorum.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
-import { readPrices } from "../../operations/deploy/gas.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
-import { readAllowlists } from "../../operations/deploy/membership.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { readStartingDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
-import { openSigner } from "../../operations/deploy/signer.ts";
-import { requireNoHolder } from "../../operations/holder/accounts.ts";
-import {
-  chooseDefaults,
-  chooseRelease,
-  type Defaults,
-} from "../../operations/provision/defaults.ts";
+import type { Defaults } from "../../operations/provision/defaults.ts";
 import { chooseImageChange } from "../../operations/provision/imageChanges.ts";
 import {
   chooseKmsPin,
   describeRetired,
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
-import { openProvider } from "../../operations/provision/openProvider.ts";
 import { createOthersObserver } from "../../operations/provision/otherMembers.ts";
-import { claimCvms, isRemoved, placeMembers } from "../../operations/provision/placement.ts";
 import type { Cvm, Image, Machine, Placement } from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import type { Choices } from "./chainPhase.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
 import type { Mismatches } from "./mismatches.ts";
-import { requireProviderOptions } from "./providerOptions.ts";
-import { adviseRevocation, type Holders, noHolders, readHolders } from "./provisionHolders.ts";
-import { checkLoss } from "./provisionLoss.ts";
-import { checkOffers, chooseDevices, findRemovedOffers, placeAnywhere } from "./provisionOffers.ts";
-import { buildPlacementRequest } from "./provisionPlacement.ts";
-import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
+import { type Draft, draftPlan } from "./provisionDraft.ts";
+import { adviseRevocation, type Holders } from "./provisionHolders.ts";
+import { readAppKmsRoot } from "./provisionKmsRoot.ts";
+import { checkOffers, chooseDevices, findRemovedOffers } from "./provisionOffers.ts";
+import { readFormerEntries } from "./provisionPruning.ts";
+import type { ResolvedOptions } from "./resolveOptions.ts";
 import type { Run } from "./run.ts";
 import { findWayBack } from "./wayBack.ts";
 
@@ -97,9 +76,6 @@ export type ProvisionPlan = {
 };
 
 export type EarlyAdmission = Pick<ProvisionPlan, "rollout" | "placements" | "newcomers">;
-
-/** Stands in until a machine is chosen. */
-const unknownGateway = "gateway.invalid";
 
 /** @param mismatches gets every fault that further checks do not depend on. Unless it stays empty, the plan is not usable. */
 export async function planProvision(run: Run, mismatches: Mismatches): Promise<ProvisionPlan> {
@@ -202,8 +178,6 @@ export async function planProvision(run: Run, mismatches: Mismatches): Promise<P
   };
 }
 
-type Draft = Awaited<ReturnType<typeof draftPlan>>;
-
 /** It reads the folder each time, because the run records the wallets of new members there. */
 function createOthersFetcher(
   { rpc }: Run,
@@ -223,42 +197,6 @@ async function requireEnvironmentKey(
   if (options.phala !== true || !isDeployed) return;
   if ((await readEpochs(rpc, deployment.contract)).current === 0) return;
   throw new Error(`${phalaEpochProblem}: run \`rotate-app-key cancel\`, or move to a new contract`);
-}
-
-async function readFormerEntries(
-  run: Run,
-  { previous, deployment, isDeployed }: Draft,
-  composeHash: Bytes32,
-  retiredHashes: readonly Bytes32[],
-) {
-  const { rpc, options, recovery } = run;
-  const neededHashes = [composeHash, ...retiredHashes];
-  // A pruning would be a second operation of the timelock, so a recovery leaves it to a later run.
-  if (!isDeployed || recovery)
-    return {
-      oldHashes: [],
-      formerHashes: [],
-      formerImages: [],
-      isPruning: false,
-      holders: noHolders,
-    };
-  const { contract } = deployment;
-  const { prune, removeOsImage = [] } = options;
-  const apps = await readApps(rpc, deployment);
-  const osImages = chooseRemovedImages({ prune: true, removeOsImage }, deployment, apps);
-  const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };
-  const allowed = await readAllowlists(rpc, contract, query);
-  const unneeded = allowed.composeHashes.filter((hash) => !neededHashes.includes(hash));
-  // A hash that was allowed in another way may be for the next release, so it alone starts no pruning.
-  const isUpgrade = unneeded.some((hash) => query.composeHashes.includes(hash));
-  const formerImages = osImages.filter((hash) => allowed.osImages.includes(hash));
-  const isPruning =
-    isUpgrade || prune || formerImages.some((hash) => !removeOsImage.includes(hash));
-  const oldHashes = isPruning ? unneeded : [];
-  const holders = await readHolders(run, deployment, composeHash, [...oldHashes, ...formerImages]);
-  const isFree = (hash: Bytes32) => !holders.kept.includes(hash);
-  const formerHashes = oldHashes.filter(isFree);
-  return { oldHashes, formerHashes, formerImages: formerImages.filter(isFree), isPruning, holders };
 }
 
 async function planImageChanges(
@@ -283,73 +221,6 @@ async function planImageChanges(
   return changes;
 }
 
-/** Chooses the members, their machines and the contract's address, on which the provider's offers depend. */
-async function draftPlan(run: Run, { attempt }: Mismatches) {
-  const { rpc, options: given, environment, recorder, recovery } = run;
-  const { dir } = given;
-  const previous = await readStartingDeployment(dir, recovery);
-  requireProviderOptions(given, previous);
-  const chainId = await createViemActions(rpc).getChainId();
-  const { choices, secrets } = await addDefaults(rpc, given, previous, chainId);
-  const draft = chooseDeployment(previous, { ...given, ...choices }, chainId);
-  const members = Object.keys(draft.members);
-  // The hash of a random password gives nothing away.
-  const { ROOT_PASSWORD = "" } = draft.values;
-  if (fileNames.rootPassword in secrets) recorder?.secrets.allowHash(ROOT_PASSWORD);
-  const provider = await openProvider(draft, { ...given, recorder }, environment);
-  const listed = await attempt(() => provider.listMachines());
-  const machines = listed ?? [];
-  const cvms = draft.contract === null ? [] : await provider.listCvms(draft.contract);
-  const placed = claimCvms(previous?.hosting?.members ?? {}, cvms, members);
-  const signer = await openSigner(given, { rpc, priceMax: 0n });
-  if (given.vmm && signer && previous?.contract && previous.creation === undefined)
-    await requireNoHolder(rpc, { ...previous, contract: previous.contract }, signer.address);
-  const loss = await checkLoss(run, { previous, members, placed, cvms, provider });
-  const request = await buildPlacementRequest(run, draft, { machines, placed, cvms });
-  const placements =
-    listed === null
-      ? []
-      : ((await attempt(() => placeMembers(request))) ?? placeAnywhere(members, machines));
-  const gateway =
-    previous?.gateway ?? placements[0]?.machine.gateway.split(":")[0] ?? unknownGateway;
-
-  const { deployment, isDeployed } = await resolveOptions(
-    rpc,
-    { ...given, ...choices, gateway },
-    signer?.address ?? null,
-    recovery,
-  );
-  const { contract, values } = deployment;
-  return {
-    previous,
-    choices: { ...choices, gateway },
-    request,
-    cvms,
-    secrets,
-    source: {
-      unset: given.unset,
-      loss,
-      formerMembers:
-        recovery || members.every((name) => !draft.members[name])
-          ? Object.keys(placed).toReversed()
-          : [],
-      dir,
-      environment,
-      values,
-      contract,
-      provider,
-      // No advice may name a removed machine as an alternative.
-      machines: machines.map((one) => (isRemoved(request, one) ? { ...one, hasRoom: false } : one)),
-      members,
-      gateway,
-    },
-    placed,
-    placements,
-    deployment,
-    isDeployed,
-  };
-}
-
 function addPlacements(
   placed: Hosting["members"],
   placements: readonly Placement[],
@@ -367,72 +238,5 @@ function requireNoNewUpgrade(previous: Deployment | null, composeHash: Bytes32):
   if (!Object.values(previous.members).some(Boolean)) return;
   throw new UsageError(
     "this would change the members and the release or a value at once: change the members first, in a run of its own",
-  );
-}
-
-async function addDefaults(
-  rpc: Endpoint,
-  given: DeployOptions,
-  previous: Deployment | null,
-  chainId: number,
-) {
-  const prices = await readPrices(rpc);
-  const { values, secrets } =
-    previous === null
-      ? await chooseDefaults(given.dir, given.values, prices)
-      : { values: {}, secrets: {} };
-  const kms =
-    given.kms ?? previous?.kms ?? (given.phala === true ? phalaKmsContracts[chainId] : undefined);
-  const choices = {
-    ...(kms === undefined ? {} : { kms }),
-    release: await chooseRelease(given, previous),
-    values: { ...values, ...given.values },
-    gateway: previous?.gateway ?? unknownGateway,
-    // A run that was stopped may have removed them already.
-    remove: given.remove.filter(
-      (name) =>
-        previous === null ||
-        name in previous.members ||
-        !(name in (previous.hosting?.members ?? {})),
-    ),
-    salt: Hex.random(32),
-  };
-  return { choices, secrets };
-}
-
-/** A new contract's address is the app id of the CVMs, so it must be derived from the confirmed root. */
-async function readAppKmsRoot(
-  rpc: Endpoint,
-  options: DeployOptions,
-  { deployment, isDeployed }: Pick<ResolvedOptions, "deployment" | "isDeployed">,
-): Promise<Address> {
-  const root = await readKmsRoot(rpc, options, deployment);
-  if (isDeployed || isDerivedFrom(root, deployment)) return root;
-  const source = options.kmsRoot === undefined ? "it reports now" : "--kms-root names";
-  throw new Error(
-    `--rpc has reported another KMS root than ${root}, which ${source}: expected an endpoint that you trust, and the root that the KMS's operator names`,
-  );
-}
-
-/** The root signs the key to which the members' secrets are encrypted, so one endpoint's word for it is not enough. */
-async function readKmsRoot(
-  rpc: Endpoint,
-  options: DeployOptions,
-  deployment: Deployment,
-): Promise<Address> {
-  const read = (endpoint: Endpoint) => kmsReader(endpoint, deployment.kms).root();
-  // `deploy` compares --kms-root with the endpoint's root.
-  const root = options.kmsRoot ?? (await read(rpc));
-  if (root === options.kmsRoot || root === deployment.hosting?.kmsRoot) return root;
-  const endpoints = {
-    rpcUrl: options.rpc,
-    dir: options.dir,
-    deployment,
-    isUnlocked: options.unlocked !== undefined,
-  };
-  const problem = await findQuorumProblem(endpoints, root, read);
-  if (problem === null) return root;
-  throw new Error(
-    `--rpc reports the KMS root ${root}, ${problem}: expected endpoints that agree, or --kms-root with the root that the KMS's operator names`,
   );
 }
