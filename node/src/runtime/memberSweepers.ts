@@ -19,6 +19,7 @@ import { createDamagedDisksLog } from "./report/damagedDisks.ts";
 import { createFollowerLog } from "./report/followerLog.ts";
 import { createFullStoreLog } from "./report/fullStore.ts";
 import { createShareMonitor } from "./report/shareMonitor.ts";
+import { createStrandedLog } from "./report/strandedLog.ts";
 import {
   createVersionRaiser,
   isTooLargeToConvert,
@@ -101,11 +102,13 @@ export function createAliveMarker({ runner }: MemberCore, peers: Member["peers"]
 export function createReportSweepers(
   options: MemberOptions,
   { replicated, runner }: MemberCore,
+  standing: Pick<Member, "isAbandoned">,
 ): readonly Sweeper[] {
   return [
     createLeaderChangeCounter(options),
     createAbsenceLog(options, runner.replica),
     createDamagedDisksLog(options, runner.replica),
+    createStrandedLog(options.log, runner.replica, standing),
     createFollowerLog(options.log, runner.replica),
     createShareMonitor({
       ...options,

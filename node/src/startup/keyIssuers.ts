@@ -6,6 +6,7 @@ import { hash } from "node:crypto";
 import { ChainError } from "../chain/errors.ts";
 import type { Admission, KeyProof } from "../runtime/attestation.ts";
 import { retry } from "../runtime/lib/retry.ts";
+import type { Log } from "../runtime/ports.ts";
 import type { KmsRoots, SecretsByRoot } from "../runtime/secrets/keyring.ts";
 import { type KeyIssuer, listAppEpochs, recoverKeyIssuer } from "../tee/keyProof.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
@@ -15,6 +16,7 @@ export type OwnIssuerOptions = {
   readonly readLatest: () => Promise<Admission>;
   readonly readAgain: () => Promise<Admission>;
   readonly onWaiting: (reason: string) => void;
+  readonly log: Log;
   readonly signal?: AbortSignal;
 };
 
@@ -48,17 +50,20 @@ export function findIssuer(proof: KeyProof, appId: string, admission: Admission)
  */
 export function identifyOwnIssuer(
   { keyProof, appId, kmsRoot }: Pick<Enclave, "keyProof" | "appId" | "kmsRoot">,
-  { readLatest, readAgain, onWaiting, signal }: OwnIssuerOptions,
+  { readLatest, readAgain, onWaiting, log, signal }: OwnIssuerOptions,
 ): Promise<KeyIssuer> {
   let read = readLatest;
+  let hasWarned = false;
   async function identify(): Promise<KeyIssuer> {
     const admission = await read();
     if (admission.appEpochs === undefined) return { kmsRoot, appEpoch: 0 };
     const issuer = findIssuer(keyProof, appId, admission);
     if (issuer !== null) return issuer;
-    throw new IssuerNotAllowed(
-      "the contract to allow the KMS root and the app epoch of its wallet: see docs/kms-rotation.md",
-    );
+    const reason =
+      "the contract to allow the KMS root and the app epoch of its wallet: see docs/kms-rotation.md";
+    if (!hasWarned) log.warn({ event: "issuer-not-allowed" }, `this node waits for ${reason}`);
+    hasWarned = true;
+    throw new IssuerNotAllowed(reason);
   }
   return retry(identify, {
     signal,

@@ -10,15 +10,16 @@ const loopMsMax = 600_000;
 /** @throws AbortError if the node stops meanwhile */
 export async function slowDownRestartLoop({
   processRecord,
+  log,
   onWaiting,
   signal,
-}: Pick<NodeContext, "processRecord" | "onWaiting" | "signal">): Promise<void> {
+}: Pick<NodeContext, "processRecord" | "log" | "onWaiting" | "signal">): Promise<void> {
   const failedStarts = processRecord.countChainStart();
   if (failedStarts >= startsWithoutPause) {
     const pauseMs = Math.min(firstPauseMs * 2 ** (failedStarts - startsWithoutPause), loopMsMax);
-    onWaiting(
-      `a pause of ${pauseMs / 1_000} s to end, because it has exited ${failedStarts} times in a row: fix the cause, and restart its CVM`,
-    );
+    const reason = `a pause of ${pauseMs / 1_000} s to end, because it has exited ${failedStarts} times in a row: fix the cause, and restart its CVM`;
+    onWaiting(reason);
+    log.warn({ event: "restart-loop" }, `this node waits for ${reason}`);
     await pause(pauseMs, undefined, { signal });
   }
   setTimeout(processRecord.resetChainStarts, loopMsMax).unref();

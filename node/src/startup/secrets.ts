@@ -44,7 +44,7 @@ export async function openSecrets(
   confirmed: ConfirmedView | null,
   firstAdmission: Admission | null,
 ): Promise<NodeSecrets> {
-  const { nodeState, onWaiting, signal } = context;
+  const { nodeState, onWaiting, log, signal } = context;
   const admissions = trackAdmissions(chain, confirmed?.admissions[0]?.admission ?? firstAdmission);
   const { readAdmission } = admissions;
   const readRoots = async () => toKmsRoots(await admissions.readLatest());
@@ -54,7 +54,7 @@ export async function openSecrets(
   }
 
   const { waitingFor } = nodeState;
-  const ownIssuer = await identifyOwnIssuer(enclave, { ...admissions, onWaiting, signal });
+  const ownIssuer = await identifyOwnIssuer(enclave, { ...admissions, onWaiting, log, signal });
   onWaiting(waitingFor);
   const keyring = openKeyring(context, enclave, toKeyringRoot(ownIssuer));
   const sealKeys = await openSealKeys(keyring, lastRoots);

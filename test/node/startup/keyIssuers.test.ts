@@ -13,6 +13,7 @@ import {
 } from "../../../node/src/startup/keyIssuers.ts";
 import { keyChecks } from "../../../node/src/tee/keyProof.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
+import { recordingLog } from "../../support/recorders.ts";
 import { startSimulator } from "../../support/simulator.ts";
 
 const otherRoot = memberId(`0x${"77".repeat(20)}`);
@@ -90,14 +91,17 @@ test("a node waits until it can read a contract that allows its root and its epo
   const epochs = { oldest: 257, current: 258 };
   const later = [admit(epochs, otherRoot), admit(epochs)];
   const reasons: string[] = [];
+  const { log, lines } = recordingLog();
   const issuer = await identifyOwnIssuer(after, {
     readLatest: () => Promise.reject(unreachable("down")),
     readAgain: async () => later.shift() ?? expect.unreachable(),
     onWaiting: (reason) => reasons.push(reason),
+    log,
   });
   expect(issuer).toEqual({ kmsRoot: before.kmsRoot, appEpoch: 258 });
   expect(reasons).toEqual([
     expect.stringMatching(/^the chain: .*down/),
     expect.stringContaining("to allow the KMS root and the app epoch of its wallet"),
   ]);
+  expect(lines).toMatchObject([{ level: "warn", sentence: `this node waits for ${reasons[1]}` }]);
 });

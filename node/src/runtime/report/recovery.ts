@@ -19,7 +19,7 @@ export function describeAwaitedBackup(member: Member | null): string | null {
 }
 
 /** @returns what an old member waits for; null for any other node */
-export function describeAbandonment(member: Member | null): string | null {
+export function describeAbandonment(member: Pick<Member, "isAbandoned"> | null): string | null {
   if (member?.isAbandoned() !== true) return null;
   return "nothing: a recovery has ended this membership, and its wallet cannot register again. Stop this node. Until you delete its disk, `dstack-cluster backup --last-signed` can export the abandoned state";
 }
