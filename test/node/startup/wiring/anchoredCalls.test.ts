@@ -254,7 +254,9 @@ test("neither a response that is too large nor an anchor with another root revea
   const large = "x".repeat(1_000_000);
   for (const name of "12345") await app.post(leader, "/v3/kv/put", app.entry(large, name), null);
   const range = { key: app.entry("", "1").key, range_end: app.entry("", "6").key };
-  expectError(await app.post(leader, "/v3/kv/range", range), 504, "too large");
+  expectError(await app.post(leader, "/v3/kv/range", range), 429, "too large");
+  const success = [{ request_range: range }, { request_put: app.entry("", "7") }];
+  expectError(await app.post(leader, "/v3/kv/txn", { success }), 504, "too large");
   const smaller = await app.post(leader, "/v3/kv/range", { ...range, limit: 3 });
   expect([smaller.anchored, smaller.text.split(btoa(large)).length - 1]).toEqual(["0", 3]);
   contract.logRoot = "ab".repeat(32);

@@ -5,6 +5,8 @@ import { clientWork } from "../../../runtime/lib/clientWork.ts";
 import type { Count } from "../../../runtime/ports.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";
 import { isWorkload } from "../../../stateMachine/etcd/rights.ts";
+import { rangeRequest, type TxnRequest, txnRequest } from "../../../stateMachine/etcd/schema.ts";
+import { isReadOnly } from "../../../stateMachine/etcd/txn.ts";
 import { encodeParts, encodeView } from "../../../stateMachine/etcd/wire.ts";
 import type { Steps } from "../../../store/steps.ts";
 import { toAbortSignal } from "../callSignal.ts";
@@ -31,6 +33,7 @@ const mebibyte = 2 ** 20;
 const appMax = { calls: 256, bytes: 4 * mebibyte };
 const reserve = createWaitingRoom(appMax, { calls: 4 * appMax.calls, bytes: 4 * appMax.bytes });
 const roomText = `expected at most ${appMax.calls} waiting calls of an app with ${appMax.bytes / mebibyte} MiB, and four times that of all apps`;
+const tooLargeText = `its response was too large to hold: ${roomText}; read fewer keys with \`limit\``;
 const timeoutText =
   "its time has run out: if this lasts, check the chain and the leader with `dstack-cluster doctor`";
 
@@ -76,19 +79,21 @@ async function runAndWait(
     );
     // An app that has lost its roles must not spend gas on its refusals.
     await readWithRights(call, "local", (rights) => rights.requireUser(), { awaits: "auth" });
-    const outcome = await runBound(call, anchored, async (bound) => {
+    const isRead =
+      method.request === rangeRequest ||
+      (method.request === txnRequest && isReadOnly(request as TxnRequest));
+    const outcome = await runBound(call, anchored, isRead, async (bound) => {
       const result = await method.run(bound, request);
       const release = await clientWork.runSteps(holdResponse(method, result, reservation));
       if (release === null) return { kind: "tooLarge" };
       releases.push(release);
       return { kind: "result", result };
     });
+    // A read has changed nothing, so its refusal needs no anchor.
+    if (isRead && outcome.kind === "tooLarge") throw new EtcdError("anchorExhausted", tooLargeText);
     await anchored.confirm(signal);
     if (outcome.kind !== "tooLarge") return outcome;
-    throw new EtcdError(
-      "anchorUnconfirmed",
-      `its response was too large to hold: ${roomText}; read fewer keys with \`limit\``,
-    );
+    throw new EtcdError("anchorUnconfirmed", tooLargeText);
   } finally {
     // A cancelled call keeps its room until its own wait has ended too.
     for (const release of releases) void responded.then(release);
@@ -106,6 +111,7 @@ export function enterWaitingRoom(app: string, bytes: number): Reservation {
 async function runBound(
   call: Call,
   { beforeWrite }: AnchoredCall,
+  isRead: boolean,
   run: (bound: Call) => Promise<Outcome>,
 ): Promise<Outcome> {
   const ran = Promise.withResolvers<void>();
@@ -119,6 +125,7 @@ async function runBound(
   } catch (error) {
     if (wasNotRun(error)) throw error;
     if (isDefinite(error)) return { kind: "error", error };
+    if (isRead) throw error;
     // The write may still be committed after any anchor.
     throw new EtcdError(
       "anchorUnconfirmed",

@@ -31,3 +31,29 @@ test.for([
     expect(options.count).toHaveBeenCalledWith("anchored_calls_total", { outcome: "unconfirmed" });
   },
 );
+
+const large = { kvs: [{ key, value: btoa("x".repeat(5 * 2 ** 20)) }] };
+const stopping = new CallError({ code: "node.unavailable", reason: "stopping" }, "stopping");
+
+test.for([
+  ["Range", { key }, large],
+  ["Txn", { success: [{ request_range: { key } }] }, { responses: [{ response_range: large }] }],
+] as const)(
+  "a %s that only reads is refused without an anchor, if it fails or is too large",
+  async ([name, json, response]) => {
+    const anchored = { beforeWrite: vi.fn(), confirm: vi.fn() };
+    const store = { read: async () => undefined };
+    const service = { store, admitAnchoredCall: async () => anchored } as unknown as NodeApi;
+    const options = { recoveriesMax: 0, count: vi.fn(), onReserved: vi.fn(), onConfirmed: vi.fn() };
+    const plain = calls[`etcdserverpb.KV/${name}`] ?? expect.unreachable();
+    const run = vi.fn().mockRejectedValueOnce(stopping);
+    run.mockResolvedValueOnce(fromJson(plain.response, response));
+    const { signal } = new AbortController();
+    const call = { service, caller: "members/app", address: "", signal };
+    const read = () =>
+      withAnchor({ ...plain, run }, options).run(call, fromJson(plain.request, json));
+    await expect(read()).rejects.toBe(stopping);
+    await expect(read()).rejects.toMatchObject({ kind: "anchorExhausted" });
+    expect(anchored.confirm).not.toHaveBeenCalled();
+  },
+);
