@@ -55,7 +55,7 @@ export function requirePrivateCode(
   protection: Pick<Protection, "services">,
 ): void {
   if (!lacksPrivateCode(service, protection)) return;
-  const detail = `${service.name} has private state, but the leader's version of it has no private table: upgrade the leader, or keep a private table in the service`;
+  const detail = `${service.name} has private state, but the leader's version of it has no private table: run a version with a private table at the leader`;
   throw new TemporaryRefusal(503, "private.unavailable", { detail });
 }
 

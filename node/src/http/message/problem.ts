@@ -106,7 +106,7 @@ export const problems = {
   },
   overloaded: { status: 503, outcome: "definite", title: "The node is overloaded" },
   "command.refused": { status: 409, outcome: "definite", title: "The command was refused" },
-  "members.behind": { status: 409, outcome: "definite", title: "Some members are not upgraded" },
+  "members.behind": { status: 409, outcome: "definite", title: "Some members lack this feature" },
   "command.denied": { status: 403, outcome: "definite", title: "Permission denied" },
   "command.failed": { status: 500, outcome: "definite", title: "The service failed" },
   "idempotency.mismatch": {
