@@ -6,7 +6,11 @@ const secretLengthMin = 10;
 
 export function createSecretFilter(environment: Environment): (text: string) => string {
   const { RPC_KEYS = "", DATABASE_PASSWORD = "", BACKUP_S3_CREDENTIALS = "" } = environment;
-  const spellings = [...RPC_KEYS.split(","), DATABASE_PASSWORD, ...BACKUP_S3_CREDENTIALS.split(":")]
+  const spellings = [
+    ...RPC_KEYS.split(","),
+    DATABASE_PASSWORD,
+    ...BACKUP_S3_CREDENTIALS.split(/:(.*)/s),
+  ]
     .map((secret) => secret.trim().toWellFormed())
     .filter(({ length }) => length >= secretLengthMin)
     .flatMap((secret) => [secret, encodeURIComponent(secret), JSON.stringify(secret).slice(1, -1)]);

@@ -67,3 +67,8 @@ test("the secret variables are removed from each line", () => {
   log.info(environment, Object.values(environment).map(encodeURIComponent).join());
   expect(recent.read({}).lines).toEqual([expect.not.stringContaining("planted")]);
 });
+
+test("a secret access key with colons is removed as a whole", () => {
+  const hideSecrets = createSecretFilter({ BACKUP_S3_CREDENTIALS: "id:one:two:three" });
+  expect(hideSecrets("refused one:two:three")).toBe("refused [redacted]");
+});
