@@ -59,9 +59,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 async function startLocally(options: AppOptions): Promise<RunningApp> {
   const { name, dataDir, roles, compose, osImage, machine } = options;
   if ((compose ?? osImage ?? machine) !== undefined) {
-    throw new UsageError(
-      "--compose, --os-image and --machine need a rehearsal: run `npx dstack-cluster deploy --phala --rehearse --keep`, and use them in its workspace",
-    );
+    const remedy = options.dataDirIsDefault
+      ? "run `npx dstack-cluster deploy --phala --rehearse --keep`, and use them in its workspace"
+      : "leave out --data-dir and DSTACK_CLUSTER_DATA_DIR, which choose a local cluster";
+    throw new UsageError(`--compose, --os-image and --machine need a rehearsal: ${remedy}`);
   }
   const layout = createLayout(dataDir);
   requireTls(layout);

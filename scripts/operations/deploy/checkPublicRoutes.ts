@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Config } from "../../../node/src/config/config.ts";
 import type { ServiceSelection } from "../../../node/src/services/catalog.ts";
+import { describeError } from "../../lib/failure.ts";
 import { exportCommit } from "../release/commit.ts";
 import { findServiceProject, serviceFile } from "../release/project.ts";
 import { noCommit, type Release } from "../release/records.ts";
@@ -48,8 +49,10 @@ export async function checkPublicRoutes(
     const lacking = routes.filter((route) => !known.includes(route)).join(", ");
     const outdated = `release ${release.version} does not serve ${lacking}, which the deployment has in PUBLIC_ROUTES: add 'PUBLIC_ROUTES=${known.join()}' to this command`;
     return { refusals: ["PUBLIC_ROUTES" in values ? problem : outdated], warnings: [] };
-  } catch {
-    const warning = `PUBLIC_ROUTES is not checked, because the services of release ${release.version} cannot be loaded here: run this in the service's repository, after \`npm ci\``;
+  } catch (error) {
+    // The message of a process that has failed begins with its whole command.
+    const reason = String(Object(error).stderr ?? "").trim() || describeError(error);
+    const warning = `PUBLIC_ROUTES is not checked, because the services of release ${release.version} cannot be loaded here: ${reason}`;
     return { refusals: [], warnings: [warning] };
   } finally {
     await rm(scratch, { recursive: true, force: true });
@@ -64,7 +67,8 @@ async function exportService(
 ): Promise<string> {
   // The workspace of a rehearsal is not the project, but its record is a link into it.
   const project = findServiceProject() ?? findServiceProject(dirname(await realpath(record)));
-  if (project === null || service === undefined) throw new Error("the service is not here");
+  if (project === null || service === undefined)
+    throw new Error("run this in the service's repository, after `npm ci`");
   if (gitCommit === noCommit) return join(project.folder, serviceFile);
   const folder = join(scratch, "service");
   await exportCommit(project.folder, { id: gitCommit }, folder);

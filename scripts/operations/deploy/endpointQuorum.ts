@@ -95,7 +95,10 @@ async function fetchReport(
 ): Promise<Report> {
   const rpc = withRateLimitRetries(createRpcEndpoint(url, position, callTimeoutMs), callTimeoutMs);
   if (countKeysNeeded([url]) > 0) {
-    return { url, failure: `${rpc.name} needs RPC_KEYS, in the environment or a member's file` };
+    return {
+      url,
+      failure: `${rpc.name} needs RPC_KEYS with a key for each {key} of all URLs, in the environment or a member's file`,
+    };
   }
   try {
     const itsChainId = await createViemActions(rpc).getChainId();

@@ -78,8 +78,12 @@ async function withDeployment(options: LogOptions, deployment: Deployment): Prom
   );
   const keys = [process.env, ...files].map(({ RPC_KEYS }) => RPC_KEYS).find(Boolean);
   const rpcKeys = readRpcKeys(keys ?? "") ?? [];
-  if (rpcKeys.length >= countKeysNeeded(rpc)) return { ...merged, rpc, rpcKeys };
-  throw new UsageError("the deployment's RPC_URLS need keys: set RPC_KEYS, or pass --rpc");
+  const neededCount = countKeysNeeded(rpc);
+  if (rpcKeys.length >= neededCount) return { ...merged, rpc, rpcKeys };
+  const problem = keys ? "is not valid, or has too few keys" : "is not set";
+  throw new UsageError(
+    `RPC_KEYS ${problem}: expected ${neededCount} for the deployment's RPC_URLS, separated by commas; or pass --rpc`,
+  );
 }
 
 async function openRemoteLog(options: LogOptions, deployment: Deployment | null): Promise<ReadLog> {

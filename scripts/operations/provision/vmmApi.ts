@@ -29,7 +29,12 @@ export function openVmmApi(
   { environment, fetch = defaultTransport.fetch }: VmmAccess,
   url: string,
 ): VmmApi {
-  const headers = { "content-type": "application/json", ...buildAuthorization(environment) };
+  const credentials = buildAuthorization(environment);
+  const headers = { "content-type": "application/json", ...credentials };
+  const remedies: Readonly<Record<number, string>> = {
+    401: describeDenial(credentials.authorization),
+    404: "expected the URL of a VMM of dstack 0.6 or newer",
+  };
   async function request(path: string, body: object | null, limitMs: number): Promise<string> {
     const response = await fetch(`${url}${path}`, {
       ...(body === null ? { method: "GET" } : { method: "POST", body: JSON.stringify(body) }),
@@ -65,10 +70,13 @@ export function openVmmApi(
   };
 }
 
-const remedies: Readonly<Record<number, string>> = {
-  401: "set DSTACK_VMM_TOKEN, or DSTACK_VMM_AUTH_USER and DSTACK_VMM_AUTH_PASSWORD",
-  404: "expected the URL of a VMM of dstack 0.6 or newer",
-};
+function describeDenial(authorization: string | undefined): string {
+  const login = "DSTACK_VMM_AUTH_USER and DSTACK_VMM_AUTH_PASSWORD";
+  if (authorization === undefined) return `set DSTACK_VMM_TOKEN, or ${login}`;
+  return authorization.startsWith("Bearer ")
+    ? `it refuses DSTACK_VMM_TOKEN: check that token, or unset it to use ${login}`
+    : `it refuses ${login}: check both`;
+}
 
 function buildAuthorization(environment: NodeJS.ProcessEnv): { readonly authorization?: string } {
   const {

@@ -125,5 +125,7 @@ function requireCurrentLock(exported: Exported): void {
 function locate({ commit, folder }: Omit<Exported, "version">, file: string): string {
   const path = join(folder, file);
   if (existsSync(path)) return path;
-  throw new Error(`commit ${commit.id} has no ${file}: add that file, and commit it`);
+  throw new Error(
+    `commit ${commit.id} has no ${file}: commit that file, after \`git add --force\` if Git ignores it`,
+  );
 }

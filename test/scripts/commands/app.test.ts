@@ -58,3 +58,8 @@ test("without a cluster that has TLS, app names the commands to run", async () =
   });
   await expect(run()).rejects.toThrow(`stop --data-dir ${dataDir}\`, and then \`npx ${start}`);
 });
+
+test("--compose beside --data-dir is not told to start a rehearsal", async () => {
+  const running = main(["bot", "--data-dir", temporaryFolder(), "--compose", "bot.yaml"]);
+  await expect(running).rejects.toThrow("need a rehearsal: leave out --data-dir");
+});

@@ -155,7 +155,11 @@ test.each<readonly [string, () => unknown, string]>([
     "without Git LFS",
   ],
   ["no lock file", () => runShell(project, "git rm package-lock.json"), "has no package-lock.json"],
-  ["no package", () => runShell(project, "git rm *.tgz"), "has no dstack-cluster-1.tgz"],
+  [
+    "no package",
+    () => runShell(project, "git rm *.tgz"),
+    "has no dstack-cluster-1.tgz: commit that file, after `git add --force`",
+  ],
   [
     "a Dockerfile of 0.6.0",
     () => runShell(project, "sed -i.old /VARIANT/d Dockerfile"),

@@ -1,0 +1,26 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import type { Config } from "../../../../node/src/config/config.ts";
+import { checkPublicRoutes } from "../../../../scripts/operations/deploy/checkPublicRoutes.ts";
+import { noCommit, type Release } from "../../../../scripts/operations/release/records.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+test("a service that fails to load in its own repository is reported with its error", async () => {
+  const folder = temporaryFolder();
+  const manifest = { type: "module", dependencies: { "dstack-cluster": "file:a.tgz" } };
+  const record = join(folder, "releases.json");
+  writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
+  writeFileSync(join(folder, "service.ts"), 'throw new Error("SHOP_KEY is not set");');
+  writeFileSync(record, "");
+  const config: Partial<Config> = {
+    publicRoutes: ["GET /shop"],
+    services: ["/app/service.ts"],
+    servicesOn: [],
+    servicesOff: [],
+  };
+  const service = { name: "shop", packageHash: "" };
+  const release = { version: "1.0.0", gitCommit: noCommit, service } as Release;
+  const { warnings } = await checkPublicRoutes(config as Config, release, { record, values: {} });
+  expect(warnings).toEqual([expect.stringMatching(/cannot be loaded here: .*SHOP_KEY is not set/)]);
+});
