@@ -1,4 +1,4 @@
-/** Asks before the first payment for what a CVM needs only afterwards: the key for its secrets, its gateway and its image. */
+/** Asks before the first payment for what a CVM needs only afterwards: the key for its secrets, its gateway and its images. */
 import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -7,6 +7,7 @@ import { isDevelopmentChain } from "../../operations/deploy/nodeEndpoints.ts";
 import type { Variables } from "../../operations/provision/bootRecords.ts";
 import { buildMemberUrl } from "../../operations/provision/memberEnvironment.ts";
 import { HopelessError } from "../../operations/provision/wait.ts";
+import { connectImage } from "../../operations/release/furtherServices.ts";
 import { readReleases, requireRelease } from "../../operations/release/records.ts";
 import { findPullProblem, toManifestUrl } from "../../operations/release/registry.ts";
 import type { ProvisionPlan } from "./provisionPlan.ts";
@@ -25,7 +26,7 @@ export async function checkBoots(
   const found = await Promise.all([
     ...checkKeys(plan),
     ...checkGateways(plan, booting),
-    checkImage(plan),
+    ...(await listImages(plan)).map((image) => checkImage(image, plan)),
   ]);
   const problems = found.filter((problem) => problem !== null);
   const doubts = problems.filter(({ isCertain }) => !isCertain).map(({ text }) => text);
@@ -87,14 +88,25 @@ function checkGateways(
   });
 }
 
-async function checkImage({
+/** Compose starts no service, not even the node, if it cannot pull one of the images. */
+async function listImages({
   deployment,
   placements,
   outdated,
   run: { options },
-}: ProvisionPlan): Promise<Problem | null> {
-  if (placements.length === 0 && !outdated.some(({ hasOtherFile }) => hasOtherFile)) return null;
-  const { image } = requireRelease(await readReleases(options.record), deployment.release);
+}: ProvisionPlan): Promise<readonly string[]> {
+  if (placements.length === 0 && !outdated.some(({ hasOtherFile }) => hasOtherFile)) return [];
+  const release = requireRelease(await readReleases(options.record), deployment.release);
+  const further = Object.values(deployment.furtherServices?.services ?? {}).flatMap(({ image }) =>
+    connectImage.test(image) ? (release.connect?.image ?? []) : image,
+  );
+  return [...new Set([release.image, ...further])];
+}
+
+async function checkImage(
+  image: string,
+  { run: { options } }: ProvisionPlan,
+): Promise<Problem | null> {
   const problem = mayContact(options, toManifestUrl(image)) ? await findPullProblem(image) : null;
   if (problem === null) return null;
   const text = `${image} cannot be pulled from here, because ${problem.reason}`;

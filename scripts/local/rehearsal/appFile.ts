@@ -17,11 +17,17 @@ export type AppFile = {
   readonly warnings: readonly string[];
 };
 
-type Service = Readonly<
-  Partial<Record<"image" | "entrypoint" | "command" | "environment", unknown>>
->;
+type Service = Readonly<Partial<Record<"image" | "command" | "environment", unknown>>>;
 
-const fileSchema = z.object({ services: z.record(z.string(), z.unknown()) });
+/** These fields choose a service's code, or the files and programs in its container. */
+const codeFields = "entrypoint command healthcheck post_start pre_stop volumes".split(" ");
+const fileFields = ["build", "env_file", "extends"];
+
+const fileSchema = z.object({
+  services: z.record(z.string(), z.unknown()),
+  configs: z.unknown().optional(),
+  include: z.unknown().optional(),
+});
 const commandSchema = z.union([
   z.array(z.string()),
   z
@@ -71,6 +77,10 @@ function findSidecar(text: string) {
     );
   }
   const { data: command } = commandSchema.safeParse(sidecar.command);
+  if (command === undefined && typeof sidecar.command === "string")
+    throw new Error(
+      "a rehearsal cannot split a command with quotes or backslashes: expected the sidecar's command as a list",
+    );
   if (command === undefined)
     throw new Error(
       "expected the sidecar's command as a list of strings: YAML reads a bare 0x… or 2379 as a number, so write --contract=0x…, or use quotes",
@@ -80,14 +90,21 @@ function findSidecar(text: string) {
     throw new Error(
       `the compose hash does not cover the variable in ${unmeasured}: expected its value in the file`,
     );
+  const open = [
+    ...services.flatMap(([name, service]) =>
+      listOpenFields(service, service === sidecar).map((field) => `${name}'s ${field}`),
+    ),
+    ...Object.entries(Object(file.data.configs))
+      .filter(([, config]) => !("content" in Object(config)) || hasVariable(config))
+      .map(([name]) => `the config ${name}`),
+    ...(file.data.include === undefined ? [] : ["include"]),
+  ];
   return {
     command: command.map((word) => word.replaceAll("$$", "$")),
     environment: sidecar.environment,
-    warnings: services.flatMap(([name, service]) =>
-      listOpenFields(service, service === sidecar).map(
-        (field) =>
-          `the compose hash does not cover ${name}'s ${field}, so whoever deploys the CVM chooses it: expected the value in the file, and an image by its digest`,
-      ),
+    warnings: open.map(
+      (part) =>
+        `the compose hash does not cover ${part}, so whoever deploys the CVM chooses it: expected the value in the file, and an image by its digest`,
     ),
   };
 }
@@ -96,10 +113,9 @@ function findSidecar(text: string) {
 function listOpenFields(service: Service, isSidecar: boolean): readonly string[] {
   const variables = listVariables(isSidecar ? service.environment : []);
   return [
-    ...(["image", "entrypoint", "command"] as const).filter(
-      (field) =>
-        hasVariable(`${service[field]}`) ||
-        (field === "image" && !`${service[field]}`.includes("@sha256:")),
+    ...(hasVariable(service.image) || !`${service.image}`.includes("@sha256:") ? ["image"] : []),
+    ...Object.entries(service).flatMap(([field, value]) =>
+      fileFields.includes(field) || (codeFields.includes(field) && hasVariable(value)) ? field : [],
     ),
     ...variables.flatMap(([name, value]) =>
       name !== "RPC_KEYS" && hasVariable(value) ? name : [],
@@ -107,8 +123,8 @@ function listOpenFields(service: Service, isSidecar: boolean): readonly string[]
   ];
 }
 
-function hasVariable(text: string): boolean {
-  return text.replaceAll("$$", "").includes("$");
+function hasVariable(value: unknown = null): boolean {
+  return JSON.stringify(value).replaceAll("$$", "").includes("$");
 }
 
 /** Compose takes a mapping or a list, and passes on a variable that has no value. */

@@ -164,7 +164,8 @@ const secretRemedies: Readonly<Record<string, string>> = {
     "; write {key} in the URL, and put the key in RPC_KEYS, after the keys of RPC_URLS",
   DATABASE_URL: "; put the password in DATABASE_PASSWORD",
 };
-const credentialPattern = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
+const keyPattern = /[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
+const credentialPattern = new RegExp(`//[^/]*@|${keyPattern.source}`);
 
 /** Lists values that look like secrets, one sentence each. The sentences do not contain the values. */
 export function findSecrets(
@@ -176,7 +177,7 @@ export function findSecrets(
   const inValues = Object.entries(others).flatMap(([name, value]) =>
     value.split(",").flatMap((entry, index) => {
       // A database URL is a secret only if it has a password.
-      const pattern = name === "DATABASE_URL" ? /:[^/:@]+@/ : credentialPattern;
+      const pattern = name === "DATABASE_URL" ? /:[^/:@]+@|[?&]password=[^&]/ : credentialPattern;
       if (!pattern.test(entry.trim())) return [];
       const remedy = secretRemedies[name] ?? "";
       return [
@@ -184,9 +185,13 @@ export function findSecrets(
       ];
     }),
   );
+  const urls: readonly string[] =
+    JSON.stringify(furtherServices).match(/\w+:\/\/[^\s"',\\]+/g) ?? [];
   // A password with `$` is put together when the container starts.
-  return /:\/\/[^\s/@"]*:[^\s/@"$]+@/.test(JSON.stringify(furtherServices))
-    ? [...inValues, "--with: a URL seems to contain a password, but the file is public"]
+  const hasSecret = (url: string) =>
+    /\/\/[^/@]*:[^/@$]+@|[?&]password=[^$&]/.test(url) || keyPattern.test(url);
+  return urls.some(hasSecret)
+    ? [...inValues, "--with: a URL seems to contain a password or a key, but the file is public"]
     : inValues;
 }
 

@@ -20,6 +20,9 @@ export function computeComposeHash(file: Uint8Array): string {
   return createHash("sha256").update(file).digest("hex");
 }
 
+/** `file` belongs to `extends`, and to a config or a secret. */
+const fileKeys = ["env_file", "label_file", "include", "file"];
+
 /** No guest could boot from the file. */
 export class AppComposeError extends Error {
   override readonly name = "AppComposeError";
@@ -41,7 +44,7 @@ export function findUnpinnedInputs(file: Uint8Array): readonly string[] {
     ...findYamlValues("build", line).map(
       () => `line ${index + 1} builds an image: expected image: name@sha256:…, made beforehand`,
     ),
-    ...["env_file", "include"]
+    ...fileKeys
       .filter((key) => findYamlValues(key, line).length > 0)
       .map((key) => `line ${index + 1} reads another file by ${key}: expected its content here`),
     ...findYamlValues("image", line).flatMap((image) => checkImagePinned(image, index + 1)),

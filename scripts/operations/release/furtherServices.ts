@@ -122,6 +122,13 @@ function findFileProblems(file: FurtherServices): readonly string[] {
       findServiceProblems(service, file).map((problem) => `services.${name}.${problem}`),
     ),
     ...findPortConflicts(Object.values(services).flatMap(({ ports = [] }) => ports)),
+    ...Object.values(services)
+      .flatMap(({ container_name: name }) => name ?? [])
+      .filter((name, index, names) => names.indexOf(name) < index)
+      .map((name) => `container_name: ${name} is used twice; expected another for one of them`),
+    ...Object.keys(services)
+      .filter((name) => listNeeded(name, services).has(name))
+      .map((name) => `services.${name}: it depends on itself, so Compose would start no service`),
     ...Object.keys(volumes)
       .filter((name) => Object(volumes[name]).external)
       .map((name) => `volumes.${name}.external: a new CVM has no volumes; expected none`),
@@ -134,13 +141,9 @@ function findServiceProblems(
   { image, ...service }: FurtherService,
   file: FurtherServices,
 ): readonly string[] {
-  const { depends_on: needed = [], volumes = [], ports = [], post_start, pre_stop } = service;
+  const { volumes = [], ports = [], post_start, pre_stop } = service;
   const isPinned = connectImage.test(image) || (isByDigest(image) && !image.includes("$"));
   const unset = [service, post_start, pre_stop].flat().flatMap(listUnset);
-  const references = [
-    ...(Array.isArray(needed) ? needed : Object.keys(needed)).map((name) => ["depends_on", name]),
-    ...["pid", "ipc"].map((field) => [field, /^service:(.*)/.exec(`${service[field]}`)?.[1]]),
-  ];
   const known = [...reservedServices, ...Object.keys(file.services)];
   return [
     ...(isPinned
@@ -150,8 +153,8 @@ function findServiceProblems(
       field in service ? [`${field}: ${reason}`] : [],
     ),
     ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
-    ...references
-      .filter(([, name]) => name !== undefined && !known.includes(name))
+    ...listReferences(service)
+      .filter(([, name]) => !known.includes(name))
       .map(([field, name]) => `${field}: there is no service ${name}`),
     ...listConfigs(service)
       .filter((name) => !Object.hasOwn(file.configs ?? {}, name))
@@ -162,6 +165,30 @@ function findServiceProblems(
     ...volumes.flatMap((each) => findMountProblems(each, file)),
     ...Object.entries(service).flatMap(([field, value]) => findValueProblems(value, field)),
   ];
+}
+
+/** The other services that a service names, each with the field that does. */
+function listReferences(
+  service: Readonly<Record<string, unknown>>,
+): readonly (readonly [field: string, name: string])[] {
+  const { depends_on: needed } = service;
+  const names: string[] = Array.isArray(needed) ? needed : Object.keys(Object(needed));
+  return [
+    ...names.map((name) => ["depends_on", name] as const),
+    ...["pid", "ipc"].flatMap((field) => {
+      const [, name] = /^service:(.*)/.exec(`${service[field]}`) ?? [];
+      return name === undefined ? [] : [[field, name] as const];
+    }),
+  ];
+}
+
+/** The services that must start before this one, directly or through others. */
+function listNeeded(name: string, services: FurtherServices["services"]): ReadonlySet<string> {
+  const listDirect = (one: string) => listReferences(services[one] ?? {}).map(([, other]) => other);
+  // The set grows during the loop.
+  const needed = new Set(listDirect(name));
+  for (const one of needed) for (const other of listDirect(one)) needed.add(other);
+  return needed;
 }
 
 /** The variables that a service, or one of its hooks, names without a value. */

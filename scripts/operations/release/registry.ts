@@ -75,10 +75,10 @@ async function fetchManifest(image: string): Promise<Response> {
   });
 }
 
-/** Follows Docker: a name without a host is one of Docker Hub, and a registry on this machine needs no TLS. */
+/** Follows Docker: a name without a host is one of Docker Hub, a digest overrides a tag, and a registry on this machine needs no TLS. */
 export function toManifestUrl(image: string): string {
   const [, host = "docker.io", name = "", digest] =
-    /^(?:([^/]*[.:][^/]*|localhost)\/)?(.+)@(.+)$/.exec(image) ?? [];
+    /^(?:([^/]*[.:][^/]*|localhost)\/)?(.+?)(?::[^/]*)?@(.+)$/.exec(image) ?? [];
   if (host !== "docker.io" && host !== "index.docker.io")
     return `${isLoopback(`http://${host}`) ? "http" : "https"}://${host}/v2/${name}/manifests/${digest}`;
   return `https://registry-1.docker.io/v2/${name.includes("/") ? "" : "library/"}${name}/manifests/${digest}`;

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { readAppFile } from "../../../scripts/local/rehearsal/appFile.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
-function read(services: string) {
+function read(services: string, rest = "") {
   const path = join(temporaryFolder(), "app.yaml");
-  writeFileSync(path, `services: { shop: { image: shop@sha256:00 }, ${services} }`);
+  writeFileSync(path, `services: { shop: { image: shop@sha256:00 }, ${services} }\n${rest}`);
   return readAppFile(path, { rpc: "http://127.0.0.1:464", basePort: 0 }, { RPC_KEYS: "mine" });
 }
 
@@ -39,6 +39,7 @@ test.each([
   ["a: 1", "the service a has no fields"],
   ["a: [", "app.yaml"],
   ["a: { command: [--attest, --contract, 0x12] }", "reads a bare 0x… or 2379 as a number"],
+  [`a: { command: --attest --contract "0x12" }`, "cannot split a command with quotes"],
   ["a: { command: [--attest, --contract=$CONTRACT] }", "does not cover the variable"],
   ["a: { command: [--attest, --rpc=https://eth.example] }", "its own chain"],
   ["a: { command: [--attest, --rpc, http://127.0.0.1:1] }", "its own chain"],
@@ -56,7 +57,18 @@ test.each([
   ["entrypoint: [$PROGRAM], environment: [NODE_OPTIONS]", ["a's entrypoint", "a's NODE_OPTIONS"]],
   ["}, b: { image: $IMAGE, command: $COMMAND", ["b's image", "b's command"]],
   ["}, b: { image: 'b:latest'", ["b's image"]],
+  ["healthcheck: { test: $CHECK }, volumes: ['$CODE:/app']", ["a's healthcheck", "a's volumes"]],
+  ["post_start: [{ command: $HOOK }], env_file: a.env", ["a's post_start", "a's env_file"]],
+  ["healthcheck: { test: $$CHECK }, ports: ['$PORT:80']", []],
 ])("the file with %s leaves %j open", (fields, open) => {
   const { warnings } = read(`a: { image: a@sha256:00, command: [--attest], ${fields} }`);
   expect(warnings).toEqual(open.map((each) => expect.stringContaining(each)));
+});
+
+test("configs from outside the file, and included files, are left open", () => {
+  const configs = "configs: { a: { content: $$A }, b: { content: $B }, c: { file: c.sh } }";
+  const sidecar = "a: { image: a@sha256:00, command: [--attest] }";
+  expect(read(sidecar, `${configs}\ninclude: [more.yaml]`).warnings).toEqual(
+    ["config b", "config c", "include"].map((each) => expect.stringContaining(each)),
+  );
 });

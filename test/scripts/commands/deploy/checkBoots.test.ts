@@ -1,8 +1,11 @@
 /** A plan asks for the key, the gateway and the image before anything is paid. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { get } from "../../../../scripts/clusterAccess/request.ts";
 import { readReleases, writeReleases } from "../../../../scripts/operations/release/records.ts";
 import { publicDigest, startFakeRegistry } from "../../../support/fakeRegistry.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 
 const bed = await useDeployBed();
@@ -65,6 +68,21 @@ test("an image that needs a login stops a deployment and an upgrade, but not a r
   await bed.reset({ members: 0 });
   await bed.expectRefusal(dryRun, "its registry asks for a login");
   await expectWarning([...dryRun, "--despite-silence"], /warning: .* asks for a login/);
+});
+
+test("an image of --with that needs a login stops a deployment too, and a public one with a tag does not", async () => {
+  await bed.reset({ members: 0 });
+  const [registry, file] = [await startFakeRegistry(), join(temporaryFolder(), "with.json")];
+  const services = {
+    a: { image: `${registry}/single:17@${publicDigest}` },
+    b: { image: `${registry}/private@${publicDigest}` },
+  };
+  writeFileSync(file, JSON.stringify({ services }));
+  const { code, stderr } = await bed.deploy([...dryRun, "--with", file]);
+  expect([code === 0, stderr.match(/\S+(?= cannot be pulled)/g)]).toEqual([
+    false,
+    [services.b.image],
+  ]);
 });
 
 test.each([

@@ -57,6 +57,7 @@ test.each<readonly [change: object, warning: string | null]>([
   [{ more: ["TLS=off"] }, "hosts can read and change"],
   [{ more: ["--public-logs"] }, "anyone can read the logs"],
   [{ more: ["--compose-hash", "c1".repeat(32)] }, "check it first with `compose-hash"],
+  [{ more: ["DATABASE_URL=postgres://db/x?password=sesame"] }, "DATABASE_URL: entry 1 seems to"],
   [{ more: ["DATABASE_URL=postgres://me:sesame@db/x"] }, "DATABASE_URL: entry 1 seems to contain"],
 ])("a dry run with %j succeeds, and warns: %s", async (change, warning) => {
   const { code, output, complaint } = await deploy("--dry-run", "--json", ...toArgs(change));

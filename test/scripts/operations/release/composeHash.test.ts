@@ -50,6 +50,9 @@ test.each<readonly [line: string, openEnd: RegExp]>([
   ["    build: .", /^line 2 builds an image: expected image: name@sha256:…, made beforehand$/],
   ["    env_file: .env", /^line 2 reads another file by env_file/],
   ["include: [oci://x/y:1]", /^line 2 reads another file by include/],
+  ["    extends: { file: /dstack/user_config, service: a }", /reads another file by file/],
+  ["    file: /dstack/user_config", /^line 2 reads another file by file/],
+  ["    label_file: labels", /^line 2 reads another file by label_file/],
   ["    build:", /^line 2 builds an image/],
   ["  a: { build: . }", /^line 2 builds an image/],
 ])("the Compose line %s is reported as not pinning an image", (line, problem) => {

@@ -194,6 +194,14 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("volumes: [{ type: volume, target: /a }]"), "every upgrade would empty /a;"],
   [serviceWith("volumes: !override []"), "!override"],
   [serviceWith("depends_on: [b]"), "there is no service b"],
+  [
+    serviceWith(`depends_on: [b] }, b: { image: "b@${digest}", pid: "service:a"`),
+    "services.a: it depends on itself",
+  ],
+  [
+    serviceWith(`container_name: db }, b: { image: "b@${digest}", container_name: db`),
+    "container_name: db is used twice",
+  ],
   [serviceWith("pid: 'service:b'"), "a.pid: there is no service b"],
   [serviceWith("ipc: 'service:b'"), "a.ipc: there is no service b"],
   [serviceWith("external_links: [b]"), "a.external_links: all services share"],
