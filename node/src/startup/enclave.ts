@@ -1,3 +1,4 @@
+/** Connects a starting node to its enclave (tee/own/enclave.ts), and checks that it runs as the measured file says. */
 import { findForbiddenHostVariables } from "../config/hostVariables.ts";
 import { findUnmeasuredVariables } from "../config/measuredVariables.ts";
 import { getErrorMessage } from "../errors.ts";

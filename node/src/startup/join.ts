@@ -4,8 +4,9 @@
  * Each step creates a part from the parts before it. Clients are served all the while, so the node's state gets each
  * result as soon as it exists.
  *
- * `connectToGuestAgent` derives the key (tee/own/enclave.ts), `attestation.prove` gets the quote (tee/own/proveBoot.ts),
- * and `register` registers the NFT (runtime/contract/nftRegistration.ts).
+ * - `connectToGuestAgent` (startup/enclave.ts) derives the key, in tee/own/enclave.ts.
+ * - `attestation.prove` (tee/attestation.ts) gets the quote, in tee/own/proveBoot.ts.
+ * - `register` (startup/chain.ts) registers the NFT, in runtime/contract/nftRegistration.ts.
  */
 import { fillPlaceholders } from "../config/placeholders.ts";
 import { anchoringService } from "../runtime/anchoring/leaderRequests.ts";

@@ -1,6 +1,10 @@
 /**
  * Executes clients' requests on the active leader, for as long as one turn of the event loop allows.
  *
+ * This is where only the elected leader may change the state: any other member executes nothing, and `onPropose` then
+ * declines the requests. stateMachine/stateMachine.ts turns a request into writes. Next, consensus/replication/replicate.ts
+ * sends those to the followers.
+ *
  * A request that takes longer, such as the deletion of a million keys, continues in the next turn. Later requests wait
  * behind it, but reads and the members' messages do not. The same applies while a request waits for a value on the
  * disk.

@@ -1,8 +1,8 @@
 /**
  * A number that only grows: the shortest example of a service.
  *
- * Only the elected leader runs a command's handler, in stateMachine/stateMachine.ts. The other members forward commands
- * to it, and apply the writes that it replicates in consensus/replication/replicate.ts.
+ * Only the elected leader runs a command's handler, which runtime/state/executor.ts checks. The other members forward
+ * commands to it, and apply the writes that it replicates in consensus/replication/replicate.ts.
  */
 import { service, value, z } from "../../framework/service.ts";
 import { originalFields } from "./originalFields.ts";

@@ -1,7 +1,7 @@
 /**
  * This process's enclave: its identity, the key derivation of its wallet, and quotes, all through dstack's guest agent.
- * `readEnclave` derives the wallet; keyProof.ts has the derivation path and its proof. Next, proveBoot.ts gets
- * the quote that binds this wallet to the enclave's code.
+ * `readEnclave` derives the wallet, agent.ts calls the SDK's `getKey`, and ../keyProof.ts has the derivation path and its
+ * proof. Next, proveBoot.ts gets the quote that binds this wallet to the enclave's code.
  *
  * Safety assumes: the socket is the guest agent's own, as it is inside a CVM. Liveness assumes: the guest agent
  * responds sooner or later. Until then `openEnclave` waits.

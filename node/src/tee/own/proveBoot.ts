@@ -1,6 +1,6 @@
 /**
  * Gets this boot's attestation quote, which binds its wallet, its keys, the cluster and a recent block to the code that
- * runs. `proveStatement` makes one such proof, and `createBootProver` keeps it fresh.
+ * runs. `proveStatement` makes one such proof, and `createBootProver` keeps it fresh. agent.ts calls the SDK's `getQuote`.
  *
  * Peers check the proof in ../verifyBoot.ts. Next, runtime/contract/nftRegistration.ts registers the wallet with the
  * quote's hash.
