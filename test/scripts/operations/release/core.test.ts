@@ -1,10 +1,11 @@
 /** The modules and packages of the images, without building them. */
 import { execFile } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
-import { cp, symlink, unlink } from "node:fs/promises";
+import { cp, mkdir, rm, symlink, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { build } from "rolldown";
 import { beforeAll, expect, test } from "vitest";
 import { builtInNames, coreNames } from "../../../../node/src/services/catalog.ts";
 import {
@@ -13,6 +14,7 @@ import {
   pruneLockFile,
 } from "../../../../scripts/operations/release/imagePackages.ts";
 import { sharedFolder } from "../../../support/folders.ts";
+import { listPackageFiles, measureImage, readStatedSize } from "./imageSizes.ts";
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, "../../../..");
@@ -20,16 +22,54 @@ const folder = sharedFolder();
 const [core, node] = [join(folder, "core"), join(folder, "node")];
 const sidecar = join(folder, "sidecar/app");
 const lock: LockFile = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
+/** The files of packages that the sidecar's image gets. */
+let sidecarPackageFiles: readonly string[] = [];
 
 beforeAll(async () => {
   const strip = (...args: readonly string[]) =>
     execute(process.execPath, ["scripts/operations/release/strip.ts", ...args], { cwd: root });
   await Promise.all([
-    strip("--core", core, "node/src/main.ts"),
-    strip(node, "node/src/main.ts"),
+    strip("--core", core, "node/src/main.ts", "node/src/services/signed.ts"),
+    strip(node, "node/src/main.ts", "node/src/services/events/library.ts"),
     strip(sidecar, "scripts/commands/connect/alone.ts"),
   ]);
-}, 120_000);
+  const installed = join(sidecar, "../node_modules");
+  await installSidecarPackages(installed);
+  await cp(join(root, "package.json"), join(sidecar, "package.json"));
+  sidecarPackageFiles = await copyLoadedPackages();
+  await rm(installed, { recursive: true });
+}, 300_000);
+
+/** As in the Dockerfile, viem becomes one file. */
+async function installSidecarPackages(installed: string): Promise<void> {
+  for (const name of packageLists.connect.filter((name) => name !== "viem")) {
+    await mkdir(dirname(join(installed, name)), { recursive: true });
+    await symlink(join(root, "node_modules", name), join(installed, name));
+  }
+  await build({
+    input: join(root, "node_modules/viem/_esm/index.js"),
+    platform: "node",
+    output: { file: join(installed, "viem/bundle.js"), codeSplitting: false },
+  });
+  const manifest = JSON.stringify({ type: "module", exports: "./bundle.js" });
+  await writeFile(join(installed, "viem/package.json"), manifest);
+}
+
+async function copyLoadedPackages(): Promise<readonly string[]> {
+  const tool = "scripts/operations/release/loadedPackages.ts";
+  const args = [tool, sidecar, "scripts/commands/connect/alone.js"];
+  const { stdout } = await execute(process.execPath, args, { cwd: root });
+  return stdout.trim().split("\n").toSorted();
+}
+
+function listMemberPackageFiles(names: readonly string[]): readonly string[] {
+  const folders = Object.keys(pruneLockFile(lock, names).packages).filter((path) => path !== "");
+  const pages = ["LICENSE", "swagger-ui.css", "swagger-ui-bundle.js"];
+  return [
+    ...folders.flatMap((path) => listPackageFiles(join(root, path))),
+    ...pages.map((file) => join(root, "node_modules/swagger-ui-dist", file)),
+  ];
+}
 
 function listImportedPackages(image: string): readonly string[] {
   const imports =
@@ -66,17 +106,9 @@ test("the sidecar has no module of the keyspace, of builds, or of the simulator"
 });
 
 test("the sidecar gets the files of packages that it loads, also those that it loads on first use", async () => {
-  const allPackages = join(sidecar, "../node_modules");
-  const tool = "scripts/operations/release/loadedPackages.ts";
-  const load = () =>
-    execute(process.execPath, [tool, sidecar, "scripts/commands/connect/alone.js"], { cwd: root });
-  await cp(join(root, "package.json"), join(sidecar, "package.json"));
-  await symlink(join(root, "node_modules"), allPackages);
-  const { stdout: copied } = await load();
-  await unlink(allPackages);
-  expect((await load()).stdout).toBe(copied);
-
-  const paths = copied.trim().split("\n");
+  const paths = sidecarPackageFiles;
+  // This run finds only the copies.
+  expect(await copyLoadedPackages()).toEqual(paths);
   for (const name of packageLists.connect)
     expect(paths).toContain(`node_modules/${name}/package.json`);
   expect(paths).toContain("node_modules/zod/LICENSE");
@@ -96,6 +128,29 @@ test("the sidecar gets the files of packages that it loads, also those that it l
   // Only browsers load this one.
   expect(missing).toEqual(["./inherits_browser.js"]);
 }, 300_000);
+
+test.each([
+  ["core image", core, () => listMemberPackageFiles(packageLists.core)],
+  ["full image", node, () => listMemberPackageFiles(packageLists.node)],
+  ["sidecar", sidecar, () => sidecarPackageFiles.map((path) => join(sidecar, path))],
+])("docs/security.md states the size of the %s", (row, image, listFiles) => {
+  const stated = readStatedSize(readFileSync(join(root, "docs/security.md"), "utf8"), row);
+  const measured = measureImage(image, listFiles());
+  const advice = `update the page, because the image has ${JSON.stringify(measured)}`;
+  expect(Math.abs(stated.lines / measured.lines - 1), advice).toBeLessThanOrEqual(0.02);
+  expect(stated.packages, advice).toBe(measured.packages);
+  expect(Math.abs(stated.mebibytes - measured.mebibytes), advice).toBeLessThanOrEqual(1);
+});
+
+test("scripts/README.md lists exactly the folders of which the sidecar has modules", () => {
+  const page = readFileSync(join(root, "scripts/README.md"), "utf8");
+  const [, section = ""] = /^## .*plaintext$([^#]*)/m.exec(page) ?? [];
+  const listed = [...section.matchAll(/^\| `(.+?)\/` \|/gm)].map(([, path]) => path);
+  const folders = globSync("**/*.js", { cwd: join(sidecar, "scripts") }).map(
+    (path) => /^(?:commands\/|operations\/)?[^/]+/.exec(path)?.[0],
+  );
+  expect(new Set(listed)).toEqual(new Set(folders));
+});
 
 test("the core has no package of an optional service, of the command line or of the tests", () => {
   const paths = Object.keys(pruneLockFile(lock, packageLists.core).packages);
