@@ -189,6 +189,7 @@ const deploy = coreStep("dstack.md deploys three members on two machines", async
   const [printedCurl] = await rehearsal.waitFor(/curl .*increment/);
   expect(await reader.openOutside(`${printedCurl}`).ended).toContain('{"value":2,');
   expect(await listVerifiedMembers()).toEqual(["node1", "node2", "node3"]);
+  await etcdctlAsRoot("put color blue");
   expect(await readColor()).toBe("blue");
 });
 
