@@ -102,6 +102,8 @@ const aloneTests = [
   // Their builds run in containers. Beside nodes on the host they starve, until npm loses its connections.
   "test/containers/image.test.ts",
   "test/containers/serviceImage.test.ts",
+  // It runs nodes both in containers and on the host.
+  "test/containers/readme.test.ts",
   // Whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
   "test/containers/deployments/isolation.test.ts",
 ];

@@ -1,4 +1,4 @@
-/** Runs the commands that README.md and docs/ tell readers to type, on local clusters. */
+/** Runs the commands that docs/ tells readers to type, on local clusters. */
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
@@ -10,7 +10,6 @@ import { startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
 
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */
 const examples = [
-  { page: "README.md", has: "kill-leader.sh", shows: "is the new leader: voted in by node" },
   { page: "docs/local-cluster.md", has: "order-17", shows: "settled" },
   { page: "docs/http-api.md", has: "order-17", shows: '"consistency":"linearizable"' },
   { page: "docs/store.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
@@ -22,7 +21,7 @@ const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 
 test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", async () => {
   const basePort = await findBasePort(3);
-  const { place, fault } = await startFaultCluster(basePort);
+  const { place } = await startFaultCluster(basePort);
   const folder = join(place.dataDir, "typed");
   await mkdir(folder);
   const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };
@@ -30,21 +29,19 @@ test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", as
   for (const { page, has, shows } of examples) {
     const typed = findShellBlock(page, has)
       .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
-      .replaceAll("npx dstack-cluster", resolve("scripts/dstack-cluster.js"))
-      .replace(/^scripts\//m, "$PWD/scripts/")
-      .replaceAll("$PWD/scripts", resolve("scripts"));
+      .replaceAll("npx dstack-cluster", resolve("scripts/dstack-cluster.js"));
     const args = ["-O", "expand_aliases", "-ec", typed];
     const { stdout } = await promisify(execFile)("bash", args, { cwd: folder, env });
     expect(stdout, page).toContain(shows);
-    if (page === "README.md") await fault("heal");
   }
 });
 
-test.skipIf(!hasEtcdctl)("the README's app stores a secret, and root is denied", async () => {
+test.skipIf(!hasEtcdctl)("the guide's app stores a secret, and root is denied", async () => {
   const { place } = await startFaultCluster(await findBasePort(3), "--production");
   const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };
   const run = (line: string) => promisify(execFile)("bash", ["-ec", line], { env });
-  const [put = "", getAsRoot = ""] = findShellBlock("README.md", "--role root").split("\n");
+  const lines = findShellBlock("docs/sidecar.md", "--role root").split("\n");
+  const [, put = "", get = "", getAsOther = "", getAsRoot = ""] = lines;
 
   expect((await run(put)).stdout).toBe("OK\n");
   await expect(run(getAsRoot)).rejects.toMatchObject({
@@ -52,7 +49,8 @@ test.skipIf(!hasEtcdctl)("the README's app stores a secret, and root is denied",
   });
   // Only root may list the roles, so the denial above is not for a lack of that role.
   await expect(run(getAsRoot.replace(/get --prefix \S+/, "role list"))).resolves.toBeDefined();
-  expect((await run(put.replace("put secret 42", "get secret"))).stdout).toBe("secret\n42\n");
+  expect((await run(get)).stdout).toBe("/secret\n42\n");
+  expect((await run(getAsOther)).stdout).toBe("");
   await expect(run("scripts/failures/kill-leader.sh")).rejects.toMatchObject({
     code: 1,
     stderr: expect.stringContaining("refuses /counter with status 401. Permissions are on"),

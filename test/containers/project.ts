@@ -16,6 +16,8 @@ export type Project = {
   readonly urls: readonly string[];
   /** The published ports of compose/postgres.yaml. */
   readonly databasePorts: readonly number[];
+  /** The variables that select this project. */
+  readonly variables: NodeJS.ProcessEnv;
   /** Runs `docker compose` from the project's root, like a person. Resolves with its standard output. */
   compose(...args: readonly string[]): Promise<string>;
   /** Like `compose`, with these variables added to its environment. */
@@ -32,8 +34,7 @@ export async function openProject(...files: readonly string[]): Promise<Project>
   const ports = [basePort, basePort + 1, basePort + 2] as const;
   const databasePorts = ports.map((port) => port + 3);
   const name = `dstack-cluster-${id}`;
-  const env = {
-    ...process.env,
+  const projectVariables = {
     COMPOSE_PROJECT_NAME: name,
     COMPOSE_FILE: ["compose.yaml", ...files].join(delimiter),
     CLUSTER_IMAGE: image,
@@ -44,6 +45,7 @@ export async function openProject(...files: readonly string[]): Promise<Project>
     DATABASE2_PORT: String(databasePorts[1]),
     DATABASE3_PORT: String(databasePorts[2]),
   };
+  const env = { ...process.env, ...projectVariables };
   printProjectLogsOnFailure(name);
 
   async function composeWith(variables: NodeJS.ProcessEnv, ...args: readonly string[]) {
@@ -62,6 +64,7 @@ export async function openProject(...files: readonly string[]): Promise<Project>
     image,
     urls: ports.map((port) => `http://127.0.0.1:${port}`),
     databasePorts,
+    variables: projectVariables,
     compose,
     composeWith,
     containerOf: async (service) => (await compose("ps", "--all", "--quiet", service)).trim(),
