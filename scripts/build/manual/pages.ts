@@ -3,6 +3,7 @@ import { generatePerformancePages } from "../performanceTables.ts";
 import { generateAlertsPage } from "./alerts.ts";
 import { generateCommandPages } from "./commands.ts";
 import type { Pages } from "./files.ts";
+import { generateLlmsText } from "./llms.ts";
 import { generateMetricsPage } from "./metrics.ts";
 import { generateRoutesPage } from "./routes.ts";
 import { generateVariablePages } from "./variables.ts";
@@ -20,5 +21,6 @@ const generators: readonly Generator[] = [
 
 export async function generatePages(): Promise<Pages> {
   const results = await Promise.all(generators.map((generate) => generate()));
-  return new Map(results.flatMap((pages) => [...pages]));
+  const generated = new Map(results.flatMap((pages) => [...pages]));
+  return new Map([...generated, ...generateLlmsText(generated)]);
 }
