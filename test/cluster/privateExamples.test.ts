@@ -94,6 +94,22 @@ test("both examples keep root out, and survive a new password, a killed leader a
   }
 });
 
+test("after SIGTERM the bot finishes its call, because gRPC may hang at the exit otherwise", async () => {
+  const script = `
+import signal, bot
+
+def call(_):
+    signal.raise_signal(signal.SIGTERM)
+    raise ConnectionError("the call has ended")
+
+bot.Bot.load_secret = call
+bot.main()`;
+  const cwd = "scripts/examples/privateState";
+  const env = { ...process.env, ETCD_ENDPOINT: `http://${proxy}` };
+  const { stdout } = await execute(python, ["-B", "-c", script], { cwd, env });
+  expect(stdout).toContain("the call has ended");
+});
+
 /** Cuts the leading bot off by pausing its sidecar. It has to step down without hearing from the store. */
 async function expectTakeover(bots: readonly Terminal[]): Promise<void> {
   const readRoles = () =>

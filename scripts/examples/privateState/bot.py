@@ -48,6 +48,11 @@ class Bot:
         self.lease: Optional[etcd3.Lease] = None
         self.term: Optional[Term] = None
         self.logged_role = ""
+        self.is_stopping = False
+
+    def stop(self, *_: object) -> None:
+        """Handles a signal. A sys.exit() here could abandon a gRPC call, for which the exit would then wait for ever."""
+        self.is_stopping = True
 
     def is_leader(self) -> bool:
         return self.term is not None and time.monotonic() < self.term.ends
@@ -106,7 +111,7 @@ class Bot:
 
 def run(bot: Bot) -> None:
     last_success = time.monotonic()
-    while True:
+    while not bot.is_stopping:
         try:
             if bot.secret is None:
                 bot.load_secret()
@@ -140,15 +145,16 @@ def log(message: str) -> None:
 
 
 def main() -> None:
-    for stop_signal in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(stop_signal, lambda *_: sys.exit(0))
     # By default gRPC waits up to two minutes before it reconnects, and would send the secret through $http_proxy.
     options = [("grpc.max_reconnect_backoff_ms", 1000), ("grpc.enable_http_proxy", 0)]
     bot = Bot(etcd3.client(SIDECAR.hostname, SIDECAR.port, timeout=CALL_SECONDS, grpc_options=options))
+    for stop_signal in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(stop_signal, bot.stop)
     try:
         run(bot)
     finally:
         bot.resign()
+        bot.store.close()
 
 
 if __name__ == "__main__":
