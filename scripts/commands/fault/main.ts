@@ -2,7 +2,12 @@
 
 import type { FaultInjector } from "../../lab/faultInjector.ts";
 import type { FaultAction } from "../../lab/faults/action.ts";
-import { collectElection, formatStep, watchForNewLeader } from "../../lab/faults/election.ts";
+import {
+  collectElection,
+  formatStep,
+  waitForSentVotes,
+  watchForNewLeader,
+} from "../../lab/faults/election.ts";
 import { executeFault } from "../../lab/faults/executeFault.ts";
 import { openCluster } from "../../lab/faults/open.ts";
 import {
@@ -50,11 +55,19 @@ export async function main(args: readonly string[]): Promise<Result> {
 
   const watchAbort = new AbortController();
   const newLeader = watchForNewLeader(before, faultMs, watchAbort.signal);
-  const { after, missing } = await waitForReaction(
-    cluster.observe,
-    (observation) => findUnmetCondition(observation, { action, expected, cluster }),
-    timeout * 1_000,
-  ).finally(() => watchAbort.abort());
+  const settle = () =>
+    waitForReaction(
+      cluster.observe,
+      (observation) => findUnmetCondition(observation, { action, expected, cluster }),
+      timeout * 1_000,
+    );
+  const { after, missing } = await settle()
+    .then(async (first) =>
+      first.missing === null && (await waitForSentVotes(before, first.after, faultMs))
+        ? settle()
+        : first,
+    )
+    .finally(() => watchAbort.abort());
   const settledMs = Date.now() - faultMs;
   const serving = await newLeader;
   const election = await collectElection(after, faultMs, serving);

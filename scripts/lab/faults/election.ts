@@ -57,6 +57,29 @@ export async function watchForNewLeader(
 }
 
 /**
+ * A leader may serve again while the votes against it are on their way to the contract, which then replaces it. If the
+ * members withdrew their votes before one of them had sent them, it stays. Only time tells these cases apart.
+ *
+ * @returns whether there were such votes, in which case `after` is out of date
+ */
+export async function waitForSentVotes(
+  before: Observation,
+  after: Observation,
+  faultMs: number,
+): Promise<boolean> {
+  const leader = findLeader(before.nodes)?.number;
+  if (leader === undefined || findLeader(after.nodes)?.number !== leader) return false;
+  const steps = await fetchElectionSteps(after, faultMs);
+  const votes = steps.filter(({ event }) => event === "voted");
+  if (new Set(votes.map(({ member }) => member)).size * 2 <= after.nodes.length) return false;
+  await pollUntil(
+    async () => findLeader(await Promise.all(after.nodes.map(observeNode)))?.number !== leader,
+    timeoutMs,
+  );
+  return true;
+}
+
+/**
  * Collects all steps, oldest first. Members log a new leader only once they have read its voters from the chain, which
  * can be after it serves.
  *

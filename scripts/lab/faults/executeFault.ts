@@ -5,7 +5,7 @@ import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/messages.ts";
 import { type ChainFaults, type FaultInjector, whilePaused } from "../faultInjector.ts";
-import { findLeader, nodesInState, type Observation } from "../observation.ts";
+import { findLeader, isImpaired, nodesInState, type Observation } from "../observation.ts";
 import type { FaultAction, NodeFault, Partition } from "./action.ts";
 import {
   expectAfterCuts,
@@ -145,7 +145,7 @@ async function applyEnvironmentFault(
   await cluster.applyFault({ ...act, numbers });
   if (act.kind === "clock") return expectUnchanged(before);
   if (act.kind === "rpc") await waitForRpcFault(numbers, act.behaviour, context);
-  // A leader whose endpoint names another one gives way, however late it reads the chain.
+  // A leader whose endpoint names another one ends its term, however late it reads the chain.
   const isDeposing = act.kind === "rpc" && act.behaviour === "lies-successor";
   const leader = findLeader(before.nodes.filter(({ number }) => numbers.includes(number)));
   const endedTerm = isDeposing ? (leader?.status?.term ?? undefined) : undefined;
@@ -161,15 +161,13 @@ async function partition(
   const from = named && resolveTargets(named, before);
   requireOtherSide(numbers, from ?? allNodes);
   await cluster.applyFault({ ...cut, numbers, from });
-  if (from !== undefined && cut.stay !== true) {
-    // If every node is on one of the two sides, the larger side must serve by itself, whichever direction is blocked.
-    const isSplit = allNodes.every((number) => numbers.includes(number) !== from.includes(number));
-    const smaller = numbers.length <= from.length ? numbers : from;
-    if (isSplit) return expectAfterPartition(smaller, before, cut.oneWay);
-  }
-  if (from === undefined && cut.stay !== true)
-    return expectAfterPartition(numbers, before, cut.oneWay);
-  return expectAfterCuts([...numbers, ...(from ?? [])], before);
+  const others = from ?? allNodes.filter((number) => !numbers.includes(number));
+  const isSplit = allNodes.every((number) => numbers.includes(number) !== others.includes(number));
+  const mayKeepCuts = cut.stay === true && before.nodes.some(isImpaired);
+  if (!isSplit || mayKeepCuts) return expectAfterCuts([...numbers, ...(from ?? [])], before);
+  // The larger side must serve by itself, whichever direction is blocked.
+  const smaller = numbers.length <= others.length ? numbers : others;
+  return expectAfterPartition(smaller, before, cut.oneWay);
 }
 
 /** @throws ChangeError if no link would be cut */

@@ -3,6 +3,7 @@ import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import { isLive } from "../../local/members/status.ts";
 import {
+  findLeader,
   isImpaired,
   nodesInState,
   type Observation,
@@ -57,8 +58,8 @@ function expectedToServe(before: Observation): readonly number[] {
 }
 
 /**
- * @param affected the nodes that can reach only each other. If `oneWay` is set, they still receive messages from the
- * other nodes, but cannot send to them.
+ * @param affected the smaller side of the partition. If `oneWay` is set, messages still pass in one direction, so
+ * these nodes may or may not serve.
  */
 export function expectAfterPartition(
   affected: readonly number[],
@@ -70,7 +71,11 @@ export function expectAfterPartition(
   const otherNodes = without(affected, running);
   const sides = oneWay ? [otherNodes] : [cutOff, otherNodes];
   const note = describeMissingQuorum([cutOff, otherNodes], before);
-  return { sides, unchecked: [], leader: null, note };
+  // A leader that is cut off learns of its successor from the chain, unless an earlier fault prevents that.
+  const leader = findLeader(before.nodes.filter(({ number }) => cutOff.includes(number)));
+  const givesWay = note === null && before.head !== null && leader !== null && !isImpaired(leader);
+  const endedTerm = givesWay ? (leader.status?.term ?? undefined) : undefined;
+  return { sides, unchecked: [], leader: null, endedTerm, note };
 }
 
 /**

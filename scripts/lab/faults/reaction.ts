@@ -10,7 +10,7 @@ export type ExpectedState = {
   readonly unchecked: readonly number[];
   /** The node that should lead; `null`: any. */
   readonly leader: number | null;
-  /** A term in which nobody may lead any more. */
+  /** A term in which nobody may lead any more. Then at most one node may report itself as the leader. */
   readonly endedTerm?: number | undefined;
   /** A human-readable reason why no service is expected, or `null` in the normal case. */
   readonly note: string | null;
@@ -43,8 +43,13 @@ export function findUnmetExpectation(
   const current = findLeader(observation.nodes);
   if (leader !== null && current?.number !== leader)
     return `${nodeName(leader)} is not the leader yet`;
-  if (current !== null && current.status?.term === endedTerm)
-    return `${nodeName(current.number)} still leads`;
+  // The old leader may learn of its successor last of all.
+  const deposed = observation.nodes.find(
+    (node) =>
+      node.status?.role === "leader" && (node !== current || node.status.term === endedTerm),
+  );
+  if (endedTerm !== undefined && deposed !== undefined)
+    return `${nodeName(deposed.number)} still leads`;
   return findUnrecordedLeader(observation);
 }
 

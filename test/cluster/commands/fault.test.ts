@@ -26,8 +26,7 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
   await fault("save", String(second));
   expect(await increment(getUrl(second))).toBe(3);
   const cut = await fault("partition", String(second));
-  const others = cut.after.map((row, at) => (at === second - 1 ? "" : row));
-  const third = findLeader({ ...cut, after: others });
+  const third = findLeader(cut);
   expect(cut.after[second - 1]).not.toMatch(/ healthy\b/);
   for (const { output } of [paused, cut]) {
     expect(output).toMatch(/^\[ *[\d.]+ s\] node\d: voted no confidence in node\d, with node\d/m);

@@ -2,12 +2,14 @@ import { expect, test } from "vitest";
 import {
   collectElection,
   formatStep,
+  waitForSentVotes,
   watchForNewLeader,
 } from "../../../../scripts/lab/faults/election.ts";
 import type { Observation } from "../../../../scripts/lab/observation.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import {
   down,
+  followerStatus,
   healthyObservation,
   leaderStatus,
   observedNode,
@@ -102,4 +104,22 @@ test("a new leader is reported only once it serves", async () => {
   const step = await watchForNewLeader(before, faultMs, new AbortController().signal);
   expect(step).toMatchObject({ member: "node2", event: "serving" });
   expect(checks).toBeGreaterThanOrEqual(3);
+});
+
+test("a leader that serves again is watched until it is replaced, if a quorum has voted against it", async () => {
+  let statusCalls = 0;
+  const url = await serveHttp((request, response) => {
+    if (request.url === "/status") statusCalls += 1;
+    const status = statusCalls < 3 ? leaderStatus(1, 2) : followerStatus(2, 3);
+    response.end(JSON.stringify(status));
+  });
+  const leader = observedNode(1, { url, status: leaderStatus(1, 2) });
+  async function waitAfter(event: string) {
+    const voters = [member(2, [[1, "voted", ""]]), member(3, [[1, event, ""]])];
+    const after = { nodes: [leader, ...(await Promise.all(voters))], head: 7 };
+    return waitForSentVotes(healthyObservation, after, faultMs);
+  }
+  expect(await waitAfter("suspected")).toBe(false);
+  expect(await waitAfter("voted")).toBe(true);
+  expect(statusCalls).toBe(3);
 });
