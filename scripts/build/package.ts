@@ -15,6 +15,7 @@ import { writeDurably } from "../../node/src/lib/durableFile.ts";
 import { readTextIfExists } from "../../node/src/lib/textFile.ts";
 import { readStamp, stampsFile } from "../lib/bundles.ts";
 import { startProgress, withProgress } from "../lib/progress.ts";
+import { monitoringFiles } from "../lib/projectRoot.ts";
 import { vendorPackages } from "./vendor.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -115,7 +116,7 @@ async function writePrograms(folder: string): Promise<void> {
   // `sim` is a tool for protocol developers, so the package does not include that command.
   await rm(join(folder, "test"), { recursive: true });
   await rm(join(folder, "scripts/commands/sim.js"));
-  for (const path of ["package.json", template]) {
+  for (const path of ["package.json", template, ...monitoringFiles]) {
     await cp(join(root, path), join(folder, path), { recursive: true });
   }
   if (hasBundler) await run("scripts/operations/release/bundle.ts", folder);

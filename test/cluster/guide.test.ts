@@ -91,6 +91,14 @@ test("`new` has written the guide's ten lines, and their test passes", async () 
   expect(await open(take("sh", "npm test")).ended).toMatch(/ pass 1$/m);
 });
 
+test("the project has the files that the guide to monitoring names", () => {
+  const guide = readFileSync("docs/monitoring.md", "utf8");
+  const paths = guide.match(/compose\/monitoring\/[\w.]+/g) ?? [];
+  expect(paths).toHaveLength(2);
+  for (const path of paths)
+    expect(readFileSync(join(project, path), "utf8")).toBe(readFileSync(path, "utf8"));
+});
+
 test("a local cluster serves it", async () => {
   const cluster = open(take("sh", "--watch"));
   await cluster.waitFor(/Ctrl-C stops/);
@@ -177,6 +185,7 @@ async function shipUnderLoad(code: string, version: string): Promise<void> {
 test("version 0.1.0 is shipped, and serves without the optional services", async () => {
   await open(take("sh", "npm run rehearse")).waitFor(/enter\.sh/);
   await open(take("sh", "git init")).ended;
+  await openInRehearsal("test -f compose/monitoring/rules.yaml").ended;
   await openInRehearsal(take("sh", "release --build") + take("sh", "--members 3")).ended;
   openInRehearsal(take("sh", "cluster connect"));
   await expect

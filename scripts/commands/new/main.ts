@@ -1,11 +1,12 @@
 /** Creates a repository for a service from the files in `template/`. */
-import { lstat, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, lstat, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { isServiceName } from "../../../node/src/framework/builder.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { monitoringFiles, projectRoot } from "../../lib/projectRoot.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { command } from "./cli.ts";
 import { packOwnPackage, readOwnManifest } from "./ownPackage.ts";
@@ -78,6 +79,7 @@ async function writeTemplate(folder: string, name: string): Promise<void> {
     const target = file === "gitignore" ? ".gitignore" : file;
     await writeFile(join(folder, target), text.replaceAll(placeholder, name));
   }
+  for (const path of monitoringFiles) await cp(join(projectRoot, path), join(folder, path));
 }
 
 async function buildManifest(name: string, tarballName: string): Promise<object> {
