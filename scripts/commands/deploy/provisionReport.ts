@@ -140,8 +140,9 @@ export function formatClosing(
   }
   return [
     ...leftOver,
-    `The cluster ${deployment.contract} serves. To use it, run this, and then etcdctl in another terminal:`,
+    `The cluster ${deployment.contract} serves. To use it, run this, and then curl or etcdctl in another terminal:`,
     `  npx dstack-cluster connect ${deployment.contract} --rpc ${formatRpc(options.rpc)}${rootOption}`,
+    "  curl http://127.0.0.1:2379/status",
     `  etcdctl --user=${user} get greeting`,
     `Keep ${dir}, which upgrades need. If it has ${backupKey.slice(dir.length + 1)}, copy that to a safe place: no backup opens without it.`,
     ...plan.chain.holderHint,
