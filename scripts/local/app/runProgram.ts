@@ -5,6 +5,7 @@ import { constants } from "node:os";
 import { isatty } from "node:tty";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { onNpxEnd } from "../../lib/stopRequested.ts";
 import { humanStream } from "../../lib/terminal.ts";
 
 const signals = ["SIGINT", "SIGQUIT", "SIGTERM", "SIGHUP", "SIGUSR2"] as const;
@@ -27,6 +28,8 @@ export async function runProgram(
     const isForwarded = !(isInTerminal && keyboardSignals.includes(signal));
     process.on(signal, () => isForwarded && child.kill(signal));
   }
+  // A second SIGTERM would interrupt the program's clean-up.
+  onNpxEnd((signal) => child.killed || child.kill(signal));
   const [code, signal] = await once(child, "exit").catch((cause: NodeJS.ErrnoException) => {
     const reason = cause.code === "ENOENT" ? "it was not found" : describeError(cause);
     throw new UsageError(`cannot run ${program}: ${reason}`, { cause });
