@@ -9,6 +9,7 @@ import { findLeader, isImpaired, nodesInState, type Observation } from "../obser
 import type { FaultAction, NodeFault, Partition } from "./action.ts";
 import {
   expectAfterCuts,
+  expectAfterFurtherPartition,
   expectAfterPartition,
   expectAfterReturn,
   expectAllNodes,
@@ -163,10 +164,11 @@ async function partition(
   await cluster.applyFault({ ...cut, numbers, from });
   const others = from ?? allNodes.filter((number) => !numbers.includes(number));
   const isSplit = allNodes.every((number) => numbers.includes(number) !== others.includes(number));
-  const mayKeepCuts = cut.stay === true && before.nodes.some(isImpaired);
-  if (!isSplit || mayKeepCuts) return expectAfterCuts([...numbers, ...(from ?? [])], before);
-  // The larger side must serve by itself, whichever direction is blocked.
+  if (!isSplit) return expectAfterCuts([...numbers, ...others], before);
   const smaller = numbers.length <= others.length ? numbers : others;
+  if (cut.stay === true && before.nodes.some(isImpaired))
+    return expectAfterFurtherPartition(smaller, before, cut.oneWay);
+  // The larger side must serve by itself, whichever direction is blocked.
   return expectAfterPartition(smaller, before, cut.oneWay);
 }
 

@@ -91,6 +91,24 @@ export function expectAfterCuts(ends: readonly number[], before: Observation): E
 }
 
 /**
+ * A partition that leaves earlier cuts in place. They may or may not keep the larger side from serving.
+ *
+ * @param affected the smaller side of the new partition
+ */
+export function expectAfterFurtherPartition(
+  affected: readonly number[],
+  before: Observation,
+  oneWay: boolean,
+): ExpectedState {
+  const running = nodesInState("runs", before);
+  const refusing = oneWay ? [] : running.filter((number) => affected.includes(number));
+  const expected = { ...expectAfterCuts(affected, before), refusing };
+  if (expected.sides.flat().length * 2 > before.nodes.length) return expected;
+  const note = "the earlier faults stay, so no quorum may be left; `fault heal` ends them all";
+  return { ...expected, sides: [], unchecked: running, note };
+}
+
+/**
  * @param sides groups of running nodes that reach each other
  * @returns `null` if one of them is a quorum
  */

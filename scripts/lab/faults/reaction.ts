@@ -8,6 +8,8 @@ export type ExpectedState = {
   readonly sides: readonly (readonly number[])[];
   /** Nodes whose state is not checked. They may be connected to any side, and may be its leader. */
   readonly unchecked: readonly number[];
+  /** Nodes that are on no side, but certainly have no quorum. */
+  readonly refusing?: readonly number[];
   /** The node that should lead; `null`: any. */
   readonly leader: number | null;
   /** A term in which nobody may lead any more. Then at most one node may report itself as the leader. */
@@ -25,7 +27,7 @@ export function findUnmetExpectation(
   observation: Observation,
   expected: Omit<ExpectedState, "note">,
 ): string | null {
-  const { sides, unchecked, leader, endedTerm } = expected;
+  const { sides, unchecked, refusing = [], leader, endedTerm } = expected;
   // A node that was unhealthy before the fault may have recovered since, and may complete a quorum.
   const recovered = observation.nodes
     .filter((node) => node.trouble === null && !isImpaired(node))
@@ -39,6 +41,7 @@ export function findUnmetExpectation(
       observation,
     );
   });
+  unmet.push(...refusing.flatMap((number) => checkSide([number], [], observation)));
   if (unmet.length > 0) return unmet.join("; ");
   const current = findLeader(observation.nodes);
   if (leader !== null && current?.number !== leader)

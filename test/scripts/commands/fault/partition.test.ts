@@ -59,6 +59,16 @@ test.each([
   expect(findUnmetExpectation(replaced, expected)).toBeNull();
 });
 
+test("a partition that stays beside an earlier one settles once its smaller side has no quorum", async () => {
+  const marks = [{ text: "cut off", hampers: true }];
+  const before = withNode(healthyObservation, 3, { marks, trouble: "it has no leader" });
+  const { expected } = await cut([1], { stay: true }, before);
+  expect(expected.note).toContain("no quorum may be left");
+  expect(findUnmetExpectation(before, expected)).toContain("node1 has not noticed yet");
+  const noticed = withNode(before, 1, { trouble: "it has no quorum" });
+  expect(findUnmetExpectation(withNode(noticed, 2, { trouble: "no leader" }), expected)).toBeNull();
+});
+
 test("a leader is not expected to give way if it may have no successor, or may not learn of one", async () => {
   const marks = [{ text: "RPC is unreachable", hampers: true }];
   for (const before of [
