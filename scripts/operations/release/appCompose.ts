@@ -185,12 +185,15 @@ export function findSecrets(
       ];
     }),
   );
-  const urls: readonly string[] =
-    JSON.stringify(furtherServices).match(/\w+:\/\/[^\s"',\\]+/g) ?? [];
+  const text = JSON.stringify(furtherServices);
+  const urls: readonly string[] = text.match(/\w+:\/\/[^\s"',\\]+/g) ?? [];
   // A password with `$` is put together when the container starts.
-  const hasSecret = (url: string) =>
-    /\/\/[^/@]*:[^/@$]+@|[?&]password=[^$&]/.test(url) || keyPattern.test(url);
-  return urls.some(hasSecret)
+  const hasPassword = (url: string) => /\/\/[^/@]*:[^/@$]+@|[?&]password=[^$&]/.test(url);
+  // In other URLs, a long word is more often a name, a hash or an address than a key.
+  const rpcUrls = [...text.matchAll(/--rpc(?:=| |",")([^\s"]+)/g)].flatMap(([, list = ""]) =>
+    list.split(","),
+  );
+  return urls.some(hasPassword) || rpcUrls.some((url) => keyPattern.test(url))
     ? [...inValues, "--with: a URL seems to contain a password or a key, but the file is public"]
     : inValues;
 }

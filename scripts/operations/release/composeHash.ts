@@ -8,7 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { Lexer } from "yaml";
+import { Lexer, parse } from "yaml";
 import {
   findForbiddenHostVariables,
   hostSettableVariables,
@@ -20,8 +20,7 @@ export function computeComposeHash(file: Uint8Array): string {
   return createHash("sha256").update(file).digest("hex");
 }
 
-/** `file` belongs to `extends`, and to a config or a secret. */
-const fileKeys = ["env_file", "label_file", "include", "file"];
+const fileKeys = ["env_file", "label_file", "include"];
 
 /** No guest could boot from the file. */
 export class AppComposeError extends Error {
@@ -56,7 +55,35 @@ export function findUnpinnedInputs(file: Uint8Array): readonly string[] {
   ]);
   const hasImage = lines.some((line) => findYamlValues("image", line).length > 0);
   const missingImageProblems = hasImage ? [] : ["it names no image: expected image: name@sha256:…"];
-  return [...unpinned, ...missingImageProblems, ...checkAllowedEnvs(allowed)];
+  return [
+    ...unpinned,
+    ...findFileFields(compose).map(
+      (path) => `${path} reads another file: expected its content here`,
+    ),
+    ...missingImageProblems,
+    ...checkAllowedEnvs(allowed),
+  ];
+}
+
+/** `file` is a common word in the content of configs too, so only its place in the document shows what it means. */
+function findFileFields(compose: string): readonly string[] {
+  let document: unknown;
+  try {
+    document = parse(compose, { merge: true, logLevel: "silent" });
+  } catch {
+    // An alias is unknown, or is used too often. The checks of single lines still apply.
+    return [];
+  }
+  const list = (section: string) => Object.entries(Object(Object(document)[section]));
+  const owners = [
+    ...["configs", "secrets"].flatMap((section) =>
+      list(section).map(([name, value]) => [`${section}.${name}`, value] as const),
+    ),
+    ...list("services").map(
+      ([name, service]) => [`services.${name}.extends`, Object(service).extends] as const,
+    ),
+  ];
+  return owners.filter(([, value]) => "file" in Object(value)).map(([path]) => `${path}.file`);
 }
 
 /** @throws AppComposeError */

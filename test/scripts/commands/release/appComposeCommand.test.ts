@@ -47,6 +47,7 @@ test("app-compose writes a cluster's app-compose.json, and prints its hash", asy
 test.each([
   ["postgres://ann:secret@db/shop", true],
   ["postgres://ann@db:5432/shop", false],
+  ["https://code.example/example/prometheus-s3-exporter", false],
   ["postgres://db/shop?user=ann&password=secret", true],
   ["postgres://db/shop?password=$$SECRET", false],
   ["--rpc=https://one.example/v3/0123456789abcdef0123456789abcdef,https://two.example", true],

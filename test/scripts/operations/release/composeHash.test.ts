@@ -50,13 +50,21 @@ test.each<readonly [line: string, openEnd: RegExp]>([
   ["    build: .", /^line 2 builds an image: expected image: name@sha256:…, made beforehand$/],
   ["    env_file: .env", /^line 2 reads another file by env_file/],
   ["include: [oci://x/y:1]", /^line 2 reads another file by include/],
-  ["    extends: { file: /dstack/user_config, service: a }", /reads another file by file/],
-  ["    file: /dstack/user_config", /^line 2 reads another file by file/],
+  [
+    "  a: { extends: { file: /dstack/user_config } }",
+    /^services.a.extends.file reads another file/,
+  ],
+  ["secrets: { a: { file: /dstack/user_config } }", /^secrets.a.file reads another file/],
   ["    label_file: labels", /^line 2 reads another file by label_file/],
   ["    build:", /^line 2 builds an image/],
   ["  a: { build: . }", /^line 2 builds an image/],
 ])("the Compose line %s is reported as not pinning an image", (line, problem) => {
   expect(findUnpinnedInLines("services:", line)[0]).toMatch(problem);
+});
+
+test("the word file in a config's content reads no file", () => {
+  const config = ["configs:", "  log:", "    content: |", "      file: /var/log/app.log"];
+  expect(findUnpinnedInLines(...config, "services:", `  a: { image: a@${digest} }`)).toEqual([]);
 });
 
 test.each<readonly [line: string, names: readonly string[]]>([
