@@ -22,7 +22,7 @@ import {
   type Provider,
   toLowerHex,
 } from "./provider.ts";
-import { openVmmApi, type VmmAccess, type VmmApi } from "./vmmApi.ts";
+import { openVmmApi, type VmmAccess, type VmmApi, VmmRefusalError } from "./vmmApi.ts";
 import { encryptEnvironment, sealEnvironment } from "./vmmEnvironment.ts";
 import { HopelessError, waitUntilSolved } from "./wait.ts";
 
@@ -198,7 +198,8 @@ async function offerFile(api: VmmApi, { appCompose }: Pick<App, "appCompose">) {
   const { hash } = await api
     .query("GetComposeHash", schema, { compose_file: appCompose })
     .catch((cause: unknown) => {
-      if (!("requirements" in parseAppCompose(Buffer.from(appCompose)))) throw cause;
+      const hasHealthChecks = "requirements" in parseAppCompose(Buffer.from(appCompose));
+      if (!hasHealthChecks || !(cause instanceof VmmRefusalError)) throw cause;
       throw new Error(`${describeError(cause)}; HEALTH_FILE needs a VMM that is newer than 0.6.0`, {
         cause,
       });

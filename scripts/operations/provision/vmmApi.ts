@@ -20,6 +20,9 @@ export type VmmApi = {
   fetchConsole(id: string): Promise<string>;
 };
 
+/** The VMM has read the request, and does not accept its content. */
+export class VmmRefusalError extends Error {}
+
 /** Creating a VM includes the allocation of its disk. */
 const timeoutMs = { change: 300_000, query: 30_000 };
 const consoleLinesMax = 200;
@@ -52,7 +55,8 @@ export function openVmmApi(
     const isExplained = response.status !== 404 || path.startsWith("/prpc/");
     const reason =
       (isExplained && remedies[response.status]) || text.trim().slice(0, reasonCharactersMax);
-    throw new Error(`${url}${path} responds with status ${response.status}: ${reason}`);
+    const message = `${url}${path} responds with status ${response.status}: ${reason}`;
+    throw response.status === 400 ? new VmmRefusalError(message) : new Error(message);
   }
   return {
     send: (method, body) => request(`/prpc/${method}?json`, body, timeoutMs.change),

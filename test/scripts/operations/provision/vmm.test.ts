@@ -125,6 +125,10 @@ test("a VMM of 0.6.0 gets the environment that it knows, and refuses the file of
   const withHealth = { appCompose: JSON.stringify(file) };
   await expect(provider.offerUpdate(withHealth, cvm)).rejects.toThrow(/health_check.*HEALTH_FILE/);
   await expect(createHost().provider.offerUpdate(withHealth, cvm)).resolves.toMatch(/^0x/);
+
+  const busy = createHost();
+  busy.responses.set("GetComposeHash", new Response("busy", { status: 503 }));
+  await expect(busy.provider.offerUpdate(withHealth, cvm)).rejects.toThrow(/status 503: busy$/);
 });
 
 test.each(["kms_urls", "gateway_urls", "[gateway]"])(
