@@ -30,17 +30,13 @@ function open(cwd: string, commands: string, variables: NodeJS.ProcessEnv = {}):
   return terminal;
 }
 
-/** Pastes the calls of the counter, and compares the cluster's story with the README's. */
+/** Pastes the calls of the counter, and then stops the cluster. */
 async function useCounter(cluster: Terminal, variables: NodeJS.ProcessEnv = {}): Promise<void> {
   const [, port = ""] = await cluster.waitFor(/curl -X POST http:\/\/127\.0\.0\.1:(\d+)/);
   const typed = calls.replace(/:808(\d)/g, (_, digit) => `:${Number(port) + Number(digit) - 1}`);
   const output = await open(clone, typed, variables).ended;
   expect(output).toMatch(/^\{"value":1,.*"role":"(leader|follower)"/s);
   expect(output).toMatch(/is the new leader: voted in by node\d and node\d/);
-  const [, story = ""] = /```text\n(.*?)\n…/s.exec(readme) ?? [];
-  const steps = story.replace(/ 0x.*/, "").split("\n");
-  expect(steps).toHaveLength(3);
-  for (const step of steps) expect(cluster.output()).toContain(step);
   await cluster.pressCtrlC();
 }
 
@@ -55,7 +51,8 @@ afterAll(async () => {
 
 test("the README has no other commands, except for the tests, which .ci/run runs", () => {
   expect(blocks).toHaveLength(6);
-  expect(readme.match(/`(npm|npx|docker|curl) [^`]*`(?!`)/g)).toEqual(["`npm ci && npm test`"]);
+  const inText = readme.match(/(?<=`)(npm|npx|docker|curl) [^`]*(?=`(?!`))/g);
+  expect(inText).toEqual([startCompose, "npm ci && npm test"]);
   expect(readFileSync(".ci/run", "utf8")).toMatch(/step npm test.*step npm ci/s);
 });
 
@@ -64,7 +61,12 @@ test("Compose starts a counter that survives the loss of its leader", async ({
 }) => {
   const project = await openProject();
   onTestFinished(project.remove);
-  await useCounter(open(clone, startCompose, project.variables), project.variables);
+  const cluster = open(clone, startCompose, project.variables);
+  await useCounter(cluster, project.variables);
+  const [, story = ""] = /```text\n(.*?)\n…/s.exec(readme) ?? [];
+  const steps = story.replace(/ 0x.*/, "").split("\n");
+  expect(steps).toHaveLength(3);
+  for (const step of steps) expect(cluster.output()).toContain(step);
 });
 
 test("npm starts the same without Docker", async () => {
