@@ -15,6 +15,7 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { openCuts } from "./cuts.ts";
 
 /** A proof names a block that is a few seconds old, so the last blocks have the chain's usual distance of a second. */
 const denseBlocks = 5;
@@ -33,6 +34,7 @@ export function openClock(clone: string, chain: Endpoint) {
   const file = join(clone, "clock/skippedMs");
   const readSkippedMs = () => Number(readFileSync(file, "utf8"));
   return {
+    cuts: openCuts(join(clone, "clock")),
     async hop(minutes: number): Promise<void> {
       await chain.call("anvil_mine", [1, 60 * minutes - denseBlocks]);
       await chain.call("anvil_mine", [denseBlocks, 1]);

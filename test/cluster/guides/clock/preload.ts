@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { basename, join } from "node:path";
 import { isMainThread } from "node:worker_threads";
+import { openCuts } from "./cuts.ts";
 import { probeSidecar } from "./sidecarProbe.ts";
 import { moveLongTimers } from "./timers.ts";
 
@@ -46,7 +47,7 @@ function preloadInChildren(): void {
 
 if (isMainThread) {
   moveClocks();
-  moveLongTimers();
+  moveLongTimers(openCuts(folder));
   preloadInChildren();
   if (process.argv.includes("--attest")) probeSidecar(folder, readSkippedMs);
   syncBuiltinESMExports();

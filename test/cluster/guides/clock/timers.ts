@@ -1,14 +1,17 @@
 /** Makes long timers fire when `performance.now()` says that they are due. Without a hop, Node.js fires them as usual. */
 import promises from "node:timers/promises";
+import { gatewayLimits } from "../../../../simulator/src/gatewayRelay.ts";
+import type { Cuts } from "./cuts.ts";
 
 type Callback = (...args: unknown[]) => void;
+type Pending = { readonly dueMs: number; readonly isCut?: boolean; readonly fire: () => void };
 
 const longMsMin = 30_000;
 const checkEveryMs = 100;
 const real = { setTimeout, setInterval, clearTimeout, pause: promises.setTimeout };
-const pending = new Map<unknown, { readonly dueMs: number; readonly fire: () => void }>();
+const pending = new Map<unknown, Pending>();
 
-export function moveLongTimers(): void {
+export function moveLongTimers(cuts: Cuts): void {
   Object.assign(globalThis, {
     setTimeout: wrap("setTimeout"),
     setInterval: wrap("setInterval"),
@@ -16,7 +19,7 @@ export function moveLongTimers(): void {
     clearInterval: clear,
   });
   Object.assign(promises, { setTimeout: pause });
-  real.setInterval(fireDue, checkEveryMs).unref();
+  real.setInterval(fireDue, checkEveryMs, cuts).unref();
 }
 
 function wrap(kind: "setTimeout" | "setInterval") {
@@ -25,7 +28,8 @@ function wrap(kind: "setTimeout" | "setInterval") {
     const timer = real[kind](fire, ms);
     const refreshReal = timer.refresh.bind(timer);
     function refresh(): NodeJS.Timeout {
-      pending.set(timer, { dueMs: performance.now() + ms, fire });
+      const isCut = ms === gatewayLimits.totalMs;
+      pending.set(timer, { dueMs: performance.now() + ms, isCut, fire });
       return refreshReal();
     }
     function fire(): void {
@@ -57,7 +61,16 @@ function pause(...[ms = 0, value, options]: Parameters<typeof real.pause>): Prom
   });
 }
 
-function fireDue(): void {
+function fireDue(cuts: Cuts): void {
   const nowMs = performance.now();
-  for (const { dueMs, fire } of pending.values()) if (dueMs <= nowMs) fire();
+  const isGateway = pending.values().some(({ isCut }) => isCut);
+  // After the clock, because the test holds the cuts before it hops.
+  const state = isGateway ? cuts.read() : null;
+  let cutCount = 0;
+  for (const { dueMs, isCut, fire } of pending.values()) {
+    if (dueMs > nowMs || (isCut && state === "held")) continue;
+    if (isCut) cutCount += 1;
+    fire();
+  }
+  if (state === "released") cuts.write(cutCount);
 }

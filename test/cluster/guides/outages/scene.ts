@@ -33,16 +33,16 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
   const url = await cvm.readVariable("ETCD_ENDPOINT");
   const logStart = cvm.terminal.output().length;
   const fault = (words: string) => reader.run(`npx dstack-cluster fault ${words}`);
+  const countChecks = () => clock.listEvents(url).filter((event) => event === "checked").length;
 
   /** Waits until the sidecar has verified the members, and each member has tried to read the chain. */
   async function hop(minutes: number): Promise<void> {
     const logLength = cvm.terminal.output().length;
-    // A member would take a write in flight for one that has timed out. And the gateway cuts connections that the hop has made five hours old.
+    // A member would take a write in flight for one that has timed out.
     await shop.betweenWrites(async () => {
       await clock.hop(minutes);
       await expect.poll(() => clock.listEvents(url)).toContain("verified");
     });
-    const countChecks = () => clock.listEvents(url).filter((event) => event === "checked").length;
     await expect.poll(countChecks).toBeGreaterThan(0);
     for (const member of members) {
       await expect
@@ -54,19 +54,33 @@ export async function openScene(clone: string, reader: Reader, { shop, cvm }: Ap
       await expect.poll(countChecks).toBeGreaterThan(countChecks());
   }
 
+  /** The gateway's cut fails a call in flight, with or without an outage. So it falls between two writes. */
+  async function cutOldConnections(): Promise<void> {
+    clock.cuts.write("released");
+    await expect.poll(clock.cuts.read).not.toBe("released");
+    if (clock.cuts.read() === "0") return;
+    await expect.poll(countChecks).toBeGreaterThan(countChecks());
+    for (const member of members)
+      await expect.poll(member.readHealth, { interval: 250 }).toMatchObject({ status: 200 });
+    // The sidecar may still act on a report from before that.
+    await expect.poll(countChecks).toBeGreaterThan(countChecks() + 1);
+  }
+
   /** After each hop, the app's connection must move to a new certificate, and the app must write. */
   async function passHours(hours: number, ...otherSidecars: string[]): Promise<void> {
     const hopCount = Math.ceil((hours * 60) / hopMinutesMax);
     for (let count = 1; count <= hopCount; count += 1) {
       const message = `after hop ${count} of ${hopCount}`;
       const minutesUntil = (hops: number) => Math.round((hours * 60 * hops) / hopCount);
+      clock.cuts.write("held");
       await hop(minutesUntil(count) - minutesUntil(count - 1));
-      const writtenCount = shop.written.length;
       expect(shop.takeFailedWrites(), message).toEqual([]);
       await expect.poll(() => clock.listEvents(url), { message }).toContain("moved");
-      await expect.poll(() => shop.written.length, { message }).toBeGreaterThan(writtenCount);
       for (const other of otherSidecars)
         await expect.poll(() => clock.listEvents(other), { message }).toContain("verified");
+      await shop.betweenWrites(cutOldConnections);
+      const writtenCount = shop.written.length;
+      await expect.poll(() => shop.written.length, { message }).toBeGreaterThan(writtenCount);
     }
     await shop.expectUndisturbed();
   }
