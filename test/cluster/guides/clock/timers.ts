@@ -63,7 +63,7 @@ function pause(...[ms = 0, value, options]: Parameters<typeof real.pause>): Prom
 
 function fireDue(cuts: Cuts): void {
   const nowMs = performance.now();
-  const isGateway = pending.values().some(({ isCut }) => isCut);
+  const isGateway = [...pending.values()].some(({ isCut }) => isCut);
   // After the clock, because the test holds the cuts before it hops.
   const state = isGateway ? cuts.read() : null;
   let cutCount = 0;
