@@ -18,7 +18,7 @@ import { checkMembers } from "./checkMembers.ts";
 import { withMismatches } from "./mismatches.ts";
 import { findLimitProblems, listTransactions, requireBalance } from "./provisionCosts.ts";
 import { planAroundDelay } from "./provisionDelay.ts";
-import { withPermitAdvice } from "./provisionLoss.ts";
+import { findRemovalWarning, withPermitAdvice } from "./provisionLoss.ts";
 import {
   admitEarly,
   admitNewcomers,
@@ -77,7 +77,7 @@ async function planAndExecute(run: Run): Promise<Result> {
     const planned = await planAroundDelay(await planProvision(run, mismatches));
     await checkMembers(planned, mismatches);
     // Somebody who cannot pay yet still wants to see the plan.
-    if (mismatches.isEmpty()) printPlan(planned);
+    if (mismatches.isEmpty()) await printPlan(planned);
     await mismatches.attempt(() => requireBalance(rpc, planned));
     mismatches.add(await findLimitProblems(planned));
     return planned;
@@ -111,11 +111,13 @@ async function planAndExecute(run: Run): Promise<Result> {
   }
 }
 
-function printPlan(plan: ProvisionPlan): void {
+async function printPlan(plan: ProvisionPlan): Promise<void> {
   printLine(formatProvisionPlan(plan));
   for (const warning of listPlanWarnings(plan)) printError(`warning: ${warning}`);
   if (plan.rollout.loss) printError(`warning: ${plan.rollout.loss.advice}`);
   if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
+  const removalWarning = await findRemovalWarning(plan);
+  if (removalWarning !== null) printError(`warning: ${removalWarning}`);
 }
 
 function stopForTimelock({ wait }: Progress): Result {

@@ -1,7 +1,12 @@
 /** Decides from the provider's list whether lost members can be replaced, or the cluster needs a recovery. */
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { membershipReader } from "../../contracts/membership.ts";
-import { type Deployment, type Hosting, memberName } from "../../operations/deploy/deployment.ts";
+import {
+  type Address,
+  type Deployment,
+  type Hosting,
+  memberName,
+} from "../../operations/deploy/deployment.ts";
 import {
   adviseReplacement,
   describeLoss,
@@ -70,6 +75,24 @@ export async function withPermitAdvice(
     `the cluster is still down, and can replace nobody while it waits for ${names}. If that loss is permanent, first run ` +
       `\`dstack-cluster permit-cold-start ${names} --contract ${contract}\`, which can lose writes: see docs/recover.md. ` +
       `The loss: ${error.message}`,
+  );
+}
+
+/** Only a leader removes a member, so such a run would send its transactions and then wait in vain. */
+export async function findRemovalWarning(plan: {
+  run: Run;
+  deployment: { readonly contract: Address; readonly lost: readonly Address[] };
+}): Promise<string | null> {
+  const { contract, lost } = plan.deployment;
+  if (lost.length === 0 || plan.run.recovery) return null;
+  const { members } = await membershipReader(plan.run.rpc, contract).membership();
+  if (!members.some(({ wallet }) => lost.some((former) => former === wallet))) return null;
+  const states = await Promise.all(members.map(({ endpoint }) => fetchMemberState(endpoint)));
+  const responding = states.find(({ wallet }) => wallet !== null);
+  if (responding === undefined || states.some(({ problem }) => problem === null)) return null;
+  return (
+    `no member serves now, and a removal needs a leader: ${responding.problem}. If the cluster waits for the member that you ` +
+    "remove, first run `dstack-cluster permit-cold-start`, as in docs/recover.md"
   );
 }
 

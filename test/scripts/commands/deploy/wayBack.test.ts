@@ -92,6 +92,22 @@ test("a repair comes before the removal of a member, which needs a leader", asyn
   expect(bed.world.created, "a CVM was paid for that nobody can admit").toHaveLength(3);
 });
 
+test("the plan of a removal names the permit only if no member serves", async () => {
+  await bed.reset({ machines: 6 });
+  const planRemoval = () => bed.deploy(["--remove", "node1", "--members", "3", "--dry-run"]);
+  await bed.killHost(bed.getCvm("node1").machine);
+  expect((await planRemoval()).text).not.toContain("permit-cold-start");
+  const respond = vi.mocked(get).getMockImplementation() ?? expect.fail("the bed has no members");
+  onTestFinished(() => void vi.mocked(get).mockImplementation(respond));
+  vi.mocked(get).mockImplementation(async (url, ...rest) => {
+    const response = await respond(url, ...rest);
+    if (!`${url}`.includes("/health")) return response;
+    return { ...response, status: 503, text: JSON.stringify({ detail: "it waits for node1" }) };
+  });
+  const run = await planRemoval();
+  expect(run.stderr, run.text).toMatch(/^warning: no member serves now.*permit-cold-start/m);
+});
+
 const wayBack = "run this command with --release 1.0.0+core";
 
 test.each(defects.filter((defect) => defect !== "crashes again and again"))(
