@@ -30,7 +30,12 @@ import { openSigner } from "../../operations/deploy/signer.ts";
 import { openProvider } from "../../operations/provision/openProvider.ts";
 import { planRecovery, toRecoveryRequest } from "../../operations/recovery/planRecovery.ts";
 import { requireProviderOptions } from "./providerOptions.ts";
-import { describeFinished, printRecoveryPlan, printSeats } from "./recoveryReport.ts";
+import {
+  describeFinished,
+  printRecoveryPlan,
+  printSeats,
+  warnOfUnfinished,
+} from "./recoveryReport.ts";
 import type { Run } from "./run.ts";
 
 type Deployed = DesiredState["deployment"];
@@ -96,6 +101,7 @@ export async function withRecovery(
     const seats = stage === "new" ? chooseSeats(saved, tokens, scheduled) : saved.invited;
     const invited = chooseInvitations({ ...renewed, invited: seats }, options, []);
     await printRecoveryPlan(rpc, saved.contract, plan, unfinished);
+    if (stage === "new") warnOfUnfinished(saved.recovery, ticketHash);
     printSeats({ invited }, others);
     const names = stage === "new" && scheduled ? { delayedTokens: [...scheduled.tokenNames] } : {};
     const deployment = {

@@ -46,6 +46,15 @@ export async function printRecoveryPlan(
   }
 }
 
+/** The operator may have meant to go on with an interrupted recovery, and named the wrong file. */
+export function warnOfUnfinished(recorded: Deployment["recovery"], ticketHash: string): void {
+  if (recorded?.unfinished === undefined || recorded.unfinished.ticketHash === ticketHash) return;
+  printError(
+    `warning: recovery ${recorded.number} is not finished, and was begun with another backup, which may be newer: ` +
+      "to finish it instead, stop here, and pass that file to --recover",
+  );
+}
+
 /** @param others the live tokens of other holders, which the recovery makes void */
 export function printSeats(
   deployment: Pick<Deployment, "invited">,

@@ -59,6 +59,8 @@ test("an old copy of the folder recovers the cluster, and is the only one that w
   await bed.deploy([...earlier, "--members", "1"], { text: "all memberships: done" });
   expect(await bed.countRecoveries()).toBe(1);
   expectExit(await bed.deploy(), 2, "recovery 1 is not finished");
+  expectExit(await bed.deploy([...recovery, "--dry-run"]), 0, "was begun with another backup");
+  expect((await bed.deploy([...earlier, "--dry-run"])).text).not.toContain("another backup");
   const texts = ["has the CVM", "can open", "memberships: done", ": done", "Admission", ": done"];
   for (const text of [...texts, "get the backup"])
     expectExit(await bed.deploy(recovery, { text }), null);
