@@ -5,6 +5,7 @@ import { useCluster } from "../support/cluster.ts";
 import { tryCli } from "../support/commandLine.ts";
 
 const cluster = useCluster();
+const stranger = "0xa0ee7a142d267c1f36714e4a8f75612f20a79720";
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const permit = (...args: readonly string[]) =>
   tryCli(["permit-cold-start", ...args, "--data-dir", cluster.layout.dataDir, "--yes"]);
@@ -24,11 +25,15 @@ test.each([
 });
 
 test("permit-cold-start reports a signer that is not the owner", async () => {
-  const stranger = "0xa0ee7a142d267c1f36714e4a8f75612f20a79720";
   expect(await permit("node1", "--unlocked", stranger)).toMatchObject({
     code: 1,
     stdout: expect.stringContaining(`The signer, ${stranger}, is not the account`),
   });
+});
+
+test("permit-cold-start warns of a member that responds", async () => {
+  const { stderr } = await permit("node3", "--unlocked", stranger);
+  expect(stderr).toContain("warning: node3 responds");
 });
 
 test("a cluster with one lost and one restarted member resumes with its data once the owner permits it", async () => {
@@ -36,7 +41,8 @@ test("a cluster with one lost and one restarted member resumes with its data onc
   await Promise.all([0, 1].map((position) => cluster.kill(position, "SIGKILL")));
   await cluster.restart(1);
 
-  const { code, stdout } = await permit("node1");
+  const { code, stdout, stderr } = await permit("node1");
+  expect(stderr).not.toContain("responds");
   expect([code, stdout]).toEqual([
     0,
     expect.stringContaining("permit one cold start without node1"),

@@ -8,7 +8,9 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { createMemberNames, listNames } from "../../../node/src/runtime/contract/memberNames.ts";
 import { UsageError } from "../../lib/command.ts";
+import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { fetchMemberState } from "../provision/memberState.ts";
 import type { Address } from "./deployment.ts";
 import { findFormerWallet } from "./formerMembers.ts";
 import type { Step } from "./planTypes.ts";
@@ -26,6 +28,8 @@ type NamedMember = {
   readonly slot: number | null;
   readonly wallet: Address;
   readonly name: string;
+  /** A former member has none. */
+  readonly endpoint?: string;
 };
 
 type ActiveMember = NamedMember & {
@@ -71,8 +75,17 @@ export async function planColdStartPermit(
     absent.length === 0
       ? "withdraw the permit for a cold start"
       : `permit one cold start without ${formatNames(absent)}`;
+  await Promise.all(absent.map(warnIfResponding));
   const gas = permitGas.base + permitGas.perMember * BigInt(absent.length);
   return [{ what, by: sender, to: contract, data, value: 0n, gas }];
+}
+
+/** Such a member is not left out, so the operator has probably named the wrong one. */
+async function warnIfResponding({ name, wallet, endpoint }: NamedMember): Promise<void> {
+  if (endpoint === undefined || (await fetchMemberState(endpoint)).wallet !== wallet) return;
+  printError(
+    `warning: ${name} responds, so it is not lost: expected the members for which /health says that the cluster waits`,
+  );
 }
 
 /** @throws UsageError if a member is unknown, or if the others are not a quorum */
@@ -144,9 +157,9 @@ async function readMembers(rpc: Endpoint, contract: Address): Promise<readonly A
   };
   // Members whose names are not found can still be given by token or wallet.
   await createTokenNameFinder(rpc, contract)(search).catch(() => undefined);
-  return members.map(({ slot, tokenId, wallet }) => {
+  return members.map(({ slot, tokenId, wallet, endpoint }) => {
     const name = names.forToken(tokenId);
     const aliases = [name, `token-${tokenId}`, wallet].map((alias) => alias.toLowerCase());
-    return { slot, wallet: wallet.toLowerCase() as Address, name, aliases };
+    return { slot, wallet: wallet.toLowerCase() as Address, name, aliases, endpoint };
   });
 }
