@@ -409,9 +409,9 @@ step("recover.md needs one delay after all hosts died and the image was delisted
   // A recovery ends the app's watch and lease. Its sidecar keeps running.
   const { cvm } = await stopApp();
   const [, osImage = ""] = /NEW_HASH=(\w+)/.exec(await paste("recover", "break-cloud")) ?? [];
-  variables.set("NEW_HASH", osImage);
+  variables.set("NEW_HASH", osImage).set("BACKUP", "today.backup");
   await expectCalls(1, async () => {
-    await expect(paste("recover", "--recover today.backup")).rejects.toThrow("--move-to-os-image");
+    await expect(paste("recover", "--recover")).rejects.toThrow("--move-to-os-image");
     await paste("recover", "--move-to-os-image");
   });
   // The app's image stays allowed, and may also be newer than this release.
