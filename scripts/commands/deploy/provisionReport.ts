@@ -57,6 +57,10 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
       ]),
     ),
     ...describeDelay(plan),
+    ...section(
+      "Start the stopped CVMs of these members:",
+      listStopped(plan).map((name) => [name]),
+    ),
     ...section("Restart these members one at a time. Whichever of them leads goes last:", [
       ...[...plan.imageChanges].map(([name, image]) => [name, `with the OS image ${image.name}`]),
       ...outdated.map(({ name, hasOtherFile }) => [
@@ -93,6 +97,7 @@ export function provisionPlanToJson(plan: ProvisionPlan): object {
         ...placement,
         machine: machine.name,
       })),
+      start: listStopped(plan),
       restart: union(
         [...plan.imageChanges.keys()],
         outdated.map(({ name }) => name),
@@ -147,6 +152,10 @@ export function formatClosing(
     `Keep ${dir}, which upgrades need. If it has ${backupKey.slice(dir.length + 1)}, copy that to a safe place: no backup opens without it.`,
     ...plan.chain.holderHint,
   ].join("\n");
+}
+
+function listStopped({ existing }: ProvisionPlan): readonly string[] {
+  return existing.filter(({ cvm }) => cvm.state === "stopped").map(({ name }) => name);
 }
 
 /** A URL with more than a host may hold an API key, so it is not printed. */

@@ -131,6 +131,14 @@ test("a run starts all stopped members, because a cold start waits for each", as
   expect(bed.listServing()).toEqual(members);
 });
 
+test("the plan names a stopped member that the run will start", async () => {
+  await bed.reset();
+  expect((await bed.deploy(["--dry-run"])).stdout).not.toContain("stopped CVMs");
+  bed.getCvm("node2").stop();
+  const { stdout } = expectExit(await bed.deploy(["--dry-run"]), 0);
+  expect(stdout).toContain("Start the stopped CVMs of these members:\n  node2\nVerify");
+});
+
 test("a member that hangs before its turn restarts next, although it leads", async () => {
   await bed.reset();
   await changeVariables();
