@@ -3,7 +3,7 @@
  * nodes and all commands are real. A simulator replaces the machines, and our own contract replaces dstack's KMS.
  */
 
-import { appendFile, mkdtemp, readFile, rm, stat } from "node:fs/promises";
+import { appendFile, cp, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -127,6 +127,17 @@ test("deploying a release starts three members that serve requests and pass veri
   expect(diagnosis.stdout).toMatch(
     /^warning +machines +node1, node2, node3 run on the same device, /m,
   );
+});
+
+test("doctor warns of a member that only the folder lists", async () => {
+  const copy = join(folder, "halfway");
+  await cp(deployment, copy, { recursive: true });
+  const path = join(copy, "deployment.json");
+  const recorded = JSON.parse(await readFile(path, "utf8"));
+  const members = { ...recorded.members, node4: null };
+  await writeFile(path, JSON.stringify({ ...recorded, members }));
+  const { stdout } = await run("doctor", "--dir", copy);
+  expect(stdout.match(/^\w+ +\w+: seat/gm)).toEqual([expect.stringMatching(/^warning +node4:/)]);
 });
 
 test("allowlist entries that members use are not removed, and members keep serving", async () => {

@@ -28,6 +28,23 @@ export function checkSeats(
   });
 }
 
+/**
+ * After a run that stopped halfway, the folder may list a member that exists nowhere else.
+ *
+ * @param checked the names of the members that other checks cover
+ */
+export function checkOwnSeats(
+  { members, recovery }: Pick<Deployment, "members" | "recovery">,
+  checked: readonly string[],
+): readonly Diagnosis[] {
+  // During a recovery the folder describes the new members, which `deploy` checks.
+  if (recovery?.unfinished !== undefined) return [];
+  const found = "the folder lists this member, but the contract does not";
+  return Object.keys(members)
+    .filter((name) => !checked.includes(name))
+    .map((name) => doubtful(`${name}: seat`, found, "run the last `deploy` command again"));
+}
+
 /** @param deployment null inside a CVM */
 export async function nameMembers(
   rpc: Endpoint,

@@ -37,7 +37,7 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
-import { checkSeats, type NamedMember, nameMembers } from "./holders.ts";
+import { checkOwnSeats, checkSeats, type NamedMember, nameMembers } from "./holders.ts";
 import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
@@ -61,7 +61,10 @@ const foreignRemedies = {
 export type MembersOptions = AuditSources & {
   readonly contract: Address;
   /** null inside a CVM. */
-  readonly deployment: Pick<Deployment, "members" | "lost" | "osImages" | "invited"> | null;
+  readonly deployment: Pick<
+    Deployment,
+    "members" | "lost" | "osImages" | "invited" | "recovery"
+  > | null;
   /** By name. They lead to the members that have not registered. */
   readonly addresses?: ReadonlyMap<string, MemberAddress> | null;
   /** The hash of the deployment's app-compose.json; null if there is none. */
@@ -119,6 +122,7 @@ export async function checkMembers(
   const newcomerChecks = [...(addresses ?? [])]
     .filter(([name]) => namedMembers.every((registered) => registered.name !== name))
     .map(([name, { url }]) => checkClientEndpoint({ name, member: { endpoint: url } }, timeoutMs));
+  const checkedNames = [...namedMembers.map(({ name }) => name), ...(addresses?.keys() ?? [])];
   const [results, ...others] = await Promise.all([
     Promise.all(checks),
     checkSuspensions(namedMembers, timeoutMs),
@@ -150,6 +154,7 @@ export async function checkMembers(
     ...(await checkRecovery(rpc, contract, cluster, recoveryRemedy)),
     ...holders,
     ...checkSeats(deployment ?? {}, namedMembers),
+    ...(deployment && members.length > 0 ? checkOwnSeats(deployment, checkedNames) : []),
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
     ...others.flat(),

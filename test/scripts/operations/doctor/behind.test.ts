@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { checkBehind } from "../../../../scripts/operations/doctor/behind.ts";
-import { checkSeats } from "../../../../scripts/operations/doctor/holders.ts";
+import { checkOwnSeats, checkSeats } from "../../../../scripts/operations/doctor/holders.ts";
 
 const current: Bytes32 = `0x${"11".repeat(32)}`;
 const old: Bytes32 = `0x${"22".repeat(32)}`;
@@ -39,4 +39,12 @@ test("a seat without a member is a warning, unless the owner has revoked it", ()
     { check: "bob2: seat", result: "well" },
     { check: "carol: seat", result: "doubtful" },
   ]);
+});
+
+test("a member that only the folder lists is a warning", () => {
+  const members = { node1: `0x${"a1".repeat(20)}` as const, node4: null };
+  expect(checkOwnSeats({ members }, ["node1"])).toMatchObject([
+    { check: "node4: seat", result: "doubtful" },
+  ]);
+  expect(checkOwnSeats({ members }, ["node1", "node4"])).toEqual([]);
 });
