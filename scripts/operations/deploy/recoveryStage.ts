@@ -46,5 +46,7 @@ export function findRecoveryStage({
   const earlier = declared.lastIndexOf(ticketHash) + 1;
   if (earlier === 0) return undeclared;
   const stale = known < count ? ", and this folder is an older copy: expected the newest one" : "";
-  throw new UsageError(`recovery ${earlier} has used this backup already${stale}. ${remedy}`);
+  throw new UsageError(
+    `recovery ${earlier} was already declared with this backup${stale}. ${remedy}`,
+  );
 }
