@@ -26,7 +26,7 @@ import { Violation } from "./violation.ts";
 
 export type Oracle = ProcessObserver & {
   /** For a step that the invariants ignore: learns only the entries that it wrote. */
-  learned(taken: Step): void;
+  learned(before: Replica, taken: Step): void;
   /** `process` registered its own boot key. */
   registered(bootKey: BootKey): void;
   readonly permitted: QuorumChecker["permitted"];
@@ -87,11 +87,11 @@ export function createOracle(digest: Digest, treeHash: TreeHash): Oracle {
     permitted: known.electorate.permitted,
     booted: (process) => checkCommitted(known, process.name, process.replica()),
     ended: (process) => known.active.delete(process),
-    learned: ({ replica, effects }) => learnEntries(known, effects, replica),
+    learned: (before, taken) => learnEntries(known, before, taken),
     stepped(process, before, _input, taken) {
       const after = taken.replica;
       if (after === before) return;
-      if (after.log !== before.log) learnEntries(known, taken.effects, after);
+      if (after.log !== before.log) learnEntries(known, before, taken);
       checkCommitIndex(known, process, before, after);
       checkActive(known, process, before, after);
       for (const effect of taken.effects) {
@@ -117,21 +117,19 @@ export function createOracle(digest: Digest, treeHash: TreeHash): Oracle {
   };
 }
 
-function learnEntries(
-  { lineage }: Known,
-  effects: Parameters<ProcessObserver["stepped"]>[3]["effects"],
-  after: Replica,
-): void {
-  for (const effect of effects) {
-    if (effect.kind !== "persist") continue;
-    for (const write of effect.writes) {
-      if (write.kind !== "entries") continue;
-      let previous = positionAt(after.log, write.after)?.hash;
-      for (const entry of write.entries) {
-        if (previous === undefined) break;
-        lineage.learn(entry, previous);
-        previous = entry.hash;
-      }
+/** Follows the writes in their order, because one step may append to an entry and then replace it. */
+function learnEntries({ lineage }: Known, before: Replica, { effects }: Step): void {
+  const written = new Map<number, Hash>();
+  for (const write of effects.flatMap((one) => (one.kind === "persist" ? one.writes : []))) {
+    if (write.kind === "snapshot" || write.kind === "install")
+      written.set(write.snapshot.at.index, write.snapshot.at.hash);
+    if (write.kind !== "entries") continue;
+    let previous = written.get(write.after) ?? positionAt(before.log, write.after)?.hash;
+    for (const entry of write.entries) {
+      if (previous === undefined) break;
+      lineage.learn(entry, previous);
+      written.set(entry.index, entry.hash);
+      previous = entry.hash;
     }
   }
 }

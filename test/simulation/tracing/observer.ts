@@ -19,7 +19,7 @@ export function createObserver(world: World, host: Host): ProcessObserver {
     stepped(process, before, input, taken) {
       if (trace.recording) traceStep(world, lastAck, { process, before, input, taken });
       if (world.scenario.recoveries !== undefined) checkRecoveries(world, process, before, taken);
-      if (!isReal(process, taken.replica)) return oracle.learned(taken);
+      if (!isReal(process, taken.replica)) return oracle.learned(before, taken);
       const committedTo = oracle.committedTo();
       oracle.stepped(process, before, input, taken);
       if (oracle.committedTo() > committedTo) noteColdStarts(world, taken, committedTo);
