@@ -49,7 +49,6 @@ test(
   async () => {
     const root = join(temporaryFolder(), "checkout");
     await mkdir(root);
-    await symlink(resolve("node_modules"), join(root, "node_modules"));
     await checkOutCurrent(root);
     const cluster = await start(root, ["--faults", "--tls"]);
     await upgradeUnderLoad(cluster, "99.0.0", async () => {
@@ -57,7 +56,6 @@ test(
         await rm(join(root, part), { recursive: true });
       for (const path of ["/console/app.js", "/docs/swagger-ui.css"])
         expect((await get(`${cluster.urls[0]}${path}`, patienceMs)).status, path).toBe(200);
-      await symlink(resolve("node_modules"), join(root, "node_modules"));
       await checkOutCurrent(root);
       await expectUnfinishedInstallationRefused(cluster, root);
       // The next release's verifier does not respond to this release's nodes.
@@ -155,8 +153,9 @@ async function countChildren(dataDir: string): Promise<number> {
 
 /** Like `git pull` and `npm ci`. The copied build fits the copied sources, so it is only stamped again. */
 async function checkOutCurrent(root: string): Promise<void> {
-  await execute("rm", ["-rf", ...parts], { cwd: root });
+  await execute("rm", ["-rf", ...parts, "node_modules"], { cwd: root });
   await execute("cp", ["-R", ...parts, root]);
+  await symlink(resolve("node_modules"), join(root, "node_modules"));
   await execute(process.execPath, buildArgs, { cwd: root });
 }
 

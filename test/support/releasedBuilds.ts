@@ -6,12 +6,12 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cp, mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { Command } from "../../scripts/lib/child.ts";
 import type { startCluster } from "../../scripts/local/launch.ts";
 import { findPrograms } from "../../scripts/local/programs.ts";
-import { loadLauncher, unpackRelease } from "./releasedSources.ts";
+import { loadLauncher, releasesFolder, unpackRelease } from "./releasedSources.ts";
 
 export type Build = { readonly nodeMain: string };
 
@@ -47,7 +47,7 @@ export const currentBuild: Build = await findPrograms(undefined);
 export async function buildRelease(commit: string): Promise<ReleasedBuild> {
   const recipe = recipes[commit];
   if (recipe === undefined) throw new Error(`no recipe for ${commit}: add it to releasedBuilds.ts`);
-  const root = resolve("node_modules/.cache/releases", commit);
+  const root = join(releasesFolder, commit);
   if (!existsSync(root)) await buildInto(root, commit, recipe);
   return {
     root,

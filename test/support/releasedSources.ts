@@ -1,29 +1,59 @@
 /** The sources of earlier releases, from git's history. */
-import { execFileSync, spawnSync } from "node:child_process";
-import { mkdir, symlink } from "node:fs/promises";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
+import { promisify } from "node:util";
 import type { startCluster } from "../../scripts/local/launch.ts";
+
+/** Its content is kept until the next `npm ci`. Builds in it find the releases' packages beside them. */
+export const releasesFolder = resolve("node_modules/.cache/releases");
+/** All releases up to this one run with its packages. They cannot run with the current ones. */
+const packagesCommit = "9a5cc60b";
 
 /** False in a shallow clone. */
 export function hasCommit(commit: string): boolean {
   return spawnSync("git", ["cat-file", "-e", commit]).status === 0;
 }
 
-/** @returns the release's root folder, which uses the current `node_modules` */
+/** @returns the release's root folder, with a link to the releases' packages */
 export async function unpackRelease(
   commit: string,
   parent: string,
   moreParts: readonly string[] = [],
 ): Promise<string> {
   const root = join(parent, commit);
+  await extract(commit, ["package.json", "node", "scripts", "simulator", ...moreParts], root);
+  await symlink(await installReleasedPackages(), join(root, "node_modules"));
+  return root;
+}
+
+async function extract(commit: string, parts: readonly string[], root: string): Promise<void> {
   const archive = `${root}.tar`;
-  const parts = ["package.json", "node", "scripts", "simulator", ...moreParts];
   await mkdir(root);
   execFileSync("git", ["archive", "--output", archive, commit, ...parts]);
   execFileSync("tar", ["-xf", archive, "-C", root]);
-  await symlink(resolve("node_modules"), join(root, "node_modules"));
-  return root;
+}
+
+/** Installs them once for all tests. @returns their `node_modules` folder */
+async function installReleasedPackages(): Promise<string> {
+  const packages = join(releasesFolder, "node_modules");
+  if (existsSync(packages)) return packages;
+  await mkdir(releasesFolder, { recursive: true });
+  const staging = await mkdtemp(join(releasesFolder, "packages."));
+  try {
+    const cwd = join(staging, packagesCommit);
+    await extract(packagesCommit, ["package.json", "package-lock.json", ".npmrc"], cwd);
+    await promisify(execFile)("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd });
+    await rename(join(cwd, "node_modules"), packages).catch((error: unknown) => {
+      // Another test may have installed them meanwhile.
+      if (!existsSync(packages)) throw error;
+    });
+  } finally {
+    await rm(staging, { recursive: true, force: true });
+  }
+  return packages;
 }
 
 /** A release's launcher. It is loaded by Node.js itself, as it was when it was released, and not by Vitest. */
