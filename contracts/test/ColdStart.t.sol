@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 import {IColdStarts} from "../src/interfaces/IColdStarts.sol";
 import {IMandates} from "../src/interfaces/IMandates.sol";

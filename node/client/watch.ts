@@ -31,7 +31,7 @@ export async function* watch<Row>(
 ): AsyncGenerator<Change<Row>, void, undefined> {
   const rows = new Map<string, Row>();
   let resumeHeaders: Readonly<Record<string, string>> = {};
-  for (let isFirstEvent = true; ; ) {
+  for (let isFirstEvent = true; ;) {
     const init = {
       ...request,
       headers: { ...headers, accept: "text/event-stream", ...resumeHeaders },

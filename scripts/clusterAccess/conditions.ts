@@ -9,10 +9,7 @@ import type { HealthCondition } from "../../node/src/runtime/nodeApi.ts";
 import { errors } from "../../node/src/stateMachine/etcd/errors.ts";
 
 export type Condition =
-  | HealthCondition
-  | RefusalCondition
-  | (typeof etcdNames)[number]
-  | "answerTooLarge";
+  HealthCondition | RefusalCondition | (typeof etcdNames)[number] | "answerTooLarge";
 
 const etcdNames = ["authFailed", "compacted", "guardedKey", "noSpace", "userEmpty"] as const;
 

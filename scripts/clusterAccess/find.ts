@@ -44,8 +44,7 @@ export type SearchRules = {
 
 /** A Compose project, or a data directory whose cluster may be stopped. */
 export type ClusterLocation =
-  | ComposeCluster
-  | { readonly kind: "dataDirectory"; readonly layout: Layout };
+  ComposeCluster | { readonly kind: "dataDirectory"; readonly layout: Layout };
 
 /** A command may look up its cluster several times, but prints the project's name only once. */
 const announcedProjects = new Set<string>();

@@ -9,6 +9,7 @@ import * as Hex from "ox/Hex";
 import * as Value from "ox/Value";
 import { clusterTokenAbi } from "../../node/src/chain/abi/governance.abi.ts";
 import { type Endpoint, hexText, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../node/src/lib/abiDecoding.ts";
 import { type Build, currentBuild, findDeployedBuild, type VoteTiming } from "./builds/build.ts";
 import { developmentAccount } from "./deploymentBook.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
@@ -122,7 +123,7 @@ export async function readGovernanceAddresses(
     const call = { to: governance, data: AbiFunction.encodeData(getter) };
     const response = parseResult(hexText, await rpc.call("eth_call", [call, "latest"]), name);
     if (response === "0x") throw new Error(`there is no ClusterGovernance at ${governance}`);
-    const contractAddress = AbiFunction.decodeResult(getter, response as Hex.Hex);
+    const contractAddress = decodeResult(getter, response as Hex.Hex);
     return [name, contractAddress.toLowerCase()] as const;
   });
   return Object.fromEntries(await Promise.all(addressEntries)) as GovernanceAddresses;

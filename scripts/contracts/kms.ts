@@ -2,7 +2,7 @@
  * A mock of dstack's KMS contract for development chains. It is written from that contract's interface, has the root
  * key of the simulator's KMS, and has no access control.
  */
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as AbiFunction from "ox/AbiFunction";
 import * as ContractAddress from "ox/ContractAddress";

@@ -6,6 +6,7 @@ import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { readRecoveries } from "../../node/src/chain/contract/recoveries.ts";
 import { contractVersion } from "../../node/src/chain/contract/version.ts";
 import { type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../node/src/lib/abiDecoding.ts";
 import { fetchQuantity } from "./outbox.ts";
 
 export type RegisteredNode = {
@@ -107,7 +108,7 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
         callContract(AbiFunction.encodeData(functions.cluster), block),
         callContract(AbiFunction.encodeData(functions.pending), block),
       ]);
-      const { mandate, members } = AbiFunction.decodeResult(functions.cluster, cluster);
+      const { mandate, members } = decodeResult(functions.cluster, cluster);
       return {
         mandate: Number(mandate),
         members: members.map(toRegisteredNode),
@@ -120,10 +121,10 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
         callContract(AbiFunction.encodeData(functions.nodeOf, [account]), block),
         callContract(AbiFunction.encodeData(functions.tokenFor, [account]), block),
       ]);
-      const { standing } = AbiFunction.decodeResult(functions.nodeOf, nodeOf);
+      const { standing } = decodeResult(functions.nodeOf, nodeOf);
       return {
         standing: standings[standing] ?? "none",
-        tokenId: AbiFunction.decodeResult(functions.tokenFor, tokenFor),
+        tokenId: decodeResult(functions.tokenFor, tokenFor),
       };
     },
     tokenCount: async () => await readTokenCount(callerAt(await fetchBlockNumber())),
@@ -132,7 +133,7 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
       const callAtBlock = callerAt(await fetchBlockNumber());
       // The contract itself searches all tokens. If the holder has none, this takes one call instead of thousands.
       const data = AbiFunction.encodeData(functions.tokenFor, [holder as `0x${string}`]);
-      if (AbiFunction.decodeResult(functions.tokenFor, await callAtBlock(data)) === 0n) return [];
+      if (decodeResult(functions.tokenFor, await callAtBlock(data)) === 0n) return [];
       const voidCount = (await readRecoveries(rpc, contract)).at(-1)?.lastTokenId ?? 0;
       const spareIds: bigint[] = [];
       let uncheckedCount = Number(await readTokenCount(callAtBlock));
@@ -152,7 +153,7 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
         AbiFunction.encodeData(functions.owner),
         await fetchBlockNumber(),
       );
-      return AbiFunction.decodeResult(functions.owner, response).toLowerCase();
+      return decodeResult(functions.owner, response).toLowerCase();
     },
   };
 }
@@ -162,10 +163,7 @@ type ContractCall = (data: `0x${string}`) => Promise<`0x${string}`>;
 
 async function readTokenCount(callContract: ContractCall): Promise<bigint> {
   const { totalMinted } = functions;
-  return AbiFunction.decodeResult(
-    totalMinted,
-    await callContract(AbiFunction.encodeData(totalMinted)),
-  );
+  return decodeResult(totalMinted, await callContract(AbiFunction.encodeData(totalMinted)));
 }
 
 async function isSpareToken(
@@ -174,7 +172,7 @@ async function isSpareToken(
   callContract: ContractCall,
 ): Promise<boolean> {
   const { nodeWalletOf } = functions;
-  const wallet = AbiFunction.decodeResult(
+  const wallet = decodeResult(
     nodeWalletOf,
     await callContract(AbiFunction.encodeData(nodeWalletOf, [id])),
   );
@@ -193,14 +191,14 @@ async function readToken(id: bigint, callContract: ContractCall): Promise<Token>
   ]);
   return {
     id,
-    holder: AbiFunction.decodeResult(ownerOf, holder).toLowerCase(),
-    wallet: AbiFunction.decodeResult(nodeWalletOf, wallet).toLowerCase(),
-    revoked: AbiFunction.decodeResult(isRevoked, revoked),
+    holder: decodeResult(ownerOf, holder).toLowerCase(),
+    wallet: decodeResult(nodeWalletOf, wallet).toLowerCase(),
+    revoked: decodeResult(isRevoked, revoked),
   };
 }
 
 function decodePending(response: `0x${string}`) {
-  return AbiFunction.decodeResult(functions.pending, response);
+  return decodeResult(functions.pending, response);
 }
 
 function toRegisteredNode(member: ListedMember): RegisteredNode {

@@ -8,6 +8,7 @@ import { clusterGovernorAbi } from "../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
 import { type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
+import { decodeData, decodeEvent } from "../../node/src/lib/abiDecoding.ts";
 import { shellWord } from "../lib/shellWord.ts";
 import { legacyMembershipAbi } from "./legacyMembershipAbi.ts";
 import { fetchQuantity } from "./outbox.ts";
@@ -39,7 +40,7 @@ export function formatCallArguments(data: `0x${string}`): string | null {
   );
   if (calledFunction === undefined) return null;
   const values =
-    calledFunction.inputs.length === 0 ? [] : [AbiFunction.decodeData(calledFunction, data)].flat();
+    calledFunction.inputs.length === 0 ? [] : [decodeData(calledFunction, data)].flat();
   return [AbiItem.getSignature(calledFunction), ...values.map(formatValue)]
     .map(shellWord)
     .join(" ");
@@ -76,7 +77,7 @@ export async function findProposal(
   };
   const logs = parseResult(logsSchema, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
   for (const log of logs) {
-    const { proposalId, targets, calldatas } = AbiEvent.decode(proposalCreatedEvent, log);
+    const { proposalId, targets, calldatas } = decodeEvent(proposalCreatedEvent, log);
     const matches = calldatas.some(
       (calldata, index) => calldata === data && targets[index]?.toLowerCase() === to,
     );

@@ -117,7 +117,7 @@ export async function deliverTransaction(
 async function sendFirst(progress: Progress): Promise<Attempt> {
   const { priceMax, replaces = false } = progress.delivery;
   const prices = await fetchPrices(progress.rpc);
-  for (let bid = chooseFirstBid(prices, priceMax); ; ) {
+  for (let bid = chooseFirstBid(prices, priceMax); ;) {
     try {
       return await send(progress, bid);
     } catch (error) {

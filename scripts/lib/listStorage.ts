@@ -8,8 +8,8 @@
  * @see EIP-1186; appendix D of Ethereum's yellow paper
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex } from "@noble/hashes/utils";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import * as Rlp from "ox/Rlp";

@@ -1,6 +1,6 @@
 /** The parts that all instances of one app share: its compose file, its id and its keys. */
-import { sha256 } from "@noble/hashes/sha2";
-import { utf8ToBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 import type { AgentVersion } from "./agentVersion.ts";
 import { type Compose, parseCompose } from "./appCompose.ts";
 import { type AppAuthority, createAppAuthority } from "./certificate/authority.ts";

@@ -2,7 +2,7 @@
 import "reflect-metadata";
 import { randomBytes } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { p256 } from "@noble/curves/nist";
+import { p256 } from "@noble/curves/nist.js";
 import {
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
@@ -42,7 +42,7 @@ export async function createGatewayAuthority(): Promise<GatewayAuthority> {
 function createParty(commonName: string): Party {
   return {
     name: `CN=${commonName}, O=dstack-cluster development (proves nothing)`,
-    secret: p256.utils.randomPrivateKey(),
+    secret: p256.utils.randomSecretKey(),
     // The first byte keeps the number positive.
     serialNumber: `40${randomBytes(15).toString("hex")}`,
     keyId: randomBytes(20).toString("hex"),

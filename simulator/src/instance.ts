@@ -1,6 +1,6 @@
 /** One confidential virtual machine of the app, with its own id and its measured events. */
-import { sha256 } from "@noble/hashes/sha2";
-import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { App } from "./app.ts";
 import type { KeyProvider } from "./appCompose.ts";
 import { type Certificate, issueLeaf } from "./certificate/leaf.ts";

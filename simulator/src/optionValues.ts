@@ -1,7 +1,7 @@
 /** Parsers for the values of options. For a bad value, the error says what was expected. */
 
 import { readFileSync } from "node:fs";
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { InvalidArgumentError } from "commander";
 import { decodeText } from "../../node/src/lib/textFile.ts";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";

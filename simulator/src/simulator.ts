@@ -3,7 +3,7 @@
  */
 
 import { join } from "node:path";
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Logger } from "pino";
 import { type App, type AppSettings, createApp } from "./app.ts";
 import type { CollateralFault } from "./faults.ts";

@@ -55,7 +55,7 @@ async function readChainEvents(): Promise<readonly PaidEvent[]> {
 async function fetchConfirmedEvents(position: number): Promise<readonly PaidEvent[]> {
   const url = `${cluster.nodes[position]?.url}/api/v1/events?source=shop&state=confirmed`;
   const rows: ApiEvent[] = [];
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const page = `${url}&limit=${pageSize}&skip=${rows.length}`;
     const found = await getJson<readonly ApiEvent[]>(page).catch(() => []);
     rows.push(...found);
@@ -124,7 +124,7 @@ async function killOne(): Promise<void> {
 test(
   `nodes killed at random during reorgs report the same events as a fresh read of the chain (FUZZ_SEED=${seed})`,
   async () => {
-    for (let killed = 0; killed < kills; ) {
+    for (let killed = 0; killed < kills;) {
       const ending = new AbortController();
       const reorganising = reorganise(ending.signal);
       const until = Math.min(kills, killed + killsPerRound);

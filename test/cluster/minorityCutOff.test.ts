@@ -64,7 +64,7 @@ test.for([
 async function waitForStableLeader(): Promise<void> {
   const all = cluster.positions();
   const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
-  for (let last = -1; ; ) {
+  for (let last = -1; ;) {
     await cluster.waitUntilServing(servedWithinMs);
     const [mandate, head] = [await mandateAt(all), await fetchBlockNumber(rpc)];
     if (mandate === last) return;

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../node/src/chain/abi/reputationBook.abi.ts";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { decodeEvent } from "../../node/src/lib/abiDecoding.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../scripts/operations/jobs/account.ts";
 import { bookEvents } from "../../scripts/operations/jobs/book.ts";
@@ -118,7 +119,7 @@ async function readBookScores({ book }: ReputationBook): Promise<readonly string
   ]);
   return logs
     .map((log) => {
-      const { worker, job, succeeded, reputation } = AbiEvent.decode(counted, log);
+      const { worker, job, succeeded, reputation } = decodeEvent(counted, log);
       const id = Hex.toString(Hex.trimRight(job));
       return `${worker.toLowerCase()} ${id} ${succeeded} ${reputation}`;
     })

@@ -126,7 +126,7 @@ export function exchange(
       else socket.write(bytes);
     });
     const chunks: Buffer[] = [];
-    socket.on("data", (chunk) => chunks.push(chunk));
+    socket.on("data", (chunk: Buffer) => chunks.push(chunk));
     socket.on("end", () => resolve(Buffer.concat(chunks).toString("latin1")));
     socket.on("error", reject);
   });

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import * as AbiFunction from "ox/AbiFunction";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../node/src/lib/abiDecoding.ts";
 import { developmentKmsAbi } from "../../scripts/contracts/developmentKms.ts";
 import {
   deployDevelopmentKms,
@@ -76,7 +77,7 @@ export async function deployKms(anvil: Anvil): Promise<Kms> {
       };
       const data = AbiFunction.encodeData(isAppAllowed, [boot]);
       const result = await anvil.rpc<`0x${string}`>("eth_call", [{ to: address, data }, "latest"]);
-      const [isAllowed, reason] = AbiFunction.decodeResult(isAppAllowed, result);
+      const [isAllowed, reason] = decodeResult(isAppAllowed, result);
       return isAllowed ? "" : reason;
     },
   };

@@ -53,7 +53,7 @@ export function unmaskContent(bytes: Buffer): Buffer {
     unmaskBlock(bytes.subarray(preambleBytes + 4 + bytes.readUInt32BE(preambleBytes), -4));
   const header = readSegmentHeader(bytes, "a segment");
   if (header?.isMasked !== true) return bytes;
-  for (let frame = findNextFrame(bytes, 0, header.marker); frame !== null; ) {
+  for (let frame = findNextFrame(bytes, 0, header.marker); frame !== null;) {
     unmaskBlock(bytes.subarray(frame.at + frameHeaderBytes, frame.end));
     frame = findNextFrame(bytes, frame.end - 1, header.marker);
   }

@@ -2,7 +2,7 @@
  * The seed of all tests with random inputs. `FUZZ_SEED` repeats a run; without it unit tests have a fixed seed, and the
  * others a new one in each run. `.ci/run` sets it to 1, and `.ci/run --all` draws a new one.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const seed = readWholeNumber("FUZZ_SEED", Math.floor(Math.random() * 2 ** 31));
 fc.configureGlobal({ seed });

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title The contract at which Lamda's node agent registers
 /// @notice The NATS bridge reads an agent's record here, and registers the agent's address with a

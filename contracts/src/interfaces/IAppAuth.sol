@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title The check that dstack's KMS makes before it releases an app's keys
 /// @dev ERC-165 id 0x1e079198. The struct is dstack's, field by field.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title The part of an app's management that dstack's own tools call
 /// @dev ERC-165 id 0x8fd37527. Adding an entry twice, or removing a missing one, is no error,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @notice An integer setting and its bounds. It fits into one storage slot.
 struct Parameter {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title ERC-5192: tokens that report when they cannot be transferred
 /// @dev ERC-165 id 0xb45a3c0e.

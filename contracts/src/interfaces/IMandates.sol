@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title Changes of leader and of members
 /// @notice Every call names the current mandate. A change of leader or members starts the next one,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title Tokens that admit nodes
 /// @notice One ERC-721 token admits one node. Its holder is the node's operator; the node itself

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title The KMS roots, app id and app epochs that registrations prove, and endpoints' format
 interface IRegistrationPolicy {

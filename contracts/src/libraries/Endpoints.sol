@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title The format of endpoints
 /// @notice The format is strict, so that all URL parsers agree on the host. A host has lower-case

@@ -1,6 +1,7 @@
 /** The chain adapter's errors, and the text for a revert. */
 import * as AbiError from "ox/AbiError";
 import { ClusterError } from "../errors.ts";
+import { decodeError } from "../lib/abiDecoding.ts";
 import { printable } from "../runtime/lib/printable.ts";
 import type { ChainFault } from "../runtime/ports.ts";
 import { membershipAbi } from "./abi/membership.abi.ts";
@@ -48,7 +49,7 @@ function decodeRevert(data: string, extraErrors: readonly AbiError.AbiError[]): 
   const error = errorsBySelector().get(selector) ?? extraErrors.find(hasSelector);
   if (error === undefined) return data === "0x" ? "no reason given" : data;
   try {
-    const decoded: unknown = error.inputs.length === 0 ? [] : AbiError.decode(error, hex(data));
+    const decoded: unknown = error.inputs.length === 0 ? [] : decodeError(error, hex(data));
     // The decoder returns a single value as it is, and several values as a list.
     const values = error.inputs.length === 1 ? [decoded] : (decoded as readonly unknown[]);
     return `${error.name}(${values.map(String).join(", ")})`;

@@ -50,7 +50,7 @@ export function benchmark() {
    * @param {unknown} id
    */
   async function follow(id) {
-    for (let pollsAfterEnd = 0; pollsAfterEnd < 10; ) {
+    for (let pollsAfterEnd = 0; pollsAfterEnd < 10;) {
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
       /** @type {Benchmarks} */
       const { running, last } = await read("benchmark");

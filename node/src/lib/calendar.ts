@@ -109,7 +109,7 @@ export function nextDueTime(calendar: Calendar, timeZone: string, afterMs: numbe
 
 /** Yields the local times after `afterMs` that match all patterns. */
 function* listWallTimes({ patterns }: Calendar, afterMs: number): Generator<number> {
-  for (let fromMs = afterMs, count = 0; count < wallTimesMax; ) {
+  for (let fromMs = afterMs, count = 0; count < wallTimesMax;) {
     const timesMs = patterns.map(
       (pattern) => pattern.nextRun(new Date(fromMs))?.getTime() ?? Number.POSITIVE_INFINITY,
     );

@@ -31,7 +31,7 @@ export function readBytes(file: string, bytesMax = inputBytesMax): Buffer {
   const descriptor = openSync(file, "r");
   try {
     const [chunks, buffer] = [[] as Buffer[], Buffer.alloc(chunkBytes)];
-    for (let bytes = 0; bytes <= bytesMax; ) {
+    for (let bytes = 0; bytes <= bytesMax;) {
       const length = readSync(descriptor, buffer);
       if (length === 0) return Buffer.concat(chunks);
       chunks.push(Buffer.from(buffer.subarray(0, length)));

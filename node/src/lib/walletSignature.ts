@@ -12,7 +12,7 @@ import * as Signature from "ox/Signature";
 /** The shape of a signature by a key: r, s, and v unless it is part of s. */
 export const keySignatureShape = /^(?:0x)?([0-9a-fA-F]{64})([0-9a-fA-F]{64})([0-9a-fA-F]{0,16})$/;
 
-const { n: order } = Secp256k1.noble.CURVE;
+const order = Secp256k1.noble.Point.Fn.ORDER;
 const topBit = 1n << 255n;
 
 /** @returns the one form that contracts accept: 65 bytes, low s, v 27 or 28; null if it is not a signature by a key */
@@ -24,7 +24,11 @@ export function normalizeSignature(text: string): Hex.Hex | null {
   const yParity = v === "" ? Number(encodedS / topBit) : readParity(BigInt(`0x${v}`));
   if (yParity === null || [r, s].some((part) => part === 0n || part >= order)) return null;
   const isLow = s <= order / 2n;
-  return Signature.toHex(isLow ? { r, s, yParity } : { r, s: order - s, yParity: 1 - yParity });
+  return Signature.toHex({
+    r: Hex.fromNumber(r, { size: 32 }),
+    s: Hex.fromNumber(isLow ? s : order - s, { size: 32 }),
+    yParity: isLow ? yParity : 1 - yParity,
+  });
 }
 
 function readParity(v: bigint): number | null {

@@ -4,7 +4,7 @@
  *
  * This file has both encryption and decryption, and does not need Node.js.
  */
-import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type At, z } from "../framework/service.ts";
 import { derivePublicKey, open, seal } from "./hpke.ts";
 import { type Domain, sortedJson } from "./typedCall.ts";

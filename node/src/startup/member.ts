@@ -1,4 +1,4 @@
-import { sha256 } from "@noble/hashes/sha2";
+import { sha256 } from "@noble/hashes/sha2.js";
 import type { ClusterChain } from "../chain/chain.ts";
 import {
   createCheckpointSigner,

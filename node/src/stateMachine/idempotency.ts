@@ -231,7 +231,7 @@ function evict(
   bytesMin: number,
   incoming?: Incoming,
 ): void {
-  for (let freedBytes = 0; freedBytes < bytesMin; ) {
+  for (let freedBytes = 0; freedBytes < bytesMin;) {
     const search = takeNextToEvict(transaction.store, table, incoming);
     if (search.kind !== "found") return;
     freedBytes += forget(transaction, table, search.orderRow);

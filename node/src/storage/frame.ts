@@ -129,7 +129,7 @@ export function findNextFrame(
 ): { readonly at: number; readonly end: number } | null {
   const needle = Buffer.alloc(4);
   needle.writeUInt32BE(marker);
-  for (let candidate = source.indexOf(needle, offset + 1); candidate >= 0; ) {
+  for (let candidate = source.indexOf(needle, offset + 1); candidate >= 0;) {
     const check = checkFrame(source, candidate, marker);
     if (check.kind === "frame") return { at: candidate, end: check.end };
     candidate = source.indexOf(needle, candidate + 1);

@@ -80,7 +80,7 @@ async function makeSpare(
 ): Promise<DiskFile> {
   const file = await disk.open(path, "empty");
   try {
-    for (let offset = 0; offset < sizeBytes; ) {
+    for (let offset = 0; offset < sizeBytes;) {
       const leftBytes = sizeBytes - offset;
       // The first piece is always small, so that repeated attempts on a full disk cost little.
       const piece =

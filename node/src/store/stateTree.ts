@@ -198,7 +198,7 @@ function sharedBits<Item>(tree: Tree<Item>, a: number, b: number): number {
 function markPath<Item>(tree: Tree<Item>, leaf: number, depth: number): number {
   const { nodes } = tree;
   let last = none;
-  for (let node = tree.root; isBranch(node) && nodes.getDepth(node) < depth; ) {
+  for (let node = tree.root; isBranch(node) && nodes.getDepth(node) < depth;) {
     nodes.markStale(node);
     last = node;
     node = childTowards(tree, node, leaf);
@@ -229,7 +229,7 @@ function* hashStale<Item>(tree: Tree<Item>, path: number[], keptCount: number): 
 /** @returns true if no stale branch is left to hash */
 function hashSome<Item>(tree: Tree<Item>, path: number[], keptCount: number): boolean {
   const { nodes } = tree;
-  for (let hashed = 0; hashed < branchesAtOnce; ) {
+  for (let hashed = 0; hashed < branchesAtOnce;) {
     const branch = path.at(-1);
     if (branch === undefined) return true;
     const left = nodes.getChild(branch, 0);

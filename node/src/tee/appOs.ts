@@ -16,7 +16,7 @@
  *
  * @see dstack, `dstack-mr`
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { getErrorMessage } from "../errors.ts";
 import type { Appraisal, Verdict } from "../runtime/attestation.ts";
 import type { Log } from "../runtime/ports.ts";

@@ -4,9 +4,9 @@
  * The proof is dstack's chain of signatures from the KMS root to the node's key, in the form that the contract
  * verifies: KMS root → app key → derived key. See the contract's `KeyProof`.
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { MemberId } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
 import type { AppEpochs, EnclaveFault, KeyProof } from "../runtime/attestation.ts";

@@ -2,8 +2,8 @@
  * The statement in a node's quote: in this cluster, since that block, this wallet uses this boot
  * key for peers and this TLS key for clients.
  */
-import { keccak_256 } from "@noble/hashes/sha3";
-import { concatBytes, hexToBytes } from "@noble/hashes/utils";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 import * as AbiParameters from "ox/AbiParameters";
 
 export const bootDomain = "dstack-cluster/boot/v2";

@@ -7,7 +7,7 @@
  * Machines, OS images and the KMS must be those that the membership contract admits for members. Its app epochs do not
  * apply to other apps, whose keys must be of epoch 0.
  */
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type {
   AppVersion,
   ReadVersionStatus,

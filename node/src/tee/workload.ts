@@ -6,8 +6,8 @@
  * write anything. dstack's KMS gives no such machine a key of that app, but the host may have got one through a weak image.
  * So `appOs.ts` also compares what the hardware has measured.
  */
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
 import type { WorkloadProof } from "../runtime/attestation.ts";

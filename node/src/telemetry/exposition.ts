@@ -19,9 +19,7 @@ export type Histogram = { observe(value: number, labels?: Labels): void; text():
 export type Gauge = { text(): string };
 /** null if there is no value at present. A gauge with labels lists the series that it has now. */
 export type GaugeReading =
-  | number
-  | null
-  | readonly { readonly labels: Labels; readonly value: number }[];
+  number | null | readonly { readonly labels: Labels; readonly value: number }[];
 
 /** @param type a gauge may also decrease */
 export function createCounter(descriptor: MetricDescriptor, type: "gauge" | "counter"): Counter {

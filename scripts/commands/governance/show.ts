@@ -9,6 +9,7 @@ import {
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { readGovernanceAddresses } from "../../contracts/governance.ts";
 import { legacyMembershipAbi } from "../../contracts/legacyMembershipAbi.ts";
@@ -170,6 +171,6 @@ function formatCall({ to, value, data }: Call): string {
   );
   const valueSuffix = value === 0n ? "" : `, with ${formatEther(value)}`;
   if (abiFunction === undefined) return `${to} ${data}${valueSuffix}`;
-  const values = abiFunction.inputs.length === 0 ? [] : AbiFunction.decodeData(abiFunction, data);
+  const values = abiFunction.inputs.length === 0 ? [] : decodeData(abiFunction, data);
   return `${to} ${abiFunction.name}(${[values].flat().map(formatValue).join(", ")})${valueSuffix}`;
 }

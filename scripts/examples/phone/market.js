@@ -2,25 +2,27 @@
  * Makes a worker's signed calls and transfers its files, from a browser. It needs no secure context, so it works over
  * plain HTTP in a home network.
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { sha256 } from "@noble/hashes/sha2";
-import { keccak_256 as keccak } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { keccak_256 as keccak } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { typedCall } from "/typedCall.js";
 
 /** Up to this size, a file's CID is the hash of its bytes. This example does not handle larger files. */
 const fileBytesMax = 262_144;
 
-export const newKey = () => bytesToHex(secp256k1.utils.randomPrivateKey());
+export const newKey = () => bytesToHex(secp256k1.utils.randomSecretKey());
 
 /** @param key 64 hex digits */
 export async function openMarket(key) {
   const { chain } = await fetchJson("/status");
   const domain = { chainId: chain.id, contract: chain.contract };
-  const address = `0x${bytesToHex(keccak(secp256k1.getPublicKey(key, false).slice(1)).slice(-20))}`;
+  const secret = hexToBytes(key);
+  const address = `0x${bytesToHex(keccak(secp256k1.getPublicKey(secret, false).slice(1)).slice(-20))}`;
   const sign = (call) => {
-    const signature = secp256k1.sign(hashTypedData(typedCall(domain, call)), key);
-    return `0x${signature.toCompactHex()}${(27 + signature.recovery).toString(16)}`;
+    const hash = hashTypedData(typedCall(domain, call));
+    const signed = secp256k1.sign(hash, secret, { prehash: false, format: "recovered" });
+    return `0x${bytesToHex(signed.subarray(1))}${(27 + signed[0]).toString(16)}`;
   };
   let nonce = 0;
   let queue = Promise.resolve();

@@ -48,7 +48,7 @@ async function workUntil(signal) {
   const sendHeartbeat = (free) =>
     market.signedCall("/api/v1/workers/heartbeat", { free }).catch(() => undefined);
   const heartbeatTimer = setInterval(() => sendHeartbeat(true), heartbeatIntervalMs);
-  for (let isRegistered = false; !signal.aborted; ) {
+  for (let isRegistered = false; !signal.aborted;) {
     try {
       if (!isRegistered) await market.signedCall("/api/v1/workers/register", { capabilities });
       isRegistered = true;

@@ -9,14 +9,7 @@ import type {
 export type Target = number | "leader" | "follower" | "all";
 
 export type NodeFault =
-  | "kill"
-  | "pause"
-  | "resume"
-  | "restart"
-  | "wipe"
-  | "save"
-  | "rollback"
-  | "clone";
+  "kill" | "pause" | "resume" | "restart" | "wipe" | "save" | "rollback" | "clone";
 
 export type Partition = {
   readonly kind: "partition";

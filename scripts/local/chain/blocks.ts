@@ -4,6 +4,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { openOutbox } from "../../contracts/outbox.ts";
 import { ChangeError } from "../../lib/failure.ts";
@@ -82,7 +83,7 @@ export function createBlockControls(rpc: Endpoint, getContract: () => Promise<st
         await rpc.call("eth_call", [call, "latest"]),
         "eth_call",
       );
-      const { leader, members } = AbiFunction.decodeResult(cluster, result);
+      const { leader, members } = decodeResult(cluster, result);
       return members.find(({ slot }) => slot === leader)?.endpoint ?? null;
     },
   };

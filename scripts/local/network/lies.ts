@@ -7,6 +7,7 @@ import {
   decodeResults,
   encodeResults,
 } from "../../../node/src/chain/endpoints/multicall.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import type { Lie } from "./rpcProxy.ts";
 
 type Functions = Extract<(typeof membershipAbi)[number], { readonly type: "function" }>;
@@ -71,7 +72,7 @@ export function falsifyResult<Name extends Functions["name"]>(
   const selector = AbiFunction.getSelector(definition);
 
   function falsify(data: string): string {
-    const truth = AbiFunction.decodeResult(definition, data as `0x${string}`) as CallResult<Name>;
+    const truth = decodeResult(definition, data as `0x${string}`) as CallResult<Name>;
     return AbiFunction.encodeResult(definition, change(truth) as never);
   }
 

@@ -4,7 +4,7 @@
  * @see https://github.com/Dstack-TEE/dstack, `GetAppEnvEncryptPubKey` of the KMS
  */
 import { createDecipheriv, createHash } from "node:crypto";
-import { x25519 } from "@noble/curves/ed25519";
+import { x25519 } from "@noble/curves/ed25519.js";
 import { z } from "zod";
 import { developmentKms } from "../../../simulator/src/keys/kms.ts";
 import { signRecoverable } from "../../../simulator/src/keys/secp256k1.ts";

@@ -4,7 +4,7 @@
  * @see https://github.com/Dstack-TEE/dstack 0bb0719d, docs/sealed-env.md
  */
 import { hkdfSync } from "node:crypto";
-import { x25519 } from "@noble/curves/ed25519";
+import { x25519 } from "@noble/curves/ed25519.js";
 import { AEAD_AES_256_GCM, CipherSuite, KDF_HKDF_SHA256, KEM_DHKEM_X25519_HKDF_SHA256 } from "hpke";
 import { z } from "zod";
 import { developmentKms } from "../../../simulator/src/keys/kms.ts";

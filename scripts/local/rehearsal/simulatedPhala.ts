@@ -149,12 +149,12 @@ function createChangeRoutes(service: Service): Hono {
       context.json(change(findCvm(service, context), await context.req.json()), 202);
   return new Hono()
     .post("/cvms", async ({ req, json }) => {
-      const body = await req.json();
+      const body = await req.json<{ token?: unknown } | null>();
       if (body?.token === undefined) return json(await prepareCvm(service, body));
       return json(describeStatus(service, await commitCvm(service, body)));
     })
     .post("/apps/:appId/instances", async ({ req, json }) => {
-      const body = await req.json();
+      const body = await req.json<{ token?: unknown } | null>();
       const handle = body?.token === undefined ? prepareInstance : commitInstance;
       return json(
         describeStatus(service, await handle(service, appIdSchema.parse(req.param("appId")), body)),

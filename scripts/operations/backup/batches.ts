@@ -43,7 +43,7 @@ export async function* readBatches(
 ): AsyncGenerator<Batch, void> {
   const batches = createBatches(source, isStaged, start);
   try {
-    for (let next = await batches.next(); next.done !== true; ) {
+    for (let next = await batches.next(); next.done !== true;) {
       const following = batches.next();
       following.catch(() => undefined);
       yield next.value;

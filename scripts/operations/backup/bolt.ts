@@ -120,7 +120,7 @@ function* readTree(root: Page, readPage: ReadPage): Generator<BoltEntry, void> {
   /** The next page is the last one. */
   const pendingIds: number[] = [];
   let lastKey: Buffer = Buffer.alloc(0);
-  for (let page = root; ; ) {
+  for (let page = root; ;) {
     const { children, entries } = parsePage(page);
     if (page !== root && children.length + entries.length === 0) throw invalidPage(page);
     for (const id of children.reverse()) pendingIds.push(id);

@@ -71,7 +71,7 @@ async function* readParts(
 ): AsyncGenerator<Uint8Array, Downloaded> {
   const [input, hash] = [createByteReader(body), createHash("sha256")];
   const lostKeys: string[] = [];
-  for (let bytes = 0; ; ) {
+  for (let bytes = 0; ;) {
     const { kind, content } = await readFrame(input, downloadFrameKinds);
     if (kind === "failure") throw new Error(content.toString());
     if (kind === "summary") {

@@ -19,7 +19,7 @@ export function createByteReader(chunks: AsyncIterable<Uint8Array>): ByteReader 
   return {
     async read(length) {
       const pieces: Uint8Array[] = [];
-      for (let missing = length; missing > 0; ) {
+      for (let missing = length; missing > 0;) {
         if (rest.length === 0) {
           const next = await iterator.next();
           if (next.done === true) break;

@@ -124,7 +124,7 @@ function countRecords({ hashedRecords, request, counts }: RestoreSource): number
 }
 
 async function switchToStaged(send: Send, source: RestoreSource): Promise<RestoreStatus> {
-  for (let resends = 0; ; ) {
+  for (let resends = 0; ;) {
     const { missing = [], ...status } = await send("/switch", {});
     if (status.phase !== "staging") return status;
     const [first] = missing;

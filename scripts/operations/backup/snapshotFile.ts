@@ -72,7 +72,7 @@ async function hashFile(input: Input) {
   const reader = createByteReader(input.read());
   const hash = createHash("sha256");
   const blockSums: number[] = [];
-  for (let bytes = 0; ; ) {
+  for (let bytes = 0; ;) {
     const chunk = await reader.read(blocksAtOnce * blockBytes);
     const sectors = chunk.subarray(0, chunk.length - (chunk.length % sectorBytes));
     hash.update(sectors);

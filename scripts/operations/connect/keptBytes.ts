@@ -92,7 +92,7 @@ async function readWithShare(shares: Shares, client: Socket): Promise<void> {
   await turn;
   if (!shares.holders.has(client)) return;
   client.resume();
-  for (let bytesRead = 0; client.readable && bytesRead < client.bytesRead; ) {
+  for (let bytesRead = 0; client.readable && bytesRead < client.bytesRead;) {
     bytesRead = client.bytesRead;
     // The kernel needs a moment to pass on what the client has buffered. Sockets are then read before the turn ends.
     await pause(5);

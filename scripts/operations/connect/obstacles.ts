@@ -2,7 +2,7 @@
  * Finds all that keeps a workload from signing in. A member names only the first check that fails, and under a timelock
  * each fix takes days. So the sidecar compares its own quote with the contracts. The result is only used for messages.
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { createAdmissionReader } from "../../../node/src/chain/contract/admission.ts";
 import { createVersionStatusReader } from "../../../node/src/chain/contract/appContract.ts";
 import { readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";

@@ -1,5 +1,5 @@
 /** The responses that `connect` gives itself: its own metrics, and why it cannot forward a connection. */
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import type { HttpProtocol } from "../../../node/src/http/tunnelProtocol.ts";
 import type { Deadline } from "./lastVerdicts.ts";
@@ -72,7 +72,7 @@ function refuseStreams(client: Socket, reason: string): void {
     setTimeout(() => session.close(), refusalMs).unref();
     setTimeout(() => session.destroy(), 2 * refusalMs).unref();
   });
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.on("error", () => stream.destroy()).resume();
     if (stream.closed || stream.destroyed) return;
     if (!headers["content-type"]?.startsWith("application/grpc")) {

@@ -227,7 +227,7 @@ function createRetry(
     describe: (error: unknown) => string | Promise<string>,
     chooseSpreadMs: typeof chooseBackOffMs = chooseUsualSpreadMs,
   ): Promise<Value> => {
-    for (const sinceMs = performance.now(); ; ) {
+    for (const sinceMs = performance.now(); ;) {
       try {
         return await attempt();
       } catch (error) {

@@ -272,7 +272,7 @@ function createForwarder(
 
   return createServer({ noDelay: true }, (client) => {
     client.on("error", () => client.destroy());
-    client.once("data", (firstBytes) => void forwardClient(client, firstBytes));
+    client.once("data", (firstBytes: Buffer) => void forwardClient(client, firstBytes));
   });
 }
 

@@ -197,7 +197,10 @@ function findExcessRecoveries(
  * tunnel does not wait for this timer when a member recovers.
  */
 function withSlowerRetries(
-  reverify: (...args: Required<Parameters<Reverify>>) => Promise<TrustedMembers>,
+  reverify: (
+    previousMembers: readonly Member[],
+    mayRepeatRounds: () => boolean,
+  ) => Promise<TrustedMembers>,
 ): Reverify {
   let problem: { readonly sinceMs: number; readonly pauseMsMin: number } | null = null;
   let routineFromMs = Number.POSITIVE_INFINITY;

@@ -33,8 +33,7 @@ export type MemberEpoch = { readonly name: string } & (
 export type Rotation = AppEpochs & { readonly members: readonly MemberEpoch[] };
 
 export type RotationPlan =
-  | { readonly call: Pick<Step, "what" | "data" | "gas"> }
-  | { readonly refusals: readonly string[] };
+  { readonly call: Pick<Step, "what" | "data" | "gas"> } | { readonly refusals: readonly string[] };
 
 const responseTimeoutMs = 5_000;
 const statusSchema = z.object({

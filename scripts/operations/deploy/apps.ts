@@ -7,6 +7,7 @@ import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { permitHolder } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { readController } from "../verify/audit/readContractFacts.ts";
@@ -68,7 +69,7 @@ export function listPendingGrants(
   const users = (pending?.operations ?? [])
     .flatMap(({ state, calls }) => (state === "expired" ? [] : (calls ?? [])))
     .filter(({ to, data }) => to === workloadsContract && decodeCall([allow], data) !== null)
-    .map(({ data }) => AbiFunction.decodeData(allow, data))
+    .map(({ data }) => decodeData(allow, data))
     .filter(([cluster]) => cluster.toLowerCase() === contract)
     .map(([, appId, composeHash]) => `${appId.slice(2)}/${composeHash.slice(2)}`.toLowerCase());
   return toWorkloads(users);

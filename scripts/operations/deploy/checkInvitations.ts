@@ -3,6 +3,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { fetchMemberState } from "../provision/memberState.ts";
@@ -104,7 +105,7 @@ export function withSingleMints(goal: Goal, { invited = {}, founder }: Deploymen
     ...goal,
     findUndoing(call) {
       const isMint = call.to === goal.contract && decodeCall([mint], call.data) !== null;
-      const [holder, name = ""] = isMint ? AbiFunction.decodeData(mint, call.data) : [];
+      const [holder, name = ""] = isMint ? decodeData(mint, call.data) : [];
       if (!Object.hasOwn(invited, name)) return goal.findUndoing?.(call) ?? null;
       return `mint the token ${name} for ${holder?.toLowerCase()}, on other terms than this run's`;
     },

@@ -212,7 +212,7 @@ function findSettledBlock(rpc: Endpoint, head: Block): Promise<Block> {
  */
 async function goBack(rpc: Endpoint, head: Block, ageMs: number): Promise<Block> {
   const growth = { min: 1.1, max: 32 };
-  for (let depth = growth.max; ; ) {
+  for (let depth = growth.max; ;) {
     const number = subtract(head.number, BigInt(depth));
     const block = await readBlock(rpc, number);
     if (block === null) throw new UnusableResult(`it has no block ${number}`);

@@ -4,7 +4,7 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, kms/auth-eth
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
 import * as Abi from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Address from "ox/Address";

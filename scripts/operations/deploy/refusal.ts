@@ -10,6 +10,7 @@ import {
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
+import { decodeError } from "../../../node/src/lib/abiDecoding.ts";
 import { classifyRejection } from "../../lib/sendOnce.ts";
 import { phases } from "../governance/phases.ts";
 
@@ -56,7 +57,7 @@ function describePhaseError(data: string): string | null {
   const phaseBytes = 3 * 32;
   const matches = data.startsWith(AbiError.getSelector(unexpectedStateError));
   if (!matches || data.length !== 2 + 2 * (4 + phaseBytes)) return null;
-  const [, current, expected] = AbiError.decode(unexpectedStateError, data as `0x${string}`);
+  const [, current, expected] = decodeError(unexpectedStateError, data as `0x${string}`);
   const expectedPhases = phases.filter((_, index) => (BigInt(expected) >> BigInt(index)) & 1n);
   const suffix = expectedPhases.length === 0 ? "" : `: expected ${expectedPhases.join(" or ")}`;
   return `the proposal is ${phases[current]} now${suffix}`;

@@ -7,6 +7,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { decodeCall } from "../verify/timelock/describeCall.ts";
 import { listPending } from "../verify/timelock/listPending.ts";
 import type { PendingCall } from "../verify/timelock/pendingTypes.ts";
@@ -43,10 +44,10 @@ export async function findScheduledRecovery(
       continue;
     const [first] = calls;
     if (first === undefined || decodeCall([declareRecovery], first.data) === null) continue;
-    const [{ number, ticketHash, expiry }] = AbiFunction.decodeData(declareRecovery, first.data);
+    const [{ number, ticketHash, expiry }] = decodeData(declareRecovery, first.data);
     const mints = calls
       .filter(({ data }) => decodeCall([mint], data) !== null)
-      .map(({ data }) => AbiFunction.decodeData(mint, data))
+      .map(({ data }) => decodeData(mint, data))
       .map(([to, name]) => ({ name, holder: to.toLowerCase() as Address }));
     const own = mints.filter(({ name }) => isMemberName(name));
     const holder = own[0]?.holder;

@@ -8,6 +8,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
 import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { timelockControllerAbi } from "../../contracts/timelockController.ts";
 import type { Address, Deployment } from "../deploy/deployment.ts";
 import { formatWayBack } from "../deploy/recoveryFolder.ts";
@@ -82,7 +83,7 @@ function listDeclarations({ calls, state }: PendingOperation, contract: Address)
   if (calls === null || state === "expired") return [];
   return calls
     .filter(({ to, data }) => to === contract && decodeCall([declareRecovery], data) !== null)
-    .map(({ data }) => AbiFunction.decodeData(declareRecovery, data)[0]);
+    .map(({ data }) => decodeData(declareRecovery, data)[0]);
 }
 
 async function isAnyServing({ members, timeoutMs }: ClusterAccess): Promise<boolean> {

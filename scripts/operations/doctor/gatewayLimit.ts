@@ -49,7 +49,7 @@ export async function probeGateway(url: string, timeoutMs: number): Promise<Diag
     );
   }
   try {
-    for (let count = 0; count < probesMax; ) {
+    for (let count = 0; count < probesMax;) {
       const batch = await Promise.all(Array.from({ length: batchSize }, isAccepted));
       count += batch.filter(Boolean).length;
       if (batch.includes(true)) continue;

@@ -1,7 +1,7 @@
 /** Uses signatures instead of transactions: signed ballots, which anybody can submit, and token permits for staking. */
 
 import * as AbiFunction from "ox/AbiFunction";
-import * as Hex from "ox/Hex";
+import type * as Hex from "ox/Hex";
 import * as Signature from "ox/Signature";
 import * as TypedData from "ox/TypedData";
 import { z } from "zod";
@@ -176,8 +176,7 @@ export async function planStakeWithPermit(
   const { r, s, yParity } = Signature.fromHex(
     normalizeSignature(permitSignature) ?? permitSignature,
   );
-  const [rHex, sHex] = [Hex.fromNumber(r, { size: 32 }), Hex.fromNumber(s, { size: 32 })];
-  const args = [amount, deadline, 27 + yParity, rHex, sHex] as const;
+  const args = [amount, deadline, 27 + yParity, r, s] as const;
   const data = AbiFunction.encodeData(functions.stakeWithPermit, args);
   return createStep("stake the tokens", staking, data, gas.stake);
 }

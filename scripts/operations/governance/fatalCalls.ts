@@ -4,6 +4,7 @@
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import type { GovernanceAddresses } from "../../contracts/governance.ts";
 import type { Call } from "./proposals.ts";
 import type { Address } from "./readView.ts";
@@ -28,7 +29,7 @@ export function describeFatalCall(
 ): string | null {
   if (to === addresses.governor && data.startsWith(AbiFunction.getSelector(relay))) {
     // By `relay` the governor itself makes the call, with its roles in the timelock.
-    const [target, , relayed] = AbiFunction.decodeData(relay, data as Address);
+    const [target, , relayed] = decodeData(relay, data as Address);
     return describeFatalCall({ to: target.toLowerCase() as Address, data: relayed }, addresses);
   }
   const found = fatalCalls.find(

@@ -129,7 +129,7 @@ async function parseCalls(words: readonly string[]): Promise<Call[]> {
   const mistyped = findMistypedAddress(words.join(" "));
   if (mistyped !== null) throw new UsageError(`--call: ${mistyped}: its ${checksumProblem}`);
   const calls: Call[] = [];
-  for (let position = 0; position < words.length; ) {
+  for (let position = 0; position < words.length;) {
     const { [position]: to = "", [position + 1]: signature = "" } = words;
     if (!/^0x[0-9a-fA-F]{40}$/.test(to)) {
       throw new UsageError(

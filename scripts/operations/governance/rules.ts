@@ -8,6 +8,7 @@ import {
   clusterStakingAbi,
   clusterTokenAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { nullIfLacking } from "../../lib/viem.ts";
 import type { Call } from "./proposals.ts";
 import { type Address, type GovernanceContext, readChainTime, readView } from "./readView.ts";
@@ -58,7 +59,7 @@ export async function findRuleViolation(
   }
   const bounds = await readBounds(calledFunction.name, context);
   if (bounds === null) return null;
-  const [value] = [AbiFunction.decodeData(calledFunction, data as Address) as unknown].flat();
+  const [value] = [decodeData(calledFunction, data as Address) as unknown].flat();
   const requested = BigInt(value as bigint | number);
   if (requested >= bounds.min && requested <= bounds.max) return null;
   const { min, max, note = "" } = bounds;

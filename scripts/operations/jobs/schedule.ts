@@ -42,7 +42,7 @@ export function computeStartTimes(
 ): readonly number[] {
   const calendar = parseCalendar(every);
   const startTimes: number[] = [];
-  for (let afterMs = Date.now(); startTimes.length < times; ) {
+  for (let afterMs = Date.now(); startTimes.length < times;) {
     const nextMs = calendar && nextDueTime(calendar, timeZone, afterMs);
     if (nextMs === null) throw new UsageError(`--every ${every}: expected a day that exists`);
     requireFilesKept(work, nextMs / 1_000);

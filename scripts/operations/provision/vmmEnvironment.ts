@@ -4,8 +4,8 @@
  *
  * @see https://github.com/Dstack-TEE/dstack 0bb0719d, docs/sealed-env.md
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
 import { encryptEnvVars } from "@phala/dstack-sdk/encrypt-env-vars";
 import { AEAD_AES_256_GCM, CipherSuite, KDF_HKDF_SHA256, KEM_DHKEM_X25519_HKDF_SHA256 } from "hpke";
 import * as Hex from "ox/Hex";

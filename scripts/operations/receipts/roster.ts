@@ -18,6 +18,7 @@ import {
   parseResult,
 } from "../../../node/src/chain/endpoints/rpc.ts";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { readText } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 
@@ -114,10 +115,7 @@ export async function readRoster(
     await rpc.call("eth_call", [{ to: contract, data }, blockReference]),
     "eth_call",
   );
-  const { mandate, beginnings, members } = AbiFunction.decodeResult(
-    clusterFunction,
-    response as `0x${string}`,
-  );
+  const { mandate, beginnings, members } = decodeResult(clusterFunction, response as `0x${string}`);
   const roster = toSavedRoster({
     chainId: Number(chainId),
     contract: lowerCase(contract),
@@ -153,9 +151,7 @@ async function readSavedRecoveries(
   const recoveries: SavedRecovery[] = [];
   for (const { number, checkpoint, lastMandate } of await readRecoveries(rpc, contract, block)) {
     const data = await callAt(abandonedFunction, [BigInt(number)], block);
-    const [beginnings, members] = decodeOrThrow(() =>
-      AbiFunction.decodeResult(abandonedFunction, data),
-    );
+    const [beginnings, members] = decodeOrThrow(() => decodeResult(abandonedFunction, data));
     const abandoned = {
       mandate: lastMandate,
       beginnings,
@@ -181,7 +177,7 @@ export function readRevocations(
   return Promise.all(
     members.map(async (member) => {
       const data = await callAt(nodeOfFunction, [member.wallet], block);
-      const { standing } = decodeOrThrow(() => AbiFunction.decodeResult(nodeOfFunction, data));
+      const { standing } = decodeOrThrow(() => decodeResult(nodeOfFunction, data));
       return toSavedMember({ ...member, revoked: member.revoked || standing === revokedStanding });
     }),
   );

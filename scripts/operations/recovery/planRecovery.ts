@@ -8,6 +8,7 @@ import { readRecoveries } from "../../../node/src/chain/contract/recoveries.ts";
 import { contractRevision, recoveryRevision } from "../../../node/src/chain/contract/version.ts";
 import { createViewCalls, type ViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import type { BackupHeader } from "../../../node/src/runtime/backup/format.ts";
 import { isEndorsed } from "../../../node/src/runtime/backup/privateSeal.ts";
 import { toKeyringRoot } from "../../../node/src/startup/keyIssuers.ts";
@@ -173,10 +174,7 @@ async function compareWithAnchor(
   recoveries: readonly DeclaredRecovery[],
 ): Promise<readonly string[]> {
   const ending = recoveries[endorsement?.recoveries ?? 0];
-  const present = AbiFunction.decodeResult(
-    anchorFunction,
-    await callAt(anchorFunction, [], "latest"),
-  );
+  const present = decodeResult(anchorFunction, await callAt(anchorFunction, [], "latest"));
   const anchor = ending === undefined ? present : ending.abandonedAnchor;
   const entries = Number(anchor?.index ?? 0) - certified.checkpoint.index;
   const distance =

@@ -7,6 +7,7 @@ import {
   parseResult,
   RpcRefusal,
 } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { fetchQuantity, openOutbox } from "../../contracts/outbox.ts";
 
 export type Change = "add" | "remove";
@@ -69,7 +70,7 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
     return { kind: "already", chainId };
 
   const ownerResponse = await callContract(rpc, contract, AbiFunction.encodeData(functions.owner));
-  const owner = AbiFunction.decodeResult(functions.owner, ownerResponse).toLowerCase();
+  const owner = decodeResult(functions.owner, ownerResponse).toLowerCase();
   if ((await findUnlockedAccount(rpc)) !== owner) return { kind: "notSigned", chainId, owner };
 
   const outbox = await openOutbox(rpc);
@@ -87,7 +88,7 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
 
 async function isAllowed(rpc: Endpoint, contract: string, composeHash: string): Promise<boolean> {
   const data = AbiFunction.encodeData(functions.allowed, [`0x${composeHash}`]);
-  return AbiFunction.decodeResult(functions.allowed, await callContract(rpc, contract, data));
+  return decodeResult(functions.allowed, await callContract(rpc, contract, data));
 }
 
 /** The account that an outbox sends from, in lower case; `null` if the RPC endpoint has no unlocked account. */

@@ -142,7 +142,7 @@ function removeSpellings(text: string, spellings: ReadonlySet<string>): string {
   const matches: (readonly [start: number, end: number])[] = [];
   for (const spelling of spellings) {
     const prefix = spelling.slice(0, prefixLength);
-    for (let start = text.indexOf(prefix); start >= 0; ) {
+    for (let start = text.indexOf(prefix); start >= 0;) {
       let end = start + prefix.length;
       while (end < text.length && text[end] === spelling[end - start]) end += 1;
       matches.push([start, end]);

@@ -146,7 +146,7 @@ function encodeCounter(position: number): Buffer {
 
 function readRange(handle: FileHandle, position: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);
-  for (let offset = 0; offset < length; ) {
+  for (let offset = 0; offset < length;) {
     const bytesRead = readSync(handle.fd, bytes, offset, length - offset, position + offset);
     if (bytesRead === 0) return bytes.subarray(0, offset);
     offset += bytesRead;
@@ -168,7 +168,7 @@ function failToCopy(error: unknown): never {
 }
 
 async function* readChunks(handle: FileHandle): AsyncGenerator<Uint8Array> {
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const chunk = Buffer.allocUnsafe(chunkBytes);
     const { bytesRead } = await handle.read(chunk, 0, chunkBytes, position);
     if (bytesRead === 0) return;

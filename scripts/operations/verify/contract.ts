@@ -3,8 +3,8 @@
  *
  * Safety assumes: fewer than `quorum` endpoints give the same false response.
  */
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { createAdmissionReader } from "../../../node/src/chain/contract/admission.ts";
 import { readContractWithQuorum } from "../../../node/src/chain/contract/commonBlock.ts";
 import {

@@ -5,7 +5,7 @@
  * caller chose, and with the caller's nonce. If a member relays another member's response, or an old response, the
  * quote lacks the member's wallet or this nonce.
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
 import {

@@ -4,6 +4,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWithQuorum } from "../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { type Holders, summarizeHolders } from "../../../node/src/runtime/contract/holders.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Unknown } from "./audit/facts.ts";
@@ -20,7 +21,7 @@ export function readHolders(
     const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
     const tokens = members.map(async ({ id, tokenId }) => {
       const data = await callAt(ownerOf, [tokenId], { blockHash: block.hash });
-      const holder = decodeOrThrow(() => AbiFunction.decodeResult(ownerOf, data)).toLowerCase();
+      const holder = decodeOrThrow(() => decodeResult(ownerOf, data)).toLowerCase();
       return { name: getName(id), tokenId: tokenId.toString(), holder };
     });
     return Promise.all(tokens);

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { link, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { RefusedError } from "../../../node/client/index.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { generateKeyPair } from "../../../node/src/services/hpke.ts";

@@ -158,7 +158,7 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
     async stop() {
       // Keep removing the container until the docker client has exited, and once more after that: the client may not
       // have created the container yet, or may leave it behind.
-      for (let hasClientExited = false; !hasClientExited; ) {
+      for (let hasClientExited = false; !hasClientExited;) {
         hasClientExited = await Promise.race([ended.then(() => true), pause(retryMs, false)]);
         await docker(["rm", "--force", name]).catch(() => undefined);
       }

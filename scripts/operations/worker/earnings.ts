@@ -52,7 +52,7 @@ export async function settleEarnings(
     if (!reported.has(message)) earnings.log(message);
     reported.add(message);
   };
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     isLast = ending.aborted;
     await settleDecided({ ...earnings, log }).catch((error: unknown) => {
       log(`could not fetch earnings: ${describeError(error)}`);

@@ -1,5 +1,5 @@
 /** The few DER encodings that dstack's and SGX's certificate extensions need (X.690). */
-import { concatBytes, hexToBytes } from "@noble/hashes/utils";
+import { concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 
 const tags = { integer: 0x02, octetString: 0x04, objectId: 0x06, enumerated: 0x0a, sequence: 0x30 };
 

@@ -3,7 +3,7 @@
  * STRING that wraps every extension value.
  */
 import "reflect-metadata";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { Extension } from "@peculiar/x509";
 import { octetString } from "./der.ts";
 

@@ -1,7 +1,7 @@
 /** End-entity certificates, as GetTlsKey and the legacy DeriveKey return them. */
 import "reflect-metadata";
 import { isIP } from "node:net";
-import { p256 } from "@noble/curves/nist";
+import { p256 } from "@noble/curves/nist.js";
 import {
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
@@ -47,7 +47,7 @@ export async function issueLeaf(
   authority: AppAuthority,
   request: LeafRequest,
 ): Promise<Certificate> {
-  const secret = request.secret ?? p256.utils.randomPrivateKey();
+  const secret = request.secret ?? p256.utils.randomSecretKey();
   const { publicKey } = await p256KeyPair(secret);
   const { notBefore, notAfter } = request;
   const certificate = await X509CertificateGenerator.create({

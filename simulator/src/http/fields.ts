@@ -4,7 +4,7 @@
  * A missing field has its default: empty text, `false`, no bytes, no items. Unknown fields are
  * ignored. A field of another type, or a null, is refused.
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { RefusedRequest } from "../refusal.ts";
 
 export type Fields = {

@@ -1,6 +1,6 @@
 /** Keys that an app requests by path, and the chain of two signatures that links each key to the KMS root. */
-import { ed25519 } from "@noble/curves/ed25519";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
+import { ed25519 } from "@noble/curves/ed25519.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { deriveSecret } from "./kdf.ts";
 import type { AppKeys } from "./kms.ts";
 import { compressedPublicKey, signRecoverable } from "./secp256k1.ts";

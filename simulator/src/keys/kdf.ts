@@ -2,9 +2,9 @@
  * dstack's only key derivation function: HKDF-SHA256 with the salt "RATLS". The contexts are concatenated without
  * separators or lengths, as in the key management service and the guest agent.
  */
-import { hkdf } from "@noble/hashes/hkdf";
-import { sha256 } from "@noble/hashes/sha2";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { hkdf } from "@noble/hashes/hkdf.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 const salt = utf8ToBytes("RATLS");
 const secretBytes = 32;

@@ -4,7 +4,7 @@
  * It provides no security, because the root keys are derived from a seed that anyone may know. A verifier that accepts
  * keys of a development root accepts everyone.
  */
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { deriveSecret } from "./kdf.ts";
 import { p256Spki } from "./p256.ts";
 import { accountAddress, compressedPublicKey, signRecoverable } from "./secp256k1.ts";

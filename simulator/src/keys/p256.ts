@@ -7,9 +7,9 @@
  * @see RFC 5208, RFC 5915, RFC 5480
  */
 import { createECDH, webcrypto } from "node:crypto";
-import { p256 } from "@noble/curves/nist";
-import { sha256 } from "@noble/hashes/sha2";
-import { concatBytes, hexToBytes } from "@noble/hashes/utils";
+import { p256 } from "@noble/curves/nist.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 
 const spkiPrefix = hexToBytes("3059301306072a8648ce3d020106082a8648ce3d030107034200");
 const pkcs8Prefix = hexToBytes(
@@ -51,7 +51,7 @@ export function p256Pem(secret: Uint8Array): string {
  * ECDSA over SHA-256 with the nonce of RFC 6979. Returns r and s as 64 bytes; s is not normalised to the lower half.
  */
 export function signP256(message: Uint8Array, secret: Uint8Array): Uint8Array {
-  return p256.sign(sha256(message), secret, { lowS: false, prehash: false }).toCompactRawBytes();
+  return p256.sign(sha256(message), secret, { lowS: false, prehash: false });
 }
 
 export type P256KeyPair = {

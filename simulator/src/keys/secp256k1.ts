@@ -2,9 +2,9 @@
  * The signatures of dstack's signature chain. They are recoverable, and are made over raw keccak256 digests without
  * Ethereum's message prefix.
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 import * as Address from "ox/Address";
 
 // Use a small precomputation table, for the same reason as in `p256.ts`.
@@ -20,8 +20,11 @@ export function compressedPublicKey(secret: Uint8Array): Uint8Array {
  * RFC 6979 nonce with SHA-256, so that equal messages give equal signatures.
  */
 export function signRecoverable(message: Uint8Array, secret: Uint8Array): Uint8Array {
-  const signature = secp256k1.sign(keccak_256(message), secret, { lowS: true, prehash: false });
-  return concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery));
+  const signed = secp256k1.sign(keccak_256(message), secret, {
+    prehash: false,
+    format: "recovered",
+  });
+  return concatBytes(signed.subarray(1), signed.subarray(0, 1));
 }
 
 /** The EIP-55 checksummed address of the account that `secret` controls. */

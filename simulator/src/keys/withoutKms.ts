@@ -1,7 +1,7 @@
 /** The keys of an instance whose app does not use the KMS. No other instance has them, and no KMS has signed them. */
 import { randomUUID } from "node:crypto";
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { App } from "../app.ts";
 import type { KeyProvider } from "../appCompose.ts";
 import { createAppAuthority } from "../certificate/authority.ts";

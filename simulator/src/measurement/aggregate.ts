@@ -1,6 +1,6 @@
 /** The two digests with which dstack identifies a whole set of measurements. */
-import { sha256 } from "@noble/hashes/sha2";
-import { concatBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes } from "@noble/hashes/utils.js";
 import type { TdReport } from "../quote/layout.ts";
 
 /**

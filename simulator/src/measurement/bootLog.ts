@@ -2,8 +2,8 @@
  * The events that an instance measures while it boots: the image's own log for registers 0 to 2,
  * then the events by which dstack binds app, compose file, instance and key provider to register 3.
  */
-import { sha256 } from "@noble/hashes/sha2";
-import { utf8ToBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 import type { AgentVersion } from "../agentVersion.ts";
 import type { Compose } from "../appCompose.ts";
 import type { OsImage } from "./osImage.ts";

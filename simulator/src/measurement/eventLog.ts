@@ -1,5 +1,5 @@
 /** The event log as the guest agent writes it in its responses. */
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { acpiEventType } from "./osImage.ts";
 import { type MeasuredEvent, runtimeEventType } from "./register.ts";
 

@@ -3,8 +3,8 @@
  * registers 0 to 2, and the hash by which dstack and contracts identify it.
  */
 
-import { sha256, sha384 } from "@noble/hashes/sha2";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { sha256, sha384 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { parseJsonText } from "../../../node/src/lib/textFile.ts";
 import type { AgentVersion } from "../agentVersion.ts";
 import { cpuCount } from "../quoteQueue.ts";

@@ -1,6 +1,6 @@
 /** Run-time measurement registers. Each holds 48 bytes, and can only be extended with a digest, never set. */
-import { sha384 } from "@noble/hashes/sha2";
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { sha384 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 export type RegisterIndex = 0 | 1 | 2 | 3;
 

@@ -1,4 +1,4 @@
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { createEvidence } from "../evidence.ts";
 import type { Fields } from "../http/fields.ts";
 import type { Instance } from "../instance.ts";

@@ -1,5 +1,5 @@
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Instance, tdReport } from "../instance.ts";
 import { aggregatedMeasurement } from "../measurement/aggregate.ts";
 import { compactEventLog, fullEventLog } from "../measurement/eventLog.ts";

@@ -1,4 +1,4 @@
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Fields } from "../http/fields.ts";
 import type { Instance } from "../instance.ts";
 import { deriveKey, type KeyAlgorithm, signatureChain } from "../keys/derived.ts";

@@ -1,7 +1,7 @@
-import { ed25519 } from "@noble/curves/ed25519";
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex } from "@noble/hashes/utils";
+import { ed25519 } from "@noble/curves/ed25519.js";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Fields } from "../http/fields.ts";
 import type { Instance } from "../instance.ts";
 import { deriveKey, signatureChain } from "../keys/derived.ts";
@@ -59,11 +59,11 @@ function toDigest(algorithm: "secp256k1" | "secp256k1_prehashed", data: Uint8Arr
 
 /** Returns r and s as 64 bytes, with low s and without a recovery byte. */
 function signDigest(digest: Uint8Array, secret: Uint8Array): Uint8Array {
-  return secp256k1.sign(digest, secret, { lowS: true, prehash: false }).toCompactRawBytes();
+  return secp256k1.sign(digest, secret, { lowS: true, prehash: false });
 }
 
 function verifyEd25519(data: Uint8Array, signature: Uint8Array, publicKey: Uint8Array): boolean {
-  requireKey(() => ed25519.ExtendedPoint.fromHex(publicKey));
+  requireKey(() => ed25519.Point.fromBytes(publicKey));
   requireSignatureLength(signature);
   return ed25519.verify(signature, data, publicKey, { zip215: false });
 }
@@ -73,10 +73,10 @@ function verifySecp256k1(
   signature: Uint8Array,
   publicKey: Uint8Array,
 ): boolean {
-  requireKey(() => secp256k1.ProjectivePoint.fromHex(publicKey));
+  requireKey(() => secp256k1.Point.fromBytes(publicKey));
   requireSignatureLength(signature);
   try {
-    secp256k1.Signature.fromCompact(signature);
+    secp256k1.Signature.fromBytes(signature);
   } catch {
     throw new RefusedRequest("invalid signature: expected r and s within the group order");
   }

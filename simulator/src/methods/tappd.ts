@@ -1,6 +1,6 @@
 /** The methods of the legacy `tappd.sock`, mounted at `/prpc/<name>`. */
-import { p256 } from "@noble/curves/nist";
-import { sha256, sha384, sha512 } from "@noble/hashes/sha2";
+import { p256 } from "@noble/curves/nist.js";
+import { sha256, sha384, sha512 } from "@noble/hashes/sha2.js";
 import {
   keccak_256,
   keccak_384,
@@ -8,8 +8,8 @@ import {
   sha3_256,
   sha3_384,
   sha3_512,
-} from "@noble/hashes/sha3";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+} from "@noble/hashes/sha3.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { AgentVersion } from "../agentVersion.ts";
 import { issueLeaf } from "../certificate/leaf.ts";
 import type { Fields } from "../http/fields.ts";
@@ -61,7 +61,7 @@ export function tappdMethod(name: string, agent: AgentVersion): Method {
 async function deriveKey(instance: Instance, fields: Fields): Promise<TlsKeyResponse> {
   const { keys, authority } = instance.app;
   const secret = fields.flag("random_seed")
-    ? p256.utils.randomPrivateKey()
+    ? p256.utils.randomSecretKey()
     : deriveSecret(keys.appKey, utf8ToBytes(fields.text("path")));
   return toTlsKeyResponse(await issueLeaf(authority, leafRequest(instance, fields, secret)));
 }

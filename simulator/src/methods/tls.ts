@@ -1,6 +1,6 @@
-import { p256 } from "@noble/curves/nist";
-import { sha512 } from "@noble/hashes/sha2";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { p256 } from "@noble/curves/nist.js";
+import { sha512 } from "@noble/hashes/sha2.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { Extension } from "@peculiar/x509";
 import { appInfoExtension, attestationExtension } from "../certificate/extensions.ts";
 import { type Certificate, issueLeaf, type LeafRequest } from "../certificate/leaf.ts";
@@ -31,7 +31,7 @@ export async function getTlsKey(instance: Instance, fields: Fields): Promise<Tls
     throw new RefusedRequest("not_before must be earlier than not_after");
   }
   const certificate = await issueLeaf(instance.app.authority, {
-    ...leafRequest(instance, fields, p256.utils.randomPrivateKey()),
+    ...leafRequest(instance, fields, p256.utils.randomSecretKey()),
     ...(notBefore === undefined ? {} : { notBefore }),
     ...(notAfter === undefined ? {} : { notAfter }),
     ...(fields.flag("with_app_info") ? { appInfo: appInfo(instance) } : {}),

@@ -5,7 +5,7 @@
  * reference PCCS.
  */
 import "reflect-metadata";
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { PemConverter } from "@peculiar/x509";
 import type { CollateralFault } from "../faults.ts";
 import { fmspc } from "../pki/device.ts";

@@ -4,7 +4,7 @@
  *
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4
  */
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { CollateralFault } from "../faults.ts";
 import { signP256 } from "../keys/p256.ts";
 import { fmspc, pceId, pceSvn } from "../pki/device.ts";

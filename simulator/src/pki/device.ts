@@ -3,8 +3,8 @@
  *
  * All devices have the same model and the same TCB level. Only their names and ids differ.
  */
-import { sha256 } from "@noble/hashes/sha2";
-import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { deriveSecret } from "../keys/kdf.ts";
 
 export type Device = {

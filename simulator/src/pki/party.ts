@@ -1,6 +1,6 @@
 /** The issuers and subjects of certificates under the development root CA. All of them are derived from the seed. */
-import { sha1 } from "@noble/hashes/legacy";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
+import { sha1 } from "@noble/hashes/legacy.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { deriveSecret } from "../keys/kdf.ts";
 import { p256PublicKey } from "../keys/p256.ts";
 

@@ -4,7 +4,7 @@
  *
  * @see https://docs.polkadot.com/polkadot-protocol/basics/data-encoding/
  */
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type MeasuredEvent, runtimeEventType } from "../measurement/register.ts";
 import { RefusedRequest } from "../refusal.ts";
 

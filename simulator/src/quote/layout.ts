@@ -3,7 +3,7 @@
  *
  * @see Intel TDX DCAP: Quote Generation Library and Quote Verification Library, appendix 3
  */
-import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 type Registers = readonly [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
 

@@ -7,8 +7,8 @@
  *
  * @see Intel TDX DCAP: Quote Generation Library and Quote Verification Library, appendix 3
  */
-import { sha256 } from "@noble/hashes/sha2";
-import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { deriveSecret } from "../keys/kdf.ts";
 import { p256PublicKey, signP256 } from "../keys/p256.ts";
 import { cpuSvn } from "../pki/device.ts";

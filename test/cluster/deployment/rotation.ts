@@ -1,7 +1,7 @@
 /** A cluster on dstack with data, secrets and coins, for the tests that rotate its keys. */
 import { readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, expect, vi } from "vitest";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";

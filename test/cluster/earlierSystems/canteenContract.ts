@@ -6,6 +6,7 @@ import * as Address from "ox/Address";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { expect, onTestFinished } from "vitest";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { command } from "../../../scripts/commands/canteen.ts";
 import { developmentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
 import { startReporter } from "../../../scripts/operations/canteen/reporter.ts";
@@ -43,7 +44,7 @@ function bind(to: string) {
   return {
     async view(name: string, ...args: readonly unknown[]): Promise<Json> {
       const result = await chain().call("eth_call", [encode(name, args), "latest"]);
-      return AbiFunction.decodeResult(find(name), result as Hex.Hex);
+      return decodeResult(find(name), result as Hex.Hex);
     },
     send: (name: string, ...args: readonly unknown[]) => transact(encode(name, args)),
   };

@@ -1,5 +1,5 @@
 /** The distributed counter: three members with keys from dstack, whose leader a contract names. */
-import { DstackClient } from "@phala/dstack-sdk";
+import { DstackClientV0 } from "@phala/dstack-sdk";
 import { expect } from "vitest";
 import { guestSocket } from "../../../scripts/clusterAccess/layout.ts";
 import { readRecord } from "../../../scripts/clusterAccess/record.ts";
@@ -30,7 +30,7 @@ import { failover, runDoctor, withPermissions } from "./scenarios.ts";
 const contract = () => membershipReader(chain(), cluster.deployment.contract);
 const local = () => ["--data-dir", cluster.layout.dataDir];
 const agent = () =>
-  new DstackClient(guestSocket(readRecord(cluster.layout.record)?.socketDir ?? "", "node2"));
+  new DstackClientV0(guestSocket(readRecord(cluster.layout.record)?.socketDir ?? "", "node2"));
 const follower = async () => ((await leader()) === here ? there : here);
 
 export const distributedCounter: readonly Row[] = [

@@ -4,6 +4,7 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
+import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { currentBuild } from "../../../scripts/contracts/builds/build.ts";
 import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
 import { reputationBookCreation } from "../../../scripts/contracts/reputationBook.ts";
@@ -63,7 +64,7 @@ const openBook = once(async () => {
 async function readReputation(worker: string) {
   const getter = AbiFunction.fromAbi(reputationBookAbi, "reputationOf");
   const request = { to: reputationBook, data: AbiFunction.encodeData(getter, [worker as Hex.Hex]) };
-  return AbiFunction.decodeResult(getter, await secondChain.rpc("eth_call", [request, "latest"]));
+  return decodeResult(getter, await secondChain.rpc("eth_call", [request, "latest"]));
 }
 
 const query = (what: string, body: object): Promise<Json> =>

@@ -1,5 +1,5 @@
 /** Random calls of etcd's API, on few keys, so that they affect one another. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export type Call = readonly [path: string, body: object];
 

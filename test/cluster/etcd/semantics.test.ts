@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { main as store } from "../../../scripts/commands/store/main.ts";
@@ -73,7 +73,7 @@ test.skipIf(etcdProgram() === null)("every response equals etcd's", async () => 
   const theirs = new URL(etcd?.write(await etcd.leader()).url ?? "").origin;
   // Comes last, because such a lease ends after two seconds: earlier, each cluster would end it between other calls.
   const shortLease: Call = ["lease/grant", { ID: "77", TTL: "-1" }];
-  const calls = [...fc.sample(anyCall, { numRuns: callCount, seed }), shortLease];
+  const calls = [...(await fc.sample(anyCall, { numRuns: callCount, seed })), shortLease];
   for (const [at, call] of calls.entries()) {
     const [our, their] = [await post(leader, call), await post(theirs, call)];
     expect(our, `seed ${seed}, call ${at}: ${JSON.stringify(call)}`).toEqual(their);

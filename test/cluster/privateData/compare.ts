@@ -47,7 +47,7 @@ export async function expectPrivateData(
 
 async function readKeys({ url, prefix }: App, memberId: string): Promise<Acknowledged["keys"]> {
   const keys: Acknowledged["keys"] = new Map();
-  for (let start = prefix; ; ) {
+  for (let start = prefix; ;) {
     const range = { key: btoa(start), range_end: btoa(`${prefix.slice(0, -1)}0`), limit: 200 };
     const { header, kvs = [] } = await call<Range>(`${url}/v3/kv/range`, range);
     expect(header.member_id).toBe(memberId);

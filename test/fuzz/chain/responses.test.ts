@@ -2,7 +2,7 @@
  * An RPC endpoint that returns anything instead of JSON, of JSON-RPC, or of the contract's results. The node must
  * report a ChainError, and in time.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterChain } from "../../../node/src/chain/chain.ts";
 import { ChainError } from "../../../node/src/chain/errors.ts";
@@ -240,7 +240,7 @@ function expectChainError(error: unknown): void {
 
 test("a contract call returns a plausible result or a ChainError in time, for any response of the RPC endpoint", async () => {
   await fc.assert(
-    fc.asyncProperty(plans, fc.constantFrom(...names), async (plan, name) => {
+    fc.property(plans, fc.constantFrom(...names), async (plan, name) => {
       proxy.tamper(createTamper(name, plan));
       const asked: Promise<unknown> = chainCalls[name](chain);
       const response = await withTimeout(asked.catch(expectChainError));
@@ -252,7 +252,7 @@ test("a contract call returns a plausible result or a ChainError in time, for an
 
 test("start-up waits for valid responses from the chain, or reports the wrong contract", async () => {
   await fc.assert(
-    fc.asyncProperty(plans, async (plan) => {
+    fc.property(plans, async (plan) => {
       proxy.tamper(createTamper("open", plan));
       const giveUp = new AbortController();
       const gaveUp = new Error("given up");

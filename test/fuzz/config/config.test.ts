@@ -1,5 +1,5 @@
 /** Any environment leads to a configuration within its ranges, or to an error that names the variable. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Config, type ReadConfigResult, readConfig } from "../../../node/src/config/config.ts";
 import { runs } from "../support/runs.ts";
@@ -130,8 +130,8 @@ function isSecret(name: string): boolean {
   ].includes(name);
 }
 
-test("any environment is parsed, or rejected with the names of its invalid variables", () => {
-  fc.assert(
+test("any environment is parsed, or rejected with the names of its invalid variables", async () => {
+  await fc.assert(
     fc.property(environments, (environment) => {
       const read = readConfig(environment);
       if (read.ok) expectInRange(read.config);
@@ -141,11 +141,11 @@ test("any environment is parsed, or rejected with the names of its invalid varia
   );
 });
 
-test("only the variable that is out of range is reported", () => {
+test("only the variable that is out of range is reported", async () => {
   const wrong = fc.oneof(
     ...numeric.map(([name, range]) => fc.tuple(fc.constant(name), nearRange(range))),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(wrong, ([name, value]) => {
       const read = readConfig({ ...minimalEnvironment, [name]: value });
       expect(read).toMatchObject({ ok: false, problems: [expect.stringContaining(`${name}: `)] });

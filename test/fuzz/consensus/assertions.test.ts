@@ -2,7 +2,7 @@
  * No host can make an assertion of the core fail. The simulation stays within the fault model, whereas here every host
  * is bad: logs fork and writes are lost, and still each replica's own steps must pass.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { type Boot, bootKey } from "../../../node/src/consensus/state/ids.ts";
@@ -129,9 +129,9 @@ function play(hosts: Hosts, move: Move): void {
   if (move.second % 2 === 0) cluster.pass(100);
 }
 
-test("the core's assertions hold with any disks, views and replayed messages", () => {
+test("the core's assertions hold with any disks, views and replayed messages", async () => {
   const coldStarts = fc.constantFrom("all", "majority");
-  fc.assert(
+  await fc.assert(
     fc.property(coldStarts, fc.array(moves, { maxLength: 60, size: "max" }), (coldStart, all) => {
       const hosts = createHosts(coldStart);
       for (const move of all) expect(() => play(hosts, move)).not.toThrow();

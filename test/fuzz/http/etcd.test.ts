@@ -5,7 +5,7 @@ import {
   connect,
   type IncomingHttpHeaders,
 } from "node:http2";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
@@ -87,7 +87,7 @@ async function expectStillServing(): Promise<void> {
 
 test("any gRPC input gets a response other than an internal error, and the node keeps serving", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(grpcInputs, { minLength: 1, maxLength: 40 }), async (all) => {
+    fc.property(fc.array(grpcInputs, { minLength: 1, maxLength: 40 }), async (all) => {
       const ends = await Promise.all(all.map(sendCall));
       expect(ends.filter((end) => end?.includes("internal error"))).toEqual([]);
       await expectStillServing();
@@ -114,7 +114,7 @@ const bodies = fc.oneof(
 
 test("any JSON request gets a JSON response", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...paths), bodies, async (path, body) => {
+    fc.property(fc.constantFrom(...paths), bodies, async (path, body) => {
       const url = `http://127.0.0.1:${target.port}/v3/${path}`;
       const response = await retryOnTimeout(() => fetch(url, { method: "POST", body }));
       const result = (await response.json()) as { error?: string };

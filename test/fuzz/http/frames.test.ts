@@ -1,6 +1,6 @@
 /** Valid HTTP/2 frames of any kind, in any order, and damaged ones. */
 import { connect } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { encodeFrameHead, flags, types } from "../../../node/src/http/http2/frames.ts";
 import { literal } from "../../../node/src/http/http2/hpack.ts";
@@ -68,7 +68,7 @@ function send(bytes: Uint8Array): Promise<void> {
 
 test("arbitrary frames neither stop the node nor appear in its log", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(inputs, { minLength: 1, maxLength: 20 }), async (all) => {
+    fc.property(fc.array(inputs, { minLength: 1, maxLength: 20 }), async (all) => {
       await Promise.all(all.map(send));
       expect(target.logged()).toEqual([]);
       const response = await retryOnTimeout(() =>

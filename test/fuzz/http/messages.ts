@@ -1,5 +1,5 @@
 /** Random messages of etcd's API, generated from their own schema. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Field, Message } from "../../../node/src/stateMachine/etcd/message.ts";
 
 const keys = fc.constantFrom("", "a", "b", "a/7", "\0", "\xff");

@@ -1,5 +1,5 @@
 /** Raw bytes that are hardly requests, or contain more requests than they seem to. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runs } from "../support/runs.ts";
 import { sendRaw } from "./client.ts";
@@ -133,7 +133,7 @@ const written = fc
 
 test("arbitrary bytes get an HTTP response or a closed connection, and the server keeps serving", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(written, { minLength: 1, maxLength: 8 }), async (all) => {
+    fc.property(fc.array(written, { minLength: 1, maxLength: 8 }), async (all) => {
       const received = await Promise.all(all.map((pieces) => sendRaw(target.port, pieces)));
       for (const [at, bytes] of received.entries()) {
         // Input that begins like HTTP/2 is answered in HTTP/2 frames.

@@ -1,5 +1,5 @@
 /** Requests generated from the routes' parameters: valid, almost valid, and random. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { byMax } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { runs } from "../support/runs.ts";
@@ -38,7 +38,7 @@ const conversations = fc.array(
 
 test("every request gets a documented response, and only increments change the counter", async () => {
   await fc.assert(
-    fc.asyncProperty(conversations, async (sent) => {
+    fc.property(conversations, async (sent) => {
       const before = target.applied().length;
       const received = await Promise.all(sent.map(sendRequests));
       for (const responses of received)

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { connect as connectSocket, createServer } from "node:net";
 import { text } from "node:stream/consumers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { paths } from "../../../node/src/http/etcd/gatewayPaths.ts";
@@ -58,7 +58,7 @@ const nearlyValidRequests = fc
 
 test("a nearly valid message succeeds or gets one of etcd's errors, at every path", async () => {
   await fc.assert(
-    fc.asyncProperty(nearlyValidRequests, async ({ path, body }) => {
+    fc.property(nearlyValidRequests, async ({ path, body }) => {
       const result = await retryOnTimeout(() => {
         const signal = AbortSignal.timeout(cancelAfterMs);
         const options = { method: "POST", body: JSON.stringify(body) ?? "", signal };
@@ -132,7 +132,7 @@ test("malformed HTTP/2 frames close only their own connection", async () => {
   await watcher.created;
   const broken = fc.array(byteMutations, { minLength: 1, maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(fc.array(broken, { minLength: 1, maxLength: 20 }), async (all) => {
+    fc.property(fc.array(broken, { minLength: 1, maxLength: 20 }), async (all) => {
       await Promise.all(all.map((each) => sendRaw(each.reduce(mutateBytes, conversation))));
     }),
     runs(200),

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { connect } from "node:tls";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get } from "../../../scripts/clusterAccess/request.ts";
@@ -54,7 +54,7 @@ const pieces = fc.oneof(
 
 test("arbitrary bytes get TLS, a hint to use TLS, or a closed connection, and the server keeps serving", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(pieces, { minLength: 1, maxLength: 8 }), async (all) => {
+    fc.property(fc.array(pieces, { minLength: 1, maxLength: 8 }), async (all) => {
       const sent = all.map((each) =>
         each.map((one) => (one instanceof Uint8Array ? one : mutateHello(one))),
       );

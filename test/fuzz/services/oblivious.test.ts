@@ -1,5 +1,5 @@
 /** Oblivious requests that were changed on their way, or made to be misinterpreted. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { generateKeyPair } from "../../../node/src/services/hpke.ts";
 import {
@@ -35,8 +35,8 @@ const requests: fc.Arbitrary<BinaryRequest> = fc.record({
 });
 const responses = fc.record({ status: fc.integer({ min: 200, max: 599 }), ...content });
 
-test("Binary HTTP requests and responses survive encoding and decoding", () => {
-  fc.assert(
+test("Binary HTTP requests and responses survive encoding and decoding", async () => {
+  await fc.assert(
     fc.property(requests, responses, (request, response) => {
       expect(readRequest(writeRequest(request))).toEqual(request);
       expect(readResponse(writeResponse(response))).toEqual(response);
@@ -45,9 +45,9 @@ test("Binary HTTP requests and responses survive encoding and decoding", () => {
   );
 });
 
-test("mutated Binary HTTP bytes parse as a message, or fail with an error that says what was expected", () => {
+test("mutated Binary HTTP bytes parse as a message, or fail with an error that says what was expected", async () => {
   const changes = fc.array(byteMutations, { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(requests, responses, changes, (request, response, each) => {
       for (const [written, read, write] of [
         [writeRequest(request), readRequest, writeRequest],
@@ -69,7 +69,7 @@ test("a tampered encrypted request cannot be decrypted", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const { sealed } = await sealRequest({ id: 1, publicKey }, Buffer.from("GET /"));
   await fc.assert(
-    fc.asyncProperty(byteMutations, async (mutation) => {
+    fc.property(byteMutations, async (mutation) => {
       const mutated = mutateBytes(sealed, mutation);
       fc.pre(Buffer.compare(mutated, sealed) !== 0);
       await expect(openRequest(privateKey, mutated)).rejects.toThrow();
@@ -92,7 +92,7 @@ test("an encrypted request gets an encrypted response, and anything else gets an
     });
   const messages = fc.oneof(requests.map(writeRequest), fc.uint8Array({ maxLength: 200 }));
   await fc.assert(
-    fc.asyncProperty(messages, byteMutations, async (message, mutation) => {
+    fc.property(messages, byteMutations, async (message, mutation) => {
       const { sealed, openResponse } = await sealRequest(key, message);
       const sealedResponse = await send(sealed);
       expect(sealedResponse.status).toBe(200);

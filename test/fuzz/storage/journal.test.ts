@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
@@ -223,7 +223,7 @@ const isDirectory = (path: string): boolean =>
 
 test("a journal with damaged files returns what was written, or reports what it cannot read", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.array(fileFaults, { minLength: 1, maxLength: 3 }),
       async (which, all) => {

@@ -1,5 +1,5 @@
 /** Damage to bytes and JSON values, as caused by storage, networks and attackers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export type ByteMutation = {
   readonly kind: "flip" | "set" | "zero" | "cut" | "drop" | "repeat" | "insert";

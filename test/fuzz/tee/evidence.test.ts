@@ -1,5 +1,5 @@
 /** Forged or damaged quotes, event logs, certificates and whole proofs are refused with the right kind of error. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import { bootKey, memberId } from "../../../node/src/consensus/state/ids.ts";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
@@ -41,8 +41,8 @@ function expectRefusal(
 
 const someMutations = fc.array(byteMutations, { minLength: 1, maxLength: 3 });
 
-test("a mutated quote parses or throws QuoteError", () => {
-  fc.assert(
+test("a mutated quote parses or throws QuoteError", async () => {
+  await fc.assert(
     fc.property(someMutations, (each) => {
       expectRefusal(QuoteError, () => readPck(parseQuote(each.reduce(mutateBytes, quote))));
     }),
@@ -50,8 +50,8 @@ test("a mutated quote parses or throws QuoteError", () => {
   );
 });
 
-test("random bytes are rejected as a quote", () => {
-  fc.assert(
+test("random bytes are rejected as a quote", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 2_000 }), (bytes) => {
       expect(() => parseQuote(bytes)).toThrow(QuoteError);
     }),
@@ -59,10 +59,10 @@ test("random bytes are rejected as a quote", () => {
   );
 });
 
-test("a mutated certificate or revocation list parses or is rejected cleanly", () => {
+test("a mutated certificate or revocation list parses or is rejected cleanly", async () => {
   const [leaf, issuer] = readPck(parseQuote(quote)).chain;
   if (leaf === undefined || issuer === undefined) expect.fail("a chain of two at least");
-  fc.assert(
+  await fc.assert(
     fc.property(someMutations, (each) => {
       const bytes = each.reduce(mutateBytes, new Uint8Array(leaf.x509.raw));
       expectRefusal(CertificateError, () => readCertificate(bytes));
@@ -92,8 +92,8 @@ const event = fc.record({
     .map((bytes) => Buffer.from(bytes).toString("hex")),
 });
 
-test("a mutated event log parses or throws QuoteError", () => {
-  fc.assert(
+test("a mutated event log parses or throws QuoteError", async () => {
+  await fc.assert(
     fc.property(
       fc.array(event, { maxLength: 6 }),
       fc.array(jsonMutations, { maxLength: 3 }),
@@ -106,11 +106,11 @@ test("a mutated event log parses or throws QuoteError", () => {
   );
 });
 
-test("any text parses as an event log or throws QuoteError", () => {
+test("any text parses as an event log or throws QuoteError", async () => {
   const deep = fc
     .integer({ min: 1, max: 50_000 })
     .map((depth) => "[".repeat(depth) + "]".repeat(depth));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.json(), fc.string({ unit: "binary" }), deep), (text) => {
       expectRefusal(QuoteError, () => readEventLog(text));
     }),
@@ -118,7 +118,7 @@ test("any text parses as an event log or throws QuoteError", () => {
   );
 });
 
-test("a mutated proof parses or throws QuoteError", () => {
+test("a mutated proof parses or throws QuoteError", async () => {
   const proof: BootProof = {
     wallet: memberId(`0x${"a1".repeat(20)}`),
     bootKey: bootKey("22".repeat(32)),
@@ -131,7 +131,7 @@ test("a mutated proof parses or throws QuoteError", () => {
     keyProof: createKeyProof(),
   };
   expectRefusal(QuoteError, () => parseEvidence(proof));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(jsonMutations, { minLength: 1, maxLength: 3 }), (each) => {
       expectRefusal(QuoteError, () =>
         parseEvidence(each.reduce<unknown>(mutateJson, proof) as BootProof),

@@ -1,6 +1,6 @@
 /** Unknown peers on the peer port, and faulty members, over real sockets and real TLS. */
 import { connect, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
@@ -110,7 +110,7 @@ test("an unknown peer is rejected whatever it sends, and is counted once", async
     }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(unknownPeers, { minLength: 1, maxLength: 12 }), async (all) => {
+    fc.property(fc.array(unknownPeers, { minLength: 1, maxLength: 12 }), async (all) => {
       const before = countRejections(a);
       await Promise.all(
         all.map(({ how, says }) => {
@@ -151,7 +151,7 @@ test("a verified member's mangled frames decode, or close its channel and are co
         .map((each) => each.reduce(mutateBytes, Buffer.concat(all))),
     );
   await fc.assert(
-    fc.asyncProperty(stream, async (bytes) => {
+    fc.property(stream, async (bytes) => {
       const before = countRejections(a);
       const { socket, heard, closed } = connectAs(a, key);
       socket.write(hello);

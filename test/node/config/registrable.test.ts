@@ -1,5 +1,5 @@
 /** The contract must accept every endpoint that a node starts with. These tests check both. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createContractCalls } from "../../../node/src/chain/contract/calls.ts";
 import { createRpcEndpoint, type RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -77,7 +77,7 @@ test("the node and the contract accept the same endpoints", async () => {
   const host = fc.string({ unit: fc.constantFrom(..."aZ0.-_~:[]%@é\\"), maxLength: 12 });
   const texts = fc.oneof(host, host, fc.stringMatching(/^[a-z0-9.-]{1,260}$/));
   await fc.assert(
-    fc.asyncProperty(texts, async (text) => {
+    fc.property(texts, async (text) => {
       const { origin } = URL.parse(`https://${text}`) ?? {};
       if (origin !== undefined) {
         const endpoints = { ...good, endpoint: origin };

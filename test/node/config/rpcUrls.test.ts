@@ -1,5 +1,5 @@
 /** The URLs at which a node reaches the chain: what is wrong with an entry, and how a key can change one. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { configProblems, parseTestConfig, requiredVariables } from "./support.ts";
@@ -88,9 +88,9 @@ const templates = fc
   .tuple(segments, fc.constantFrom("", "?a={key}", "?a=1&b={key}&c={key}"))
   .map(([path, query]) => `https://user@a.example:1/${path.join("/")}${query}`);
 
-test("API keys change nothing in a URL except their placeholders", () => {
+test("API keys change nothing in a URL except their placeholders", async () => {
   let acceptedCount = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(templates, keys, (template, candidateKeys) => {
       const used = candidateKeys.slice(0, template.split("{key}").length - 1);
       const RPC_KEYS = used.join();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Body, makeEntry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import { hash, noHash, term } from "../../../node/src/consensus/state/ids.ts";
@@ -23,16 +23,16 @@ const entries = fc
     makeEntry({ index, term: term(inTerm), timeMs }, body, noHash, sha256),
   );
 
-test("an encoded entry decodes to the same entry", () => {
-  fc.assert(
+test("an encoded entry decodes to the same entry", async () => {
+  await fc.assert(
     fc.property(entries, (entry) => {
       expect(readEntry(entry.bytes, noHash, sha256)).toEqual(entry);
     }),
   );
 });
 
-test("reading an entry never throws, for any bytes", () => {
-  fc.assert(
+test("reading an entry never throws, for any bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
       const entry = readEntry(bytes, noHash, sha256);
       expect(entry === null || entry.bytes === bytes).toBe(true);
@@ -40,8 +40,8 @@ test("reading an entry never throws, for any bytes", () => {
   );
 });
 
-test("a damaged entry is rejected, or has a different hash", () => {
-  fc.assert(
+test("a damaged entry is rejected, or has a different hash", async () => {
+  await fc.assert(
     fc.property(entries, fc.nat(), fc.integer({ min: 1, max: 255 }), (entry, at, flip) => {
       const bytes = Uint8Array.from(entry.bytes);
       bytes[at % bytes.length] = (bytes[at % bytes.length] ?? 0) ^ flip;
@@ -51,8 +51,8 @@ test("a damaged entry is rejected, or has a different hash", () => {
   );
 });
 
-test("a truncated entry that is not a command is rejected", () => {
-  fc.assert(
+test("a truncated entry that is not a command is rejected", async () => {
+  await fc.assert(
     fc.property(entries, fc.nat(), (entry, length) => {
       fc.pre(entry.body.kind !== "command");
       const cut = entry.bytes.subarray(0, length % entry.bytes.length);
@@ -61,9 +61,9 @@ test("a truncated entry that is not a command is rejected", () => {
   );
 });
 
-test("an entry's hash covers all earlier entries", () => {
+test("an entry's hash covers all earlier entries", async () => {
   const elsewhere = hash("1".repeat(64));
-  fc.assert(
+  await fc.assert(
     fc.property(entries, ({ bytes, hash: here }) => {
       expect(readEntry(bytes, elsewhere, sha256)?.hash).not.toBe(here);
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { term } from "../../../node/src/consensus/state/ids.ts";
@@ -84,8 +84,8 @@ function expectEqual({ log, plain }: Pair): void {
   }
 }
 
-test("a log and all its earlier versions match a plain array", () => {
-  fc.assert(
+test("a log and all its earlier versions match a plain array", async () => {
+  await fc.assert(
     fc.property(operations, (sequence) => {
       const history: Pair[] = [{ log: logAfter(origin), plain: { before: origin, entries: [] } }];
       for (const operation of sequence) history.push(applyOperation(history, operation));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Body } from "../../../node/src/consensus/state/entry.ts";
 import { type Boot, noHash } from "../../../node/src/consensus/state/ids.ts";
@@ -103,7 +103,7 @@ test("a committed term-start entry discards the rosters before it", () => {
   expect(dropReplacedRosters(membership, 9).rosters.map(({ index }) => index)).toEqual([3]);
 });
 
-test("computing the membership from entries in several parts gives the same result as in one pass", () => {
+test("computing the membership from entries in several parts gives the same result as in one pass", async () => {
   const body: fc.Arbitrary<Body> = fc.oneof(
     fc.constant(start),
     fc.constant(command(7)),
@@ -111,7 +111,7 @@ test("computing the membership from entries in several parts gives the same resu
       .tuple(fc.nat(2), fc.integer({ min: 2, max: 9 }))
       .map(([slot, nth]) => createRejoin(slot, nth)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(body, { maxLength: 12 }), fc.nat(12), (bodies, at) => {
       const entries = makeEntries(bodies.map((one) => [1, one] as const));
       const inParts = membershipAfter(

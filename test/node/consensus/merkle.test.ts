@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   createSubtreeLookup,
@@ -51,8 +51,8 @@ const positions = fc
     }),
   );
 
-test("the Merkle path of any retained entry leads to the root, wherever the log was compacted", () => {
-  fc.assert(
+test("the Merkle path of any retained entry leads to the root, wherever the log was compacted", async () => {
+  await fc.assert(
     fc.property(positions, ({ size, index, before }) => {
       const entries = hashesUpTo(size);
       const entryHash = entries[index - 1] as Hash;
@@ -68,8 +68,8 @@ test("a compacted entry has no Merkle path", () => {
   expect(() => computePath({ index: 3, size: 9 }, 4)).toThrow("the log begins after entry 4");
 });
 
-test("a Merkle path is not valid for another entry, index or tree size", () => {
-  fc.assert(
+test("a Merkle path is not valid for another entry, index or tree size", async () => {
+  await fc.assert(
     fc.property(
       positions,
       fc.integer({ min: 1, max: sizeMax }),

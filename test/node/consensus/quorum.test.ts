@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import {
@@ -19,14 +19,14 @@ test("a quorum is the smallest majority", () => {
   expect([1, 2, 3, 4, 5, 6, 7].map(quorumSize)).toEqual([1, 2, 2, 3, 3, 4, 4]);
 });
 
-test("any two quorums share a member", () => {
-  fc.assert(fc.property(fc.integer({ min: 1, max: 256 }), (n) => 2 * quorumSize(n) > n));
+test("any two quorums share a member", async () => {
+  await fc.assert(fc.property(fc.integer({ min: 1, max: 256 }), (n) => 2 * quorumSize(n) > n));
 });
 
 // The argument of a rejoin: "a quorum without X in an old term and a quorum with X in a newer one
 // always share a member other than X".
-test("a quorum that excludes a member and a quorum that includes it have another member in common", () => {
-  fc.assert(
+test("a quorum that excludes a member and a quorum that includes it have another member in common", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 256 }), (n) => {
       const others = n - 1;
       return quorumSize(n) + (quorumSize(n) - 1) > others;
@@ -50,8 +50,8 @@ const reachedBySlot = fc.array(fc.option(fc.integer({ min: 0, max: 20 }), { nil:
   maxLength: 7,
 });
 
-test("the highest index that a quorum has equals the result of a brute-force count", () => {
-  fc.assert(
+test("the highest index that a quorum has equals the result of a brute-force count", async () => {
+  await fc.assert(
     fc.property(reachedBySlot, reachedBySlot, (first, second) => {
       const reached = new Map(
         [...first, ...second].flatMap((index, slot) =>

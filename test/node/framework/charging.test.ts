@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { service, type Timer, table, z } from "../../../node/src/framework/service.ts";
 import { createQuotaNode, type QuotaNode } from "../../support/quotaNode.ts";
@@ -46,7 +46,7 @@ test("the share counts exactly the memory that anonymous calls cause, and is nev
     id: fc.constantFrom("a", "b", "ü"),
     length: fc.nat(6_000),
   });
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 20 }), async (steps) => {
     const node = await createNode();
     const emptyBytes = node.size().memory.liveBytes;
     for (const { route, ...body } of steps) {

@@ -1,5 +1,5 @@
 import { randomInt, randomUUID } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { findDisagreements } from "../../../node/src/framework/disagreements.ts";
 import { service, table, value, z } from "../../../node/src/framework/service.ts";
@@ -137,22 +137,25 @@ const places = {
 const place = fc.constantFrom("table", "value", "timer", "effect");
 const nesting = fc.array(fc.constantFrom(...wrappers), { maxLength: 4 });
 
-test.each(refused)("inMemory refuses %s at any depth, and names the field", (create, cause) => {
-  fc.assert(
-    fc.property(place, nesting, (kind, layers) => {
-      const schema = layers.reduce((inner, [wrap]) => wrap(inner), create());
-      const path = layers.flatMap(([, name]) => name ?? []).join(".");
-      const field = path === "" ? "" : `, field ${path}`;
-      expect(() => inMemory([places[kind](schema)])).toThrow(
-        new RegExp(`^shop: the ${kind} lots${field}: ${cause}[^\n]*: [^\n]+$`),
-      );
-    }),
-    { numRuns: 20 },
-  );
-});
+test.each(refused)(
+  "inMemory refuses %s at any depth, and names the field",
+  async (create, cause) => {
+    await fc.assert(
+      fc.property(place, nesting, (kind, layers) => {
+        const schema = layers.reduce((inner, [wrap]) => wrap(inner), create());
+        const path = layers.flatMap(([, name]) => name ?? []).join(".");
+        const field = path === "" ? "" : `, field ${path}`;
+        expect(() => inMemory([places[kind](schema)])).toThrow(
+          new RegExp(`^shop: the ${kind} lots${field}: ${cause}[^\n]*: [^\n]+$`),
+        );
+      }),
+      { numRuns: 20 },
+    );
+  },
+);
 
-test.each(accepted)("inMemory accepts %s at any depth", (create) => {
-  fc.assert(
+test.each(accepted)("inMemory accepts %s at any depth", async (create) => {
+  await fc.assert(
     fc.property(place, nesting, (kind, layers) => {
       const schema = layers.reduce((inner, [wrap]) => wrap(inner), create());
       expect(() => inMemory([places[kind](schema)])).not.toThrow();
@@ -225,17 +228,18 @@ test.each([
   expect([cluster.call("GET /count").body, cluster.call("GET /count").body]).toEqual([1, 1]);
 });
 
-test("a command reads its own write as later reads do, whatever JSON does to it", () => {
+test("a command reads its own write as later reads do, whatever JSON does to it", async () => {
   const odd = fc.constantFrom<unknown>(-0, "\ud800", JSON.parse('{"__proto__":{"a":1}}'));
   const anything = fc.anything({
     withDate: true,
     withMap: true,
     withSet: true,
-    withTypedArray: true,
     withSparseArray: true,
   });
-  fc.assert(
-    fc.property(fc.array(fc.oneof(anything, odd)), (row) => {
+  // JSON refuses the typed arrays of bigints that `withTypedArray` would add.
+  const typed = fc.oneof(fc.uint8Array(), fc.int32Array(), fc.float64Array());
+  await fc.assert(
+    fc.property(fc.array(fc.oneof(anything, odd, typed)), (row) => {
       const reads: unknown[] = [];
       const shop = service("shop", { row: value(z.array(z.unknown())) })
         .command("POST /row", (c) => {

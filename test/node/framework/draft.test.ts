@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
@@ -10,7 +10,7 @@ const id = fc.constantFrom("", "a", "a/b", "b", "é", "z");
 const change: fc.Arbitrary<Change> = fc.record({ id, row: fc.option(fc.nat(9)) });
 const changes = fc.array(change, { maxLength: 8 });
 
-test("a command reads its own uncommitted writes in the same way as the next command reads them", () => {
+test("a command reads its own uncommitted writes in the same way as the next command reads them", async () => {
   const seen: unknown[] = [];
   const rows = service("rows", { rows: table(z.int()), other: table(z.int()) });
   rows.command("POST /rows", { body: z.array(z.any()) }, ({ rows, other, body }) => {
@@ -22,7 +22,7 @@ test("a command reads its own uncommitted writes in the same way as the next com
       seen.push([...rows.entries()], [...rows.entries("a")], rows.get(id));
     }
   });
-  fc.assert(
+  await fc.assert(
     fc.property(changes, changes, (first, second) => {
       const cluster = inMemory([rows]);
       const plain = new Map<string, number>();

@@ -1,5 +1,5 @@
 /** Any request at all, whatever it contains. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createApp } from "../../../node/src/http/app.ts";
 import { problems } from "../../../node/src/http/message/problem.ts";
@@ -34,7 +34,7 @@ test("any request gets a success or a 4xx problem document", async () => {
   const app = createApp(fixture());
   const methods = fc.constantFrom("GET", "POST", "PUT", "DELETE", "OPTIONS");
   await fc.assert(
-    fc.asyncProperty(paths, queries, methods, bodies, headers, async (path, query, ...rest) => {
+    fc.property(paths, queries, methods, bodies, headers, async (path, query, ...rest) => {
       const [method, body, sent] = rest;
       const init = method === "GET" ? { method, headers: sent } : { method, body, headers: sent };
       const response = await app.request(path + query, init);

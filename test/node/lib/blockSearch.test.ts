@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { findBlockByAge } from "../../../node/src/lib/blockSearch.ts";
 
@@ -36,7 +36,7 @@ test("the block is old enough, and not much older than necessary, at any block t
     size: "max",
   });
   await fc.assert(
-    fc.asyncProperty(gapsMs, fc.integer({ min: 1, max: 7_200_000 }), async (gaps, ageMs) => {
+    fc.property(gapsMs, fc.integer({ min: 1, max: 7_200_000 }), async (gaps, ageMs) => {
       const timesMs = [0];
       for (const gap of gaps) timesMs.push((timesMs.at(-1) ?? 0) + gap);
       const toSecond = (ms = 0) => 1_000 * Math.floor(ms / 1_000);

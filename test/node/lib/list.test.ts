@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { withCommas } from "../../../node/src/config/listVariables.ts";
@@ -27,16 +27,16 @@ function typedLists(pool: string[]) {
 test.each([
   ["names", splitList, ["jobs", "10.0.0.0/8", "::1", "db:5432=6000+slot"]],
   ["URLs", splitUrls, [...urls, "http://[::1]", "https://d.example/a,b"]],
-])("a list of %s has the same entries however it is typed", (_, split, pool) => {
-  fc.assert(
+])("a list of %s has the same entries however it is typed", async (_, split, pool) => {
+  await fc.assert(
     fc.property(typedLists(pool), ({ entries, text }) => {
       expect(split(text)).toEqual(entries);
     }),
   );
 });
 
-test("a node reads RPC_URLS as it was meant or refuses it, and reads what the commands write", () => {
-  fc.assert(
+test("a node reads RPC_URLS as it was meant or refuses it, and reads what the commands write", async () => {
+  await fc.assert(
     fc.property(typedLists(urls), ({ entries, text }) => {
       const result = readConfig({ ...requiredVariables, RPC_URLS: text });
       const RPC_URLS = withCommas("RPC_URLS", text);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Append, Message } from "../../../node/src/consensus/message.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
@@ -96,7 +96,7 @@ test("a duplicate ack is dropped, unless it responds to a heartbeat or to a new 
   expect(sent).toEqual([ack, confirming, confirming]);
 });
 
-test("only commit notifications are ever dropped, and the follower learns the last commit index, for any order of messages", () => {
+test("only commit notifications are ever dropped, and the follower learns the last commit index, for any order of messages", async () => {
   const steps = fc.array(fc.constantFrom("entry", "commit", "round", "report", "wait"));
   const property = fc.property(steps, (drawn) => {
     const { sent, send } = setUp();
@@ -124,5 +124,5 @@ test("only commit notifications are ever dropped, and the follower learns the la
       expect(sent).toContain(submitted[at + 1]);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });

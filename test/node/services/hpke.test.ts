@@ -1,4 +1,4 @@
-import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
 import { generateKeyPair, open, seal } from "../../../node/src/services/hpke.ts";
 

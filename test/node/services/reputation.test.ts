@@ -2,6 +2,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import { afterEach, expect, test } from "vitest";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
+import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
 import { createReputationService } from "../../../node/src/services/reputation/index.ts";
 import { ann, annsAddress, bob, bobsAddress, createMarket, creator } from "./jobs/market.ts";
 
@@ -43,7 +44,7 @@ function setUp() {
       while (cluster.effects().length > 0) await cluster.carryOutEffects();
       return cluster.transactions.map(({ to, data, rpcUrls: urls }) => {
         expect([to, urls]).toEqual([address, rpcUrls]);
-        const [worker, job, ...rest] = AbiFunction.decodeData(increment, data as Hex.Hex);
+        const [worker, job, ...rest] = decodeData(increment, data as Hex.Hex);
         return [worker.toLowerCase(), Hex.toString(Hex.trimRight(job)), ...rest];
       });
     },

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
 import { service, z } from "../../../node/src/framework/service.ts";
@@ -58,11 +58,11 @@ test("signCall produces the same signature as a wallet", async () => {
   expect(signCall(ann, cluster, sayCall).signature).toBe(signature);
 });
 
-test("canonical JSON does not depend on the order of keys", () => {
+test("canonical JSON does not depend on the order of keys", async () => {
   expect(sortedJson({ b: [1, { d: null, c: "é" }], 10: 1, 9: 2, a: undefined })).toBe(
     '{"10":1,"9":2,"b":[1,{"c":"é","d":null}]}',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (value) => {
       const reversed = Object.fromEntries(Object.entries(value).reverse());
       expect(sortedJson(reversed)).toBe(sortedJson(value));

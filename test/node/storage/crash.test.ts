@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Write } from "../../../node/src/consensus/effect.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
@@ -46,7 +46,7 @@ const damageLists = fc.array(damage, { maxLength: 2 });
 
 test("a crash at any byte, or any flipped bit, leaves a state that was once durable", async () => {
   await fc.assert(
-    fc.asyncProperty(script, fc.boolean(), damageLists, async (calls, isClosed, harm) => {
+    fc.property(script, fc.boolean(), damageLists, async (calls, isClosed, harm) => {
       const directory = temporaryFolder();
       const { journal: first } = await openTestJournal(directory);
       const history = await runScript(first, calls);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeSegmentHeader, readSegmentHeader } from "../../../node/src/storage/format.ts";
 import {
@@ -76,8 +76,8 @@ test("a frame of another segment inside a payload is not mistaken for a frame", 
   expect(findNextFrame(around, 0, marker + 1)).toBeNull();
 });
 
-test("bytes that are not valid sequences of entries are refused, never misread", () => {
-  fc.assert(
+test("bytes that are not valid sequences of entries are refused, never misread", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const frame = Buffer.concat([Buffer.alloc(frameHeaderBytes), bytes]);
       const runs = readRuns(frame);
@@ -88,13 +88,13 @@ test("bytes that are not valid sequences of entries are refused, never misread",
   );
 });
 
-test("splitting entries into frames preserves their sequences, and stays within the size limit", () => {
+test("splitting entries into frames preserves their sequences, and stays within the size limit", async () => {
   const run = fc.record({
     after: fc.nat(9),
     count: fc.nat(12),
     bytes: fc.constantFrom(5, 50, 300),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { minLength: 1, maxLength: 6 }), fc.nat(900), (plan, bytesMax) => {
       const runs = plan.map(({ after, count, bytes }) => {
         const before = firstEntries(after).at(-1);

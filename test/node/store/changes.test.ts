@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   add,
@@ -13,8 +13,8 @@ const steps = fc.array(
   { minLength: 1, maxLength: 12 },
 );
 
-test("the change list behaves like an array under push, pop and shift, over many blocks", () => {
-  fc.assert(
+test("the change list behaves like an array under push, pop and shift, over many blocks", async () => {
+  await fc.assert(
     fc.property(steps, (taken) => {
       const changes = noChanges<number>();
       let expected: number[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createInternalRecord } from "../../../node/src/stateMachine/etcd/snapshotKeys.ts";
 import { noBytes, prefixInterval, singleKey, toBytes } from "../../../node/src/store/bytes.ts";
@@ -21,7 +21,7 @@ function recordAll(names: readonly string[]) {
   return record;
 }
 
-test("the record omits no deletion and keeps no erased name, whatever it merges", () => {
+test("the record omits no deletion and keeps no erased name, whatever it merges", async () => {
   const unit = fc.constantFrom("\0", "/", "a", "b", "c", "\xff", "x".repeat(70));
   const someNames = fc.array(fc.string({ unit, maxLength: 7 }), { minLength: 900, maxLength: 900 });
   const property = fc.property(someNames, fc.nat(400), (names, erased) => {
@@ -35,7 +35,7 @@ test("the record omits no deletion and keeps no erased name, whatever it merges"
     const kept = record.apps[owner]?.ranges.flatMap(({ first, last }) => [first, last]);
     expect(kept?.filter((name) => !allowed.has(name))).toEqual([]);
   });
-  fc.assert(property, { seed, numRuns: 10, endOnFailure: true });
+  await fc.assert(property, { seed, numRuns: 10, endOnFailure: true });
 });
 
 test("many deletions take limited room, and stay within their prefixes and their app", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { noBytes, singleKey, toBytes } from "../../../node/src/store/bytes.ts";
 import { dropErased } from "../../../node/src/store/erasures.ts";
@@ -53,7 +53,7 @@ function listReadable({ data, compacted }: Store, erased: number) {
   });
 }
 
-test("dropping erased versions leaves no trace of them in a snapshot, and changes nothing else", () => {
+test("dropping erased versions leaves no trace of them in a snapshot, and changes nothing else", async () => {
   const anyWrites = fc.array(fc.tuple(fc.constantFrom(...keys), fc.boolean()), { minLength: 30 });
   const property = fc.property(anyWrites, fc.nat(), fc.nat(), (writes, compacted, random) => {
     const [store, untouched] = [createStore(writes, compacted), createStore(writes, compacted)];
@@ -79,7 +79,7 @@ test("dropping erased versions leaves no trace of them in a snapshot, and change
       expect(memoryUsage(each)).toEqual(memoryUsage(untouched));
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("a long read from before an erasure starts again once versions are dropped", () => {

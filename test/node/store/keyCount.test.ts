@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Interval, noBytes, toBytes } from "../../../node/src/store/bytes.ts";
 import { countSomeKeys } from "../../../node/src/store/keyCount.ts";
@@ -49,9 +49,9 @@ function countByWalk(space: Keyspace, interval: Interval, revision: number): num
   return count;
 }
 
-test("the key count at each uncompacted revision equals a full scan's, after writes, undos and compactions", () => {
+test("the key count at each uncompacted revision equals a full scan's, after writes, undos and compactions", async () => {
   const steps = fc.array(fc.tuple(operation, place, place), { minLength: 10, maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const space = emptyKeyspace();
       const evenPlaces = Array.from({ length: keysMax / 2 }, (_, at) => 2 * at);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { noBytes, prefixInterval, singleKey, toBytes } from "../../../node/src/store/bytes.ts";
 import {
@@ -41,8 +41,8 @@ const readAll = (space: Keyspace, revision: number): Model => {
   return found;
 };
 
-test("every uncompacted revision reads as it was, after later writes and undos", () => {
-  fc.assert(
+test("every uncompacted revision reads as it was, after later writes and undos", async () => {
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const space = emptyKeyspace();
       const plain: Model[] = [[], []];

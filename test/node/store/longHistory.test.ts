@@ -1,5 +1,5 @@
 /** Work on each version of a key must not read the key's whole history again. Steps are counted, and not timed. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { collectEvents } from "../../../node/src/http/etcd/watchEvents.ts";
 import { create } from "../../../node/src/stateMachine/etcd/message.ts";
@@ -74,7 +74,7 @@ test("a watch that catches up finds each previous value in a few steps", () => {
   expect(counter.steps).toBeLessThan(10 * length);
 });
 
-test("the searches agree with a walk through all kept versions", () => {
+test("the searches agree with a walk through all kept versions", async () => {
   const change = fc.record({
     name: fc.constantFrom("a", "b", "c"),
     isPut: fc.boolean(),
@@ -97,5 +97,5 @@ test("the searches agree with a walk through all kept versions", () => {
       expect(findVersion(space, name, modRevision)).toBe(expected ?? null);
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

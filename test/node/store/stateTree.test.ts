@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sha256Bytes } from "../../../node/src/storage/digest.ts";
 import {
@@ -66,8 +66,8 @@ const batches = fc.array(
 const toFinalState = (changes: readonly LeafChange[][]) =>
   new Map(changes.flat().map((change) => [change.keyHash, change.recordHash]));
 
-test("the Merkle root depends only on the keys and their values", () => {
-  fc.assert(
+test("the Merkle root depends only on the keys and their values", async () => {
+  await fc.assert(
     fc.property(batches, (changes) => {
       const tree = createTree(sha256Bytes);
       for (const batch of changes) tree.update(batch);
@@ -80,8 +80,8 @@ test("the Merkle root depends only on the keys and their values", () => {
   );
 });
 
-test("a proof leads to the root, and shows the key's value or its absence", () => {
-  fc.assert(
+test("a proof leads to the root, and shows the key's value or its absence", async () => {
+  await fc.assert(
     fc.property(batches, keyHash, (changes, queriedKey) => {
       const tree = createTree(sha256Bytes);
       for (const batch of changes) tree.update(batch);
@@ -114,14 +114,14 @@ test("with four thousand keys a proof has about fourteen hashes", () => {
   expect(Math.max(...lengths)).toBeLessThan(30);
 });
 
-test("roots and paths follow the definition of the tree after every batch of changes", () => {
+test("roots and paths follow the definition of the tree after every batch of changes", async () => {
   const spread = fc.nat(40).map((number) => hashText(String(number)));
   const anyKey = fc.oneof(keyHash, spread);
   const batch = fc.array(fc.record({ keyHash: anyKey, recordHash }), {
     maxLength: 80,
     size: "max",
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { maxLength: 5 }), anyKey, (changes, queriedKey) => {
       const tree = createTree(sha256Bytes);
       for (const [at, each] of changes.entries()) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TransientMap } from "../../../node/src/store/transientMap.ts";
 
@@ -33,8 +33,8 @@ function observe(
   });
 }
 
-test("TransientMap behaves like a Map, also if it changes during iterations", () => {
-  fc.assert(
+test("TransientMap behaves like a Map, also if it changes during iterations", async () => {
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 80, size: "max" }), (operations) => {
       expect(observe(new TransientMap(), operations)).toEqual(observe(new Map(), operations));
     }),

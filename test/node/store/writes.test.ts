@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { openPartOf } from "../../../node/src/consensus/state/entry.ts";
 import { makeSalt, sha256Bytes } from "../../../node/src/storage/digest.ts";
@@ -37,15 +37,15 @@ const write: fc.Arbitrary<Write> = fc.oneof(
   }),
 );
 
-test("encoded writes decode to the same writes", () => {
-  fc.assert(
+test("encoded writes decode to the same writes", async () => {
+  await fc.assert(
     fc.property(fc.array(write), (writes) => {
       expect(decodeWrites(encodeWrites(writes, sha256Bytes), sha256Bytes)).toMatchObject(writes);
     }),
   );
 });
 
-test("concealed writes decode to the original ones, in shared blocks and in buffers of their own", () => {
+test("concealed writes decode to the original ones, in shared blocks and in buffers of their own", async () => {
   const privatePut = fc.tuple(bytes, fc.constantFrom(1, 300, 3_000)).map(
     ([name, repeats]): Write => ({
       kind: "put",
@@ -56,7 +56,7 @@ test("concealed writes decode to the original ones, in shared blocks and in buff
       salt: makeSalt(),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(write, privatePut)), (writes) => {
       const concealed = concealWrites(writes, { sha256: sha256Bytes, makeSalt });
       expect(decodeWrites(encodeWrites(concealed, sha256Bytes), sha256Bytes)).toMatchObject(writes);
@@ -132,8 +132,8 @@ test("a changed value is detected by its hash", () => {
   expect(() => decodeWrites(payload, sha256Bytes)).toThrow("does not match the hash in its entry");
 });
 
-test("bytes that are not encoded writes are refused, and never read beyond their end", () => {
-  fc.assert(
+test("bytes that are not encoded writes are refused, and never read beyond their end", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       const payload = Uint8Array.of(2, ...garbage);
       expect(openPartOf(payload).length).toBeLessThanOrEqual(payload.length);

@@ -1,7 +1,7 @@
 /** Evidence without a simulator. The fields are those of a good machine, and tests can change each of them. */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import type { BootProof, KeyProof } from "../../../node/src/runtime/attestation.ts";
 import type { Evidence, Reference } from "../../../node/src/tee/appraise.ts";

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { DstackClient } from "@phala/dstack-sdk";
+import { DstackClientV0 } from "@phala/dstack-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
 import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts";
@@ -215,7 +215,7 @@ test("an instance cannot pose as another instance or a listed OS image by emitti
   onTestFinished(() => shared.stop());
   const [victimId = ""] = shared.instanceIds;
   const [, socket = ""] = shared.sockets;
-  const client = new DstackClient(socket);
+  const client = new DstackClientV0(socket);
   const emitted = {
     "app-id": shared.appId,
     "compose-hash": shared.composeHash,

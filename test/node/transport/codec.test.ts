@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { emptyFrontier } from "../../../node/src/consensus/checkpoints/merkle.ts";
 import type { Append } from "../../../node/src/consensus/message.ts";
@@ -18,16 +18,16 @@ const header = (fields: object, attachments: readonly Uint8Array[] = []) =>
   decode(writeFrame(JSON.stringify(fields), attachments));
 
 for (const [kind, ofKind] of Object.entries(messagesByKind)) {
-  test(`a ${kind} message survives a round trip`, () => {
+  test(`a ${kind} message survives a round trip`, async () => {
     const property = fc.property(ofKind, (message) => {
       expect(roundTrip({ kind: "message", message })).toEqual({ kind: "message", message });
     });
-    fc.assert(property, { numRuns: 50 });
+    await fc.assert(property, { numRuns: 50 });
   });
 }
 
-test("requests and responses survive a round trip", () => {
-  fc.assert(
+test("requests and responses survive a round trip", async () => {
+  await fc.assert(
     fc.property(fc.nat(), requests, responses, (id, request, response) => {
       const requestFrame = { kind: "request", id, request } as const;
       const responseFrame = { kind: "response", id, response } as const;
@@ -43,8 +43,8 @@ test("a hello (handshake) frame survives a round trip", async () => {
   expect(roundTrip(hello)).toEqual(hello);
 });
 
-test("arbitrary bytes decode to a frame or a rejection", () => {
-  fc.assert(
+test("arbitrary bytes decode to a frame or a rejection", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (body) => {
       expect(decodeFrame(body, digest).kind).toBe("rejection");
     }),
@@ -52,9 +52,9 @@ test("arbitrary bytes decode to a frame or a rejection", () => {
   );
 });
 
-test("a message with any of its bytes changed, removed or added decodes to a frame or is rejected", () => {
+test("a message with any of its bytes changed, removed or added decodes to a frame or is rejected", async () => {
   const kinds = new Set(["message", "rejection"]);
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.nat(), fc.nat(255), fc.nat(), (message, at, value, cut) => {
       const body = encodeFrame({ kind: "message", message }).slice(4);
       body[at % body.length] = value;
@@ -66,8 +66,8 @@ test("a message with any of its bytes changed, removed or added decodes to a fra
   );
 });
 
-test("a frame whose header is arbitrary JSON is rejected without an exception", () => {
-  fc.assert(
+test("a frame whose header is arbitrary JSON is rejected without an exception", async () => {
+  await fc.assert(
     fc.property(fc.json(), (text) => {
       expect(decode(writeFrame(text, [])).kind).toBe("rejection");
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hash, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../../node/src/transport/codec.ts";
@@ -12,8 +12,8 @@ import { digest } from "./support.ts";
 const encodeBody = (frame: Frame, revision = compactRevision) =>
   Buffer.from(encodeFrame(frame, revision).subarray(4));
 
-test("frames with a compact header are decoded as they were sent", () => {
-  fc.assert(
+test("frames with a compact header are decoded as they were sent", async () => {
+  await fc.assert(
     fc.property(compactFrames, (frame) => {
       expect(splitFrame(encodeBody(frame))).toHaveProperty("isCompact", true);
       expect(decodeFrame(encodeBody(frame), digest)).toEqual(frame);
@@ -21,8 +21,8 @@ test("frames with a compact header are decoded as they were sent", () => {
   );
 });
 
-test("members of protocol revision 1 get JSON headers, without the confirmed term", () => {
-  fc.assert(
+test("members of protocol revision 1 get JSON headers, without the confirmed term", async () => {
+  await fc.assert(
     fc.property(compactFrames, (frame) => {
       expect(splitFrame(encodeBody(frame, 1))).toHaveProperty("isCompact", false);
       expect(encodeBody(frame, 1).toString()).not.toContain("confirmedTerm");

@@ -23,7 +23,7 @@ async function startStoppedListener(): Promise<number> {
   const port = Number(line.toString());
   process.kill("SIGSTOP");
   // A connection that has to wait can only be recognised by not being connected at once, like the others.
-  for (let waits = true; waits; ) {
+  for (let waits = true; waits;) {
     const socket = connect({ port, host: "127.0.0.1" }).on("error", () => undefined);
     sockets.push(socket);
     waits = await Promise.race([

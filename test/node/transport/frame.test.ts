@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createFrameReader, splitFrame, writeFrame } from "../../../node/src/transport/frame.ts";
 
@@ -15,8 +15,8 @@ function unpack(body: Uint8Array): unknown {
   return [parts.header, found, parts.attachments.isExhausted()];
 }
 
-test("frames are read whole and in order, however the stream is split", () => {
-  fc.assert(
+test("frames are read whole and in order, however the stream is split", async () => {
+  await fc.assert(
     fc.property(
       frames,
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }),

@@ -8,4 +8,4 @@ for (let seed = first; last === null || seed <= last; seed += every) {
   const run = simulateAllHosts(seed, { contractRevision });
   await new Promise<void>((resolve) => process.send?.(run, () => setImmediate(resolve)));
 }
-process.disconnect();
+process.disconnect?.();

@@ -238,7 +238,7 @@ export async function causeFaults(
   }
   const damagesValues = random().chance(0.3);
   const repairs: Promise<void>[] = [];
-  for (const endMs = nowMs() + faultsMs; nowMs() < endMs; ) {
+  for (const endMs = nowMs() + faultsMs; nowMs() < endMs;) {
     // With two members cut off, there may be no quorum to write what they would miss.
     const isLagging = clients.cluster.network.isolated.size > 0;
     const isTransfer = hasDamagedTransfers && !isLagging && random().chance(0.8);

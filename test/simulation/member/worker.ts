@@ -15,4 +15,4 @@ for (let seed = first; seed <= last; seed += step) {
   const run = await simulate(seed, keepsTrace);
   await new Promise((resolve) => process.send?.(run, resolve));
 }
-process.disconnect();
+process.disconnect?.();

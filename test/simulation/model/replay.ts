@@ -227,7 +227,7 @@ function replicate(stage: Stage, leader: Process, follower: Process, endIndex: n
   const isAllowed = ({ message }: Envelope) =>
     message.kind !== "append" || message.entries.every(({ index }) => index <= endIndex);
   reconnect(stage, leader, follower);
-  for (let reply: Message | null = null; reply?.kind !== "ack"; ) {
+  for (let reply: Message | null = null; reply?.kind !== "ack";) {
     const [probe] = take(world, leader, follower, ["append", "snapshot-chunk"]);
     if (probe === undefined || !isAllowed(probe)) return;
     deliver(world, probe);

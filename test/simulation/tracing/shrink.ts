@@ -30,7 +30,7 @@ export function shrink(scenario: Scenario, runsMax = 150): Shrunk | null {
   }
 
   for (let size = Math.ceil(best.faults.length / 2); size >= 1; size = Math.floor(size / 2)) {
-    for (let at = 0; at < best.faults.length; ) {
+    for (let at = 0; at < best.faults.length;) {
       const faults = best.faults.toSpliced(at, size);
       if (!accept({ ...best, faults })) at += size;
     }

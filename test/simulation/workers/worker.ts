@@ -7,4 +7,4 @@ process.once("disconnect", () => process.exit());
 for (const run of runSeedRange(range)) {
   await new Promise<void>((resolve) => process.send?.(run, () => resolve()));
 }
-process.disconnect();
+process.disconnect?.();

@@ -1,4 +1,4 @@
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { getComposeHash } from "@phala/dstack-sdk";
 import { toFunctionSelector } from "viem";
 import { describe, expect } from "vitest";

@@ -1,6 +1,6 @@
-import { x25519 } from "@noble/curves/ed25519";
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { x25519 } from "@noble/curves/ed25519.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { verifyEnvEncryptPublicKeyLegacy } from "@phala/dstack-sdk";
 import { describe, expect } from "vitest";
 import { deriveKey } from "../../../simulator/src/keys/derived.ts";

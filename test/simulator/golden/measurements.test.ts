@@ -1,4 +1,4 @@
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { describe, expect } from "vitest";
 import { createApp } from "../../../simulator/src/app.ts";
 import { computeInstanceId, createInstance } from "../../../simulator/src/instance.ts";

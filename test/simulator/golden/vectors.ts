@@ -3,7 +3,7 @@
  * file of them, the variable DSTACK_VECTORS names it.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { Collateral } from "@phala/dcap-qvl";
 import type { getComposeHash } from "@phala/dstack-sdk";
 import { test } from "vitest";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Fields, jsonFields, queryFields } from "../../../simulator/src/http/fields.ts";
 
@@ -66,8 +66,8 @@ describe("hex", () => {
     expect(() => json({ a: text }).bytes("a")).toThrow("invalid value for a: expected hex");
   });
 
-  test("any bytes survive a round trip through hex", () => {
-    fc.assert(
+  test("any bytes survive a round trip through hex", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const text = Buffer.from(bytes).toString("hex");
         expect(json({ a: text }).bytes("a")).toEqual(bytes);

@@ -1,7 +1,7 @@
 // The expected values come from other programs: Python's hmac and hashlib, cast and OpenSSL.
 import { createPrivateKey } from "node:crypto";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
-import fc from "fast-check";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { deriveKey, signatureChain } from "../../../simulator/src/keys/derived.ts";
 import { deriveSecret } from "../../../simulator/src/keys/kdf.ts";
@@ -89,8 +89,8 @@ describe("a derived key", () => {
   });
 });
 
-test("key derivation contexts are joined without separators", () => {
-  fc.assert(
+test("key derivation contexts are joined without separators", async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.string(), (left, right) => {
       const joined = deriveSecret(keys.appKey, utf8ToBytes(left + right));
       expect(deriveSecret(keys.appKey, utf8ToBytes(left), utf8ToBytes(right))).toEqual(joined);

@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { bytesToHex } from "@noble/hashes/utils";
-import { DstackClient } from "@phala/dstack-sdk";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { DstackClientV0 } from "@phala/dstack-sdk";
 import { describe, expect, test, vi } from "vitest";
 import { parseCommandLine } from "../../../simulator/src/cli.ts";
 import { createFakeImage, parseBootLog } from "../../../simulator/src/measurement/osImage.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { replayDigests } from "../replayDigests.ts";
 import { startTestSimulator } from "../support.ts";
 
 const digest = createHash("sha384").update("a kernel").digest("hex");
@@ -62,12 +63,12 @@ describe("an image", () => {
     const args = ["--boot-log", bootLog, "--mrtd", mrtd, "--os-image-hash", hash];
     const { image } = parseCommandLine([...args, "--os-image", "own"]);
     const simulator = await startTestSimulator({ image, eventLog: "full" });
-    const client = new DstackClient(simulator.socket);
+    const client = new DstackClientV0(simulator.socket);
     const [info, response] = [await client.info(), await client.getQuote("hello")];
     const quoted = [184, 376, 424, 472, 520].map((at) => response.quote.slice(2 * at, 2 * at + 96));
     const { tcb_info } = info;
 
-    expect(quoted).toEqual([mrtd, ...response.replayRtmrs()]);
+    expect(quoted).toEqual([mrtd, ...replayDigests(response.event_log)]);
     const { rtmr0, rtmr1, rtmr2, rtmr3 } = tcb_info;
     expect(quoted).toEqual([tcb_info.mrtd, rtmr0, rtmr1, rtmr2, rtmr3]);
     expect(simulator.identity.measurements).toEqual({

@@ -1,4 +1,4 @@
-import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
 import { bootLog } from "../../../simulator/src/measurement/bootLog.ts";
 import { fullEventLog, strippedEventLog } from "../../../simulator/src/measurement/eventLog.ts";

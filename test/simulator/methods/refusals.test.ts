@@ -1,4 +1,4 @@
-import { secp256k1 } from "@noble/curves/secp256k1";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
 import { describe, expect, test } from "vitest";
 import { agentVersion, call, field, startTestSimulator } from "../support.ts";
 
@@ -62,17 +62,17 @@ describe("verification", () => {
   test("Verify accepts both forms of a public key, and rejects a signature with high s", async () => {
     const { socket } = await startTestSimulator();
     const signed = await call(socket, "/Sign", { algorithm: "secp256k1", data });
-    const signature = secp256k1.Signature.fromCompact(field(signed, "signature"));
-    const high = new secp256k1.Signature(signature.r, secp256k1.CURVE.n - signature.s);
-    const point = secp256k1.ProjectivePoint.fromHex(field(signed, "public_key"));
+    const signature = secp256k1.Signature.fromHex(field(signed, "signature"));
+    const high = new secp256k1.Signature(signature.r, secp256k1.Point.Fn.ORDER - signature.s);
+    const point = secp256k1.Point.fromHex(field(signed, "public_key"));
     const verified = async (signatureHex: string, publicKey: string): Promise<unknown> => {
       const request = { algorithm: "k256", data, signature: signatureHex, public_key: publicKey };
       return (await call(socket, "/Verify", request)).body;
     };
 
-    expect(await verified(signature.toCompactHex(), point.toHex(true))).toEqual({ valid: true });
-    expect(await verified(signature.toCompactHex(), point.toHex(false))).toEqual({ valid: true });
-    expect(await verified(high.toCompactHex(), point.toHex(true))).toEqual({ valid: false });
+    expect(await verified(signature.toHex(), point.toHex(true))).toEqual({ valid: true });
+    expect(await verified(signature.toHex(), point.toHex(false))).toEqual({ valid: true });
+    expect(await verified(high.toHex(), point.toHex(true))).toEqual({ valid: false });
   });
 
   test.each(["ed25519", "secp256k1"])(

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type Collateral, getCollateral, QuoteVerifier } from "@phala/dcap-qvl";
-import { DstackClient } from "@phala/dstack-sdk";
+import { DstackClientV0 } from "@phala/dstack-sdk";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import type { SimulatorSettings } from "../../../simulator/src/simulator.ts";
 import { freePort } from "../../support/processes.ts";
@@ -23,7 +23,7 @@ export async function fetchQuote(
   { socket }: RunningSimulator,
   reportData = "hello",
 ): Promise<Buffer> {
-  return Buffer.from((await new DstackClient(socket).getQuote(reportData)).quote, "hex");
+  return Buffer.from((await new DstackClientV0(socket).getQuote(reportData)).quote, "hex");
 }
 
 /** The root certificate that the simulator wrote for verifiers. */

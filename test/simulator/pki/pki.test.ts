@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { createHash, X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { describe, expect, test } from "vitest";
 import { createPki, type Pki } from "../../../simulator/src/pki/pki.ts";
 

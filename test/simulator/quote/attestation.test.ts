@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { runtimeEvent, runtimeEventType } from "../../../simulator/src/measurement/register.ts";
 import {
@@ -16,14 +16,14 @@ const event = fc.record({
   payload: fc.uint8Array({ maxLength: 300 }),
 } as const);
 
-test("an attestation survives a round trip", () => {
+test("an attestation survives a round trip", async () => {
   const attestation = fc.record({
     quote: fc.uint8Array({ maxLength: 20_000, size: "max" }),
     events: fc.array(event),
     reportData: fc.uint8Array({ minLength: 64, maxLength: 64 }),
     config: fc.string(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(attestation, (written) => {
       const { runtimeEvents, ...read } = decodeAttestation(encodeAttestation(written));
       expect(read).toEqual(written);

@@ -1,7 +1,7 @@
 // The published quote verifier on the complete path: agent, quote, PCCS, verdict.
 import { createHash } from "node:crypto";
 import { getCollateral, getCollateralAndVerify, QuoteVerifier } from "@phala/dcap-qvl";
-import { DstackClient } from "@phala/dstack-sdk";
+import { DstackClientV0 } from "@phala/dstack-sdk";
 import { describe, expect, test } from "vitest";
 import { createPki } from "../../../simulator/src/pki/pki.ts";
 import {
@@ -13,6 +13,7 @@ import {
   startWithPccs,
   verifyQuote,
 } from "../pccs/support.ts";
+import { replayDigests } from "../replayDigests.ts";
 import { decodeAttestation } from "./scale.ts";
 
 /** The library first checks that the root has issued and signed its revocation list. */
@@ -74,7 +75,7 @@ describe("a quote", () => {
 
   test("a quote inside an attestation verifies like a bare quote", async () => {
     const simulator = await startWithPccs();
-    const { attestation } = await new DstackClient(simulator.socket).attest("hello");
+    const { attestation } = await new DstackClientV0(simulator.socket).attest("hello");
     const { quote, reportData } = decodeAttestation(Buffer.from(attestation, "hex"));
 
     expect(await fetchQuoteStatus(simulator, Buffer.from(quote))).toBe("UpToDate");
@@ -85,7 +86,7 @@ describe("a quote", () => {
 describe("with an injected fault", () => {
   test("the wrong-report-data fault signs wrong report data instead of the requested data", async () => {
     const simulator = await startWithPccs({ faults: ["wrong-report-data"] });
-    const response = await new DstackClient(simulator.socket).getQuote(hello);
+    const response = await new DstackClientV0(simulator.socket).getQuote(hello);
     const quote = Buffer.from(response.quote, "hex");
 
     expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
@@ -154,10 +155,12 @@ describe("an event log", () => {
 
   test("the wrong-event-log fault changes only a payload, so the digests of a `full` event log still match the quote", async () => {
     const simulator = await startWithPccs({ faults: ["wrong-event-log"], eventLog: "full" });
-    const response = await new DstackClient(simulator.socket).getQuote("hello");
+    const response = await new DstackClientV0(simulator.socket).getQuote("hello");
     const quote = Buffer.from(response.quote, "hex");
-    expect(response.replayRtmrs()[3]).toBe(quote.subarray(520, 568).toString("hex"));
-    expect(replayLog(JSON.parse(response.event_log))).not.toBe(response.replayRtmrs()[3]);
+    expect(replayDigests(response.event_log)[3]).toBe(quote.subarray(520, 568).toString("hex"));
+    expect(replayLog(JSON.parse(response.event_log))).not.toBe(
+      replayDigests(response.event_log)[3],
+    );
   });
 });
 
@@ -171,7 +174,7 @@ function requireInstance(simulator: SimulatorWithPccs | undefined): SimulatorWit
 async function fetchQuoteWithLog(
   simulator: SimulatorWithPccs,
 ): Promise<{ log: LogEntry[]; quote: Buffer }> {
-  const { quote, event_log } = await new DstackClient(simulator.socket).getQuote("hello");
+  const { quote, event_log } = await new DstackClientV0(simulator.socket).getQuote("hello");
   return { log: JSON.parse(event_log), quote: Buffer.from(quote, "hex") };
 }
 

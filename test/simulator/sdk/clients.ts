@@ -1,5 +1,5 @@
 /** The published clients of the guest agent, each over both transports. */
-import { DstackClient, TappdClient } from "@phala/dstack-sdk";
+import { DstackClientV0, TappdClient } from "@phala/dstack-sdk";
 import type { SimulatorSettings } from "../../../simulator/src/simulator.ts";
 import { freePort } from "../../support/processes.ts";
 import { type RunningSimulator, startTestSimulator } from "../support.ts";
@@ -12,9 +12,9 @@ export type ConnectedClient<Client> = {
   readonly simulator: RunningSimulator;
 };
 
-export async function dstackClient(transport: Transport): Promise<ConnectedClient<DstackClient>> {
+export async function dstackClient(transport: Transport): Promise<ConnectedClient<DstackClientV0>> {
   const { simulator, url } = await endpoints({});
-  const client = new DstackClient(transport === "tcp" ? url : simulator.socket);
+  const client = new DstackClientV0(transport === "tcp" ? url : simulator.socket);
   return { client, simulator };
 }
 

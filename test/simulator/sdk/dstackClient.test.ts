@@ -1,9 +1,10 @@
 import { createHash, createPublicKey, X509Certificate } from "node:crypto";
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { bytesToHex } from "@noble/hashes/utils";
-import { DstackClient, getComposeHash, TappdClient } from "@phala/dstack-sdk";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { DstackClientV0, getComposeHash, TappdClient } from "@phala/dstack-sdk";
 import { concat, type Hex, keccak256, recoverAddress, recoverPublicKey, stringToBytes } from "viem";
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { replayDigests } from "../replayDigests.ts";
 import { appId, startTestSimulator } from "../support.ts";
 import { dstackClient, transports } from "./clients.ts";
 
@@ -13,7 +14,7 @@ beforeEach(() => {
 });
 
 describe.each(transports)("the published client over %s", (transport) => {
-  const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
+  const client = async (): Promise<DstackClientV0> => (await dstackClient(transport)).client;
 
   test("the dstack SDK reads the agent's version", async () => {
     expect(await (await client()).version()).toMatchObject({ version: "0.5.8" });
@@ -40,7 +41,7 @@ describe.each(transports)("the published client over %s", (transport) => {
 });
 
 describe.each(transports)("the published client over %s", (transport) => {
-  const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
+  const client = async (): Promise<DstackClientV0> => (await dstackClient(transport)).client;
 
   test("the dstack SDK gets a quote over its data, and an event log whose firmware events match the quote when replayed", async () => {
     const agent = await client();
@@ -50,7 +51,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(response.report_data).toBe(Buffer.from("hello").toString("hex").padEnd(128, "0"));
     expect(response.quote.slice(1136, 1264)).toBe(response.report_data);
     const { rtmr0, rtmr1, rtmr2 } = info.tcb_info;
-    expect(response.replayRtmrs().slice(0, 3)).toEqual([rtmr0, rtmr1, rtmr2]);
+    expect(replayDigests(response.event_log).slice(0, 3)).toEqual([rtmr0, rtmr1, rtmr2]);
   });
 
   test("the dstack SDK gets a version 0 attestation of a trust domain", async () => {
@@ -88,7 +89,7 @@ describe.each(transports)("the published client over %s", (transport) => {
 });
 
 describe.each(transports)("the published client over %s", (transport) => {
-  const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
+  const client = async (): Promise<DstackClientV0> => (await dstackClient(transport)).client;
 
   test.each(["ed25519", "secp256k1", "secp256k1_prehashed"])(
     "the dstack SDK signs and verifies with %s",
@@ -129,15 +130,13 @@ describe.each(transports)("the published client over %s", (transport) => {
 
   test("the dstack SDK reports an unsupported signature algorithm as an error", async () => {
     const agent = await client();
-    await expect(agent.sign("rsa", "x")).rejects.toThrow(TypeError);
-    expect(await agent.verify("rsa", "x", "x", "x")).toMatchObject({
-      error: "Unsupported algorithm",
-    });
+    await expect(agent.sign("rsa", "x")).rejects.toThrow("Unsupported algorithm");
+    await expect(agent.verify("rsa", "x", "x", "x")).rejects.toThrow("Unsupported algorithm");
   });
 });
 
 describe.each(transports)("the published client over %s", (transport) => {
-  const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
+  const client = async (): Promise<DstackClientV0> => (await dstackClient(transport)).client;
 
   test("the dstack SDK's legacy tdxQuote method gets quotes over raw data only", async () => {
     const agent = await client();
@@ -173,7 +172,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     const derived = bytesToHex(secp256k1.getPublicKey(key, true));
     const statement = keccak256(stringToBytes(`wallet:${derived}`));
     const app = (await recoverPublicKey({ hash: statement, signature: appSignature })).slice(2);
-    const compressed = secp256k1.ProjectivePoint.fromHex(app).toRawBytes(true);
+    const compressed = secp256k1.Point.fromHex(app).toBytes(true);
     const issued = concat([stringToBytes("dstack-kms-issued:"), appId, compressed]);
     const root = await recoverAddress({ hash: keccak256(issued), signature: rootSignature });
     expect(root).toBe(simulator.identity.kmsRoot);
@@ -182,18 +181,20 @@ describe.each(transports)("the published client over %s", (transport) => {
 
 test("the SDK's clients have no methods other than those tested here", () => {
   const listMethods = (prototype: object): string[] => Object.getOwnPropertyNames(prototype).sort();
-  expect(listMethods(DstackClient.prototype)).toEqual([
+  expect(listMethods(DstackClientV0.prototype)).toEqual([
     "attest",
     "constructor",
     "deriveKey",
     "emitEvent",
     "ensureAlgorithmSupported",
+    "ensureDstackRoute",
     "ensureTlsKeyOptionsSupported",
     "getKey",
     "getQuote",
     "getTlsKey",
     "info",
     "isReachable",
+    "request",
     "sign",
     "tdxQuote",
     "verify",
@@ -202,6 +203,7 @@ test("the SDK's clients have no methods other than those tested here", () => {
   expect(listMethods(TappdClient.prototype)).toEqual([
     "constructor",
     "deriveKey",
+    "ensureDstackRoute",
     "isReachable",
     "tdxQuote",
   ]);
@@ -212,7 +214,7 @@ test("the SDK's clients find the agents through their environment variables", as
   vi.stubEnv("DSTACK_SIMULATOR_ENDPOINT", socket);
   vi.stubEnv("TAPPD_SIMULATOR_ENDPOINT", tappdSocket);
   const reached = await Promise.all([
-    new DstackClient().isReachable(),
+    new DstackClientV0().isReachable(),
     new TappdClient().isReachable(),
   ]);
   vi.unstubAllEnvs();
@@ -225,8 +227,8 @@ test("the SDK and the agent agree on the compose hash of a file that the SDK wou
   const { socket } = await startTestSimulator({ appCompose: Buffer.from(sorted) });
   const spaced = await startTestSimulator({ appCompose: Buffer.from(`${sorted}\n`) });
 
-  expect((await new DstackClient(socket).info()).compose_hash).toBe(getComposeHash(compose));
-  const { compose_hash } = await new DstackClient(spaced.socket).info();
+  expect((await new DstackClientV0(socket).info()).compose_hash).toBe(getComposeHash(compose));
+  const { compose_hash } = await new DstackClientV0(spaced.socket).info();
   expect(compose_hash).not.toBe(getComposeHash(compose));
 });
 

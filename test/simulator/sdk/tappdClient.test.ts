@@ -1,6 +1,7 @@
 import { createHash, X509Certificate } from "node:crypto";
 import type { TappdClient } from "@phala/dstack-sdk";
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { replayDigests } from "../replayDigests.ts";
 import { tappdClient, transports } from "./clients.ts";
 
 beforeEach(() => {
@@ -74,10 +75,10 @@ describe.each(transports)("the legacy client over %s", (transport) => {
     },
   );
 
-  test("the legacy client replays every register from a `full` event log", async () => {
+  test("the legacy client gets a `full` event log that gives every register", async () => {
     const { client: agent } = await tappdClient(transport, { eventLog: "full" });
-    const { quote, replayRtmrs } = await agent.tdxQuote("hello");
+    const { quote, event_log } = await agent.tdxQuote("hello");
     const quoted = [376, 424, 472, 520].map((at) => quote.slice(2 * at, 2 * at + 96));
-    expect(replayRtmrs()).toEqual(quoted);
+    expect(replayDigests(event_log)).toEqual(quoted);
   });
 });

@@ -7,6 +7,7 @@
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { memberId } from "../../consensus/state/ids.ts";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { Admission, Machine } from "../../runtime/attestation.ts";
 import type { Block } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
@@ -76,7 +77,7 @@ async function readAdmissionAt(
   const callView = <T>(definition: AbiFunction.AbiFunction, parameters: readonly string[]) =>
     readOnce(`${definition.name} ${parameters}`, async () => {
       const data = await callAt(definition, parameters, { blockHash });
-      return decodeOrThrow(() => AbiFunction.decodeResult(definition, data) as T);
+      return decodeOrThrow(() => decodeResult(definition, data) as T);
     });
   const [
     appId,

@@ -1,5 +1,6 @@
 /** Reads the app epochs that the membership contract allows. */
 import * as AbiFunction from "ox/AbiFunction";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { AppEpochs } from "../../runtime/attestation.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { toChainError } from "./refusal.ts";
@@ -27,7 +28,7 @@ export async function readAppEpochs(
 }
 
 function decodeAppEpochs(data: `0x${string}`): AppEpochs | undefined {
-  const [oldest, current] = AbiFunction.decodeResult(appEpochsFunction, data);
+  const [oldest, current] = decodeResult(appEpochsFunction, data);
   if (oldest > current || current - oldest >= appEpochsMax)
     throw new Error(`the contract cannot allow the app epochs ${oldest} to ${current}`);
   return current === 0 ? undefined : { oldest, current };

@@ -1,6 +1,7 @@
 /** Reads the owner's permit for a cold start without some members. */
 import * as AbiFunction from "ox/AbiFunction";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { CallContract } from "../../lib/walletSignature.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
@@ -44,7 +45,7 @@ export function createPermitReader(
     async readColdStartPermit() {
       const request = { to: contract, data: AbiFunction.encodeData(permitFunction) };
       const data = parseResult(hexText, await call("eth_call", [request, "latest"]), "eth_call");
-      const bitmap = AbiFunction.decodeResult(permitFunction, data as `0x${string}`);
+      const bitmap = decodeResult(permitFunction, data as `0x${string}`);
       wasRead = true;
       // While there is no permit, the endpoints share the calls, and a stuck one cannot hide it.
       if (bitmap === 0n) rotate();
@@ -64,7 +65,7 @@ export function createPermitReader(
 
 function decodeWallets(data: string): readonly MemberId[] {
   try {
-    const wallets = AbiFunction.decodeResult(formerMembersFunction, data as `0x${string}`);
+    const wallets = decodeResult(formerMembersFunction, data as `0x${string}`);
     return wallets.map((wallet) => memberId(wallet.toLowerCase()));
   } catch (error) {
     throw unreachable("the contract's list of excused members cannot be decoded", { cause: error });

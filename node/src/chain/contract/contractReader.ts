@@ -15,6 +15,7 @@ import {
   memberId,
 } from "../../consensus/state/ids.ts";
 import { createRoster } from "../../consensus/state/roster.ts";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { Block, ChainView, MemberRecord } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { lagRetryDelaysMs } from "../endpoints/retries.ts";
@@ -172,8 +173,8 @@ export function createContractReader(
       callAt(tokenForFunction, [address], blockSelector),
     ]);
     return decodeOrThrow(() => {
-      const { standing, tokenId } = AbiFunction.decodeResult(nodeOfFunction, node);
-      const knownToken = AbiFunction.decodeResult(tokenForFunction, token);
+      const { standing, tokenId } = decodeResult(nodeOfFunction, node);
+      const knownToken = decodeResult(tokenForFunction, token);
       return { standing: parseStanding(standing), registeredToken: tokenId, knownToken };
     });
   }
@@ -250,16 +251,16 @@ export function toBlockTag(number: bigint): string {
 }
 
 function decodeCluster(data: `0x${string}`) {
-  return AbiFunction.decodeResult(clusterFunction, data);
+  return decodeResult(clusterFunction, data);
 }
 
 function decodePending(data: `0x${string}`) {
-  return AbiFunction.decodeResult(pendingFunction, data);
+  return decodeResult(pendingFunction, data);
 }
 
 /** Index 0 means that there is no anchor. */
 function decodeAnchor(data: `0x${string}`): Anchor | null {
-  const { beginning, index, logRoot } = AbiFunction.decodeResult(anchorFunction, data);
+  const { beginning, index, logRoot } = decodeResult(anchorFunction, data);
   if (index === 0n) return null;
   return {
     beginning: parseHash(beginning),
@@ -269,7 +270,7 @@ function decodeAnchor(data: `0x${string}`): Anchor | null {
 }
 
 function decodeOwner(data: `0x${string}`): string {
-  return AbiFunction.decodeResult(ownerFunction, data).toLowerCase();
+  return decodeResult(ownerFunction, data).toLowerCase();
 }
 
 function toContractState(

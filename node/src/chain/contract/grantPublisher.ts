@@ -1,5 +1,6 @@
 /** Adds grants of the role `private` to the contract's own record, which no cold start can roll back. */
 import * as AbiFunction from "ox/AbiFunction";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { Chain } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
@@ -36,7 +37,7 @@ export function createGrantPublisher(options: GrantPublisherOptions): Chain["pub
     async function isRecorded(endpoint: Endpoint, block = "latest"): Promise<boolean> {
       const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
       const data = await callAt(isRecordedFunction, grant, block);
-      return decodeOrThrow(() => AbiFunction.decodeResult(isRecordedFunction, data));
+      return decodeOrThrow(() => decodeResult(isRecordedFunction, data));
     }
 
     async function isConfirmed(endpoint: Endpoint): Promise<boolean> {

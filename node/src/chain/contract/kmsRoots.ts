@@ -1,6 +1,7 @@
 /** Reads the KMS roots that the membership contract allows. */
 import * as AbiFunction from "ox/AbiFunction";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { toChainError } from "./refusal.ts";
 import type { BlockSelector, ViewCalls } from "./viewCalls.ts";
@@ -17,9 +18,7 @@ export async function readKmsRoots(
 ): Promise<{ readonly roots: readonly MemberId[]; readonly generation: number } | null> {
   try {
     const data = await callAt(kmsRootsFunction, [], block);
-    const [roots, generation] = decodeOrThrow(() =>
-      AbiFunction.decodeResult(kmsRootsFunction, data),
-    );
+    const [roots, generation] = decodeOrThrow(() => decodeResult(kmsRootsFunction, data));
     return {
       roots: roots.map((root) => memberId(root.toLowerCase())),
       generation: Number(generation),

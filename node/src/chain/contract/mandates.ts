@@ -6,6 +6,7 @@
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
+import { decodeData, decodeResult } from "../../lib/abiDecoding.ts";
 import type { MandateEvent, ReadMandates } from "../../runtime/contract/mandates.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
@@ -104,7 +105,7 @@ async function fetchVoters(
     await endpoints.call("eth_call", [call, "latest"]),
     "eth_call",
   );
-  const voters = bitmapToSlots(AbiFunction.decodeResult(votersOfFunction, response));
+  const voters = bitmapToSlots(decodeResult(votersOfFunction, response));
   if (!voters.includes(slot)) throw unreachable("the endpoint does not have the last vote yet");
   return voters;
 }
@@ -120,7 +121,7 @@ async function fetchSigners(endpoints: Endpoints, hash: string): Promise<readonl
     !transaction.input.startsWith(AbiFunction.getSelector(submitNoConfidenceFunction))
   )
     return [];
-  const [, , , bitmap] = AbiFunction.decodeData(submitNoConfidenceFunction, transaction.input);
+  const [, , , bitmap] = decodeData(submitNoConfidenceFunction, transaction.input);
   return bitmapToSlots(bitmap);
 }
 

@@ -1,5 +1,6 @@
 /** Reads the recoveries that the owner has declared in the membership contract. */
 import * as AbiFunction from "ox/AbiFunction";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { Block } from "../../runtime/ports.ts";
 import type { DeclaredRecovery } from "../../stateMachine/backup/recovery.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
@@ -69,7 +70,7 @@ export function createRecoveryReader(endpoint: Endpoint, contract: string) {
 }
 
 function decodeRecoveries(data: `0x${string}`): DeclaredRecovery[] {
-  return AbiFunction.decodeResult(recoveriesFunction, data).map(
+  return decodeResult(recoveriesFunction, data).map(
     ({ request, abandonedAnchor: anchor, ...recovery }) => ({
       number: Number(request.number),
       checkpoint: { ...request.checkpoint, index: Number(request.checkpoint.index) },

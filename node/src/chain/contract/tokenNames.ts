@@ -13,8 +13,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
-import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
+import { decodeParameters, decodeResult } from "../../lib/abiDecoding.ts";
 import { isTooLarge, searchLogs } from "../../runtime/contract/logRanges.ts";
 import type { FindTokenNames, TokenNameSearch } from "../../runtime/contract/nameLookup.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
@@ -84,10 +84,7 @@ async function readStoredNames(search: Search): Promise<void> {
     search.signal.throwIfAborted();
     const call = { to: search.contract, data: AbiFunction.encodeData(tokenOfFunction, [tokenId]) };
     const response = await search.endpoints.call("eth_call", [call, "latest"]);
-    const token = AbiFunction.decodeResult(
-      tokenOfFunction,
-      parseResult(hexSchema, response, "eth_call"),
-    );
+    const token = decodeResult(tokenOfFunction, parseResult(hexSchema, response, "eth_call"));
     search.onName(tokenId, token.name.slice(0, nameLengthMax));
     search.missing.delete(tokenId);
   }
@@ -103,7 +100,7 @@ async function readMints(search: Search, from: bigint, to: bigint): Promise<void
   };
   const response = await search.endpoints.call("eth_getLogs", [filter]);
   for (const { topics, data } of parseResult(logsSchema, response, "eth_getLogs")) {
-    const [name] = AbiParameters.decode([{ type: "string" }], data);
+    const [name] = decodeParameters([{ type: "string" }], data);
     search.onName(topics[1], name.slice(0, nameLengthMax));
     search.missing.delete(topics[1]);
   }

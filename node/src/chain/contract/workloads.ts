@@ -1,5 +1,6 @@
 /** Reads which workloads a membership contract's owner has allowed. One contract stores this for all clusters. */
 import * as AbiFunction from "ox/AbiFunction";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { WorkloadRole } from "../../runtime/ports.ts";
 import { workloadsAbi } from "../abi/workloads.abi.ts";
 import type { BlockSelector, ViewCalls } from "./viewCalls.ts";
@@ -27,7 +28,7 @@ export async function readWorkloads(
   const data = await callAt(workloadsOf, [membership], block);
   if (data === "0x") return [];
   return decodeOrThrow(() =>
-    AbiFunction.decodeResult(workloadsOf, data).map(({ appId, composeHash, role }) => ({
+    decodeResult(workloadsOf, data).map(({ appId, composeHash, role }) => ({
       user: `${appId.slice(2)}/${composeHash.slice(2)}`.toLowerCase(),
       role,
     })),

@@ -39,7 +39,7 @@ export function encodeCalls(calls: readonly ViewCall[]): string {
 export function decodeCalls(data: string): readonly ViewCall[] | null {
   if (!data.startsWith(program)) return null;
   const calls: ViewCall[] = [];
-  for (let start = program.length; start < data.length; ) {
+  for (let start = program.length; start < data.length;) {
     const end = start + 64 + 2 * Number.parseInt(data.slice(start, start + 24), 16);
     const to = `0x${data.slice(start + 24, start + 64)}`;
     calls.push({ to, data: `0x${data.slice(start + 64, end)}` });

@@ -5,7 +5,7 @@
  * @see EIP-712; the contract's
  *   `Checkpoint(bytes32 beginning,uint64 index,bytes32 logRoot,bytes32 stateHash)`
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import * as TypedData from "ox/TypedData";
 import type { Checkpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { Wallet } from "../../runtime/attestation.ts";

@@ -1,5 +1,6 @@
 /** One EIP-1559 transaction: its fees and its signature. */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
+import * as Signature from "ox/Signature";
 import * as TxEnvelope from "ox/TxEnvelopeEip1559";
 import type { Wallet } from "../../runtime/attestation.ts";
 
@@ -23,11 +24,7 @@ export function signTransaction(
 ): { readonly raw: `0x${string}`; readonly hash: `0x${string}` } {
   const envelope = TxEnvelope.from({ ...rest, ...fees, nonce: BigInt(nonce) });
   const signature = wallet.sign(hexToBytes(TxEnvelope.getSignPayload(envelope).slice(2)));
-  const word = (from: number) =>
-    BigInt(`0x${Buffer.from(signature.subarray(from, from + 32)).toString("hex")}`);
-  const signed = TxEnvelope.from(envelope, {
-    signature: { r: word(0), s: word(32), yParity: signature[64] ?? 0 },
-  });
+  const signed = TxEnvelope.from(envelope, { signature: Signature.fromBytes(signature) });
   return { raw: TxEnvelope.serialize(signed), hash: TxEnvelope.hash(signed) };
 }
 
@@ -35,5 +32,5 @@ export function signTransaction(
 export function isSignedBy(wallet: Wallet, raw: string): boolean {
   const envelope = TxEnvelope.deserialize(raw as TxEnvelope.Serialized);
   const signature = wallet.sign(hexToBytes(TxEnvelope.getSignPayload(envelope).slice(2)));
-  return envelope.r === BigInt(`0x${Buffer.from(signature.subarray(0, 32)).toString("hex")}`);
+  return envelope.r === Signature.fromBytes(signature).r;
 }

@@ -5,9 +5,9 @@
  * Nothing here or in votes.ts and checkpointTypedData.ts needs Node.js, so web pages and scripts can use these files
  * directly.
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
@@ -46,10 +46,10 @@ export function recoverSigner(hash: Uint8Array, text: string): MemberId | null {
   if (!/^0x[0-9a-f]{128}1[bc]$/i.test(text)) return null;
   const bytes = hexToBytes(text.slice(2));
   try {
-    const signature = secp256k1.Signature.fromCompact(bytes.subarray(0, 64));
+    const signature = secp256k1.Signature.fromBytes(bytes.subarray(0, 64));
     if (signature.hasHighS()) return null;
     const publicKey = signature.addRecoveryBit((bytes[64] ?? 0) - 27).recoverPublicKey(hash);
-    const digest = keccak_256(publicKey.toRawBytes(false).subarray(1));
+    const digest = keccak_256(publicKey.toBytes(false).subarray(1));
     return memberId(`0x${bytesToHex(digest.subarray(12))}`);
   } catch {
     return null; // r or s out of range, or no point has that r

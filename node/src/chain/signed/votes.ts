@@ -5,7 +5,7 @@
  *   `NoConfidence(uint64 mandate,address leader,uint8 successor,uint64 deadline)` and
  *   `Removal(uint64 mandate,address member,uint64 deadline)`
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import * as TypedData from "ox/TypedData";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";

@@ -10,7 +10,7 @@
  * @see EIP-4361 (Sign-In with Ethereum), EIP-55 (the address's checksum)
  */
 
-import { utf8ToBytes } from "@noble/hashes/utils";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
 import { getErrorMessage, quoted } from "../../errors.ts";

@@ -123,7 +123,7 @@ async function writeResponse(
 
 async function writeResult(response: ServerResponse, source: JsonSource): Promise<void> {
   response.write('{"result":');
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const { pieces, isLast } = await clientWork.runSteps(encodePieces(source, pieceBytes));
     if (response.destroyed || response.writableEnded) return;
     for (const piece of pieces) response.write(piece);

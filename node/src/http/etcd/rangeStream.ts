@@ -54,7 +54,7 @@ export function rangeStream(
     const totals = { header: createResponseHeader(call, newest), more, count };
     let limit = more ? request.limit : count;
     if (request.count_only || limit === 0) return send([], totals);
-    for (let from = request.key; limit > 0; ) {
+    for (let from = request.key; limit > 0;) {
       const pinned = { ...request, revision, limit };
       const { bytes } = await readPinned(call, pinned, (view) => selectChunk(view, pinned, from));
       const reservation = bytes < reservedBytesMin ? undefined : responses.reserve?.(bytes);

@@ -55,12 +55,7 @@ export type NodeFault =
 export class RequestError extends ClusterError<RequestFault | NodeFault> {}
 
 export type Fault =
-  | RequestFault
-  | NodeFault
-  | CallFault
-  | ReceiptFault
-  | ProofFault
-  | MembersBehindFault;
+  RequestFault | NodeFault | CallFault | ReceiptFault | ProofFault | MembersBehindFault;
 
 export type Problem = {
   readonly status: number;

@@ -3,6 +3,7 @@
  * each boot of its member, and only if somebody asks.
  */
 import * as AbiFunction from "ox/AbiFunction";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { CallContract } from "../../lib/walletSignature.ts";
 import { type Holders, summarizeHolders } from "../../runtime/contract/holders.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
@@ -25,7 +26,7 @@ export function createTokenHolders(
 
   function read(contract: string, tokenId: string): Cached {
     const holder = callContract(contract, AbiFunction.encodeData(ownerOf, [BigInt(tokenId)])).then(
-      (result) => AbiFunction.decodeResult(ownerOf, result as `0x${string}`).toLowerCase(),
+      (result) => decodeResult(ownerOf, result as `0x${string}`).toLowerCase(),
     );
     const cached = { expiryMs: Number.POSITIVE_INFINITY, holder };
     holder.catch(() => {

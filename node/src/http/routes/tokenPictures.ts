@@ -7,6 +7,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { quoted } from "../../errors.ts";
+import { decodeResult } from "../../lib/abiDecoding.ts";
 import type { CallContract } from "../../lib/walletSignature.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { RequestError } from "../message/problem.ts";
@@ -69,7 +70,7 @@ export function createTokenPictures(
 /** Contracts before revision 1 return an empty URI. @throws if the result is malformed */
 function parsePicture(result: string | null): string | null {
   if (result === null) return null;
-  const uri = AbiFunction.decodeResult(tokenUri, result as `0x${string}`);
+  const uri = decodeResult(tokenUri, result as `0x${string}`);
   if (!uri.startsWith(metadataPrefix)) return null;
   const json = Buffer.from(uri.slice(metadataPrefix.length), "base64").toString();
   return metadataSchema.parse(JSON.parse(json)).image;

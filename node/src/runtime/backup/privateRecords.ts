@@ -104,7 +104,7 @@ export async function* writePrivateRecords(
   sha256: Sha256,
 ): AsyncGenerator<Uint8Array, void> {
   for (const space of ["system", "data"] as const) {
-    for (let start = 0; start < records[space].length; ) {
+    for (let start = 0; start < records[space].length;) {
       const steps = encodeRecords(space, records[space], start, sha256);
       const { count, plaintext, leaves } = await clientWork.runSteps(steps);
       const head = Buffer.alloc(4);

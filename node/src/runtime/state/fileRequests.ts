@@ -142,7 +142,7 @@ export function createFileClient(
   /** @returns the versions that this member has not supplied */
   async function fetchValuesFrom(member: Boot, ...[versions, onValue]: Parameters<FetchValues>) {
     const missing: StoredVersion[] = [];
-    for (let nextIndex = 0; nextIndex < versions.length; ) {
+    for (let nextIndex = 0; nextIndex < versions.length;) {
       const { request, included } = encodeValuesRequest(versions.slice(nextIndex));
       const body = await send(member, request, valuesMsMax);
       if (body === null) return [...missing, ...versions.slice(nextIndex)];

@@ -48,7 +48,7 @@ async function* splitIntoBlocks(pieces: AsyncIterable<Uint8Array>): AsyncGenerat
   const block = new Uint8Array(chunkSize);
   let [filledBytes, blockCount] = [0, 0];
   for await (const piece of pieces) {
-    for (let offset = 0; offset < piece.length; ) {
+    for (let offset = 0; offset < piece.length;) {
       const slice = piece.subarray(offset, offset + chunkSize - filledBytes);
       block.set(slice, filledBytes);
       offset += slice.length;

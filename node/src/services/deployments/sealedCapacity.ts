@@ -17,10 +17,10 @@
  * @see ElGamal encryption, with the amount as an exponent, over secp256k1
  */
 import { setImmediate as endOfTurn } from "node:timers/promises";
-import { mapHashToField } from "@noble/curves/abstract/modular";
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { sha512 } from "@noble/hashes/sha2";
-import { hexToBytes } from "@noble/hashes/utils";
+import { mapHashToField } from "@noble/curves/abstract/modular.js";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { sha512 } from "@noble/hashes/sha2.js";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { z } from "../../framework/service.ts";
 import { amountMax, amountToPoint, pointToAmount } from "./sealedCapacity/amounts.ts";
 

@@ -3,6 +3,7 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
+import { decodeParameters } from "../../lib/abiDecoding.ts";
 import { readAbiItems } from "./abiItems.ts";
 import { requireNoOverlap } from "./abiOverlap.ts";
 import { type Declaration, type Parameter, parseDeclaration } from "./declaration.ts";
@@ -115,7 +116,7 @@ export function truncateEventData(
     const { inputs } = selectDeclaration(event, topics.length);
     const types = inputs.filter(isInData).map(asBytes);
     requireNoOverlap(types, data);
-    const values = AbiParameters.decode(types, data as Hex.Hex) as readonly unknown[];
+    const values = decodeParameters(types, data as Hex.Hex) as readonly unknown[];
     for (const bytesMax of truncationSteps) {
       const truncatedValues = values.map((value) => truncateValue(value, bytesMax));
       const truncatedData = AbiParameters.encode(types, truncatedValues as never);
@@ -162,7 +163,7 @@ function decodeArguments(
   try {
     const types = event.inputs.filter(isInData).map(asBytes);
     requireNoOverlap(types, data);
-    const dataValues = types.length === 0 ? [] : [...AbiParameters.decode(types, data as Hex.Hex)];
+    const dataValues = types.length === 0 ? [] : [...decodeParameters(types, data as Hex.Hex)];
     const indexedTopics = topics.slice(1);
     const args = event.inputs.map((input, index) => [
       input.name || index,
@@ -179,12 +180,12 @@ function decodeArguments(
 /** For a string, a byte string, an array or a tuple, the topic contains only the hash of the value. */
 function topicValue(input: Parameter, topic: string): unknown {
   if (/^(string|bytes|tuple)$|\]$/.test(input.type)) return topic;
-  return asJson(input, AbiParameters.decode([asBytes(input)], topic as Hex.Hex)[0]);
+  return asJson(input, decodeParameters([asBytes(input)], topic as Hex.Hex)[0]);
 }
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** @param value decoded with the types from `asBytes`, because the library drops leading zero bytes from strings */
+/** @param value decoded with the types from `asBytes` */
 function asJson(parameter: Parameter, value: unknown): unknown {
   const { type, components } = parameter;
   if (type.endsWith("]")) {

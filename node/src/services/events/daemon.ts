@@ -44,7 +44,7 @@ export async function followChain(context: MemberContext, reports: Reports): Pro
   const pollState = createPollState();
   let problemCounts = new Map<string, number>();
   let catchUpUntilMs = 0;
-  for (let pauseMs: number = pollInterval.minMs; ; ) {
+  for (let pauseMs: number = pollInterval.minMs; ;) {
     const [pendingReports, followed] = [
       summarizePendingReports(context),
       listFollowedAddresses(context),

@@ -230,7 +230,7 @@ async function* fetchRanges(
 ): AsyncGenerator<Range> {
   const { address, events } = filter;
   const topics = [Object.keys(events)];
-  for (let next = from; next <= to; ) {
+  for (let next = from; next <= to;) {
     const until = Math.min(to, next + size.blocks() - 1);
     const range = { fromBlock: hex(next), toBlock: hex(until) };
     const blocks = until - next + 1;
@@ -304,7 +304,7 @@ async function readBlock(
     topics: [Object.keys(logFilter.events)],
     blockHash: hash,
   };
-  for (let { after } = from; ; ) {
+  for (let { after } = from; ;) {
     const cached = readAhead.get(logFilter.source);
     const lastCachedIndex = cached?.isEnd
       ? Number.POSITIVE_INFINITY

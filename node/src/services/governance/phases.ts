@@ -4,14 +4,7 @@ import { readSupply, secondsNow } from "./stakes.ts";
 import type { GovernanceTables, governanceTables, Proposal, Tally } from "./tables.ts";
 
 export type Phase =
-  | "pending"
-  | "active"
-  | "defeated"
-  | "succeeded"
-  | "queued"
-  | "expired"
-  | "executed"
-  | "canceled";
+  "pending" | "active" | "defeated" | "succeeded" | "queued" | "expired" | "executed" | "canceled";
 
 export type PhaseContext = Pick<
   QueryContext<typeof governanceTables, unknown, unknown>,

@@ -4,7 +4,7 @@
  * Safety assumes: the keys exist only in this process's memory. No host has them, and they are lost when the process
  * exits. So old requests cannot be replayed after a restart.
  */
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { At } from "../../framework/service.ts";
 import { generateKeyPair, type KeyPair } from "../hpke.ts";
 import {

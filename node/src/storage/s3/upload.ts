@@ -80,7 +80,7 @@ async function uploadInParts(
 
   try {
     const sent: string[] = [];
-    for (let part: Part | undefined = first; part !== undefined; ) {
+    for (let part: Part | undefined = first; part !== undefined;) {
       const [element, next]: [string, IteratorResult<Part, undefined>] = await Promise.all([
         sendPart(part, sent.length + 1),
         parts.next(),
@@ -133,7 +133,7 @@ async function* splitIntoParts(
   let part = beginPart(1);
   for await (const chunk of chunks) {
     signal.throwIfAborted();
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       if (part.length === part.buffer.length) {
         yield endPart(false);
         part = beginPart(part.number + 1);

@@ -6,7 +6,7 @@
  * Safety assumes: the socket is the guest agent's own, as it is inside a CVM. Liveness assumes: the guest agent
  * responds sooner or later. Until then `openEnclave` waits.
  */
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { KeyProof, Wallet } from "../../runtime/attestation.ts";
 import { retry } from "../../runtime/lib/retry.ts";

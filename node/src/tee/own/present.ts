@@ -1,7 +1,7 @@
 /** A node's attestation for clients, so that anyone can verify it as the members do. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { BootProof, GracePeriods, ProveBoot } from "../../runtime/attestation.ts";
 

@@ -5,7 +5,7 @@
  * Peers check the proof in ../verifyBoot.ts. Next, runtime/contract/nftRegistration.ts registers the wallet with the
  * quote's hash.
  */
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";

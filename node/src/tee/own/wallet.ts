@@ -3,9 +3,9 @@
  *
  * Safety assumes: the key leaves this process only for the encrypted disk (savedKeys.ts), and dstack gives it only to this app.
  */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
@@ -21,8 +21,9 @@ export function createWallet(privateKey: Uint8Array): Wallet {
   return {
     address: publicKeyToAddress(secp256k1.getPublicKey(privateKey, false)),
     sign(hash) {
-      const signature = secp256k1.sign(hash, privateKey, { lowS: true, prehash: false });
-      return concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery));
+      const signed = secp256k1.sign(hash, privateKey, { prehash: false, format: "recovered" });
+      // The library puts the recovery byte first, and Ethereum last.
+      return concatBytes(signed.subarray(1), signed.subarray(0, 1));
     },
   };
 }
@@ -39,10 +40,10 @@ export function recoverPublicKey(hash: Uint8Array, signature: Uint8Array): Uint8
   try {
     const key =
       recoveredKeys.get(input) ??
-      secp256k1.Signature.fromCompact(signature.subarray(0, 64))
+      secp256k1.Signature.fromBytes(signature.subarray(0, 64))
         .addRecoveryBit(recovery)
         .recoverPublicKey(hash)
-        .toRawBytes(false);
+        .toBytes(false);
     if (recoveredKeys.size >= recoveredKeysMax) recoveredKeys.clear();
     recoveredKeys.set(input, key);
     return key.slice();

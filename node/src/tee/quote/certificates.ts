@@ -7,7 +7,7 @@
  * @see RFC 5280
  */
 import { verify as verifySignature, X509Certificate } from "node:crypto";
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import {
   type Der,
   DerError,

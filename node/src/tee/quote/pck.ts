@@ -8,8 +8,8 @@
  * @see Intel SGX PCK Certificate and CRL Profile Specification, 1.3.5
  * @see Intel TDX DCAP quoting library, "Quote Format", versions 4 and 5
  */
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import {
   type Certificate,
   CertificateError,

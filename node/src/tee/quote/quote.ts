@@ -4,7 +4,7 @@
  *
  * @see Intel TDX DCAP quoting library, "Quote Format", versions 4 and 5
  */
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { ClusterError } from "../../errors.ts";
 import type { QuoteFault } from "../../runtime/attestation.ts";
 

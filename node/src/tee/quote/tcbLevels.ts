@@ -8,7 +8,7 @@
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4, "Get TDX TCB Info"
  * @see Intel DCAP quote verification library, TcbLevelCheck and TdxModuleCheck
  */
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { tcbStatuses } from "../../runtime/attestation.ts";
 import type { TcbInfo, VersionLevel } from "../collateral/collateral.ts";
 import type { Pck } from "./pck.ts";

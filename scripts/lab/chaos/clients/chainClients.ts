@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { type ClusterUnderTest, unseen } from "../../clusterUnderTest.ts";
 import type { AnchoredWrite, ChainHistory, Payment, Revert } from "../judge/chainHistory.ts";
 import { call } from "./call.ts";
@@ -122,7 +123,7 @@ async function writeAnchored(client: Client): Promise<AnchoredWrite> {
   });
   const request = { to: chain.contract, data: AbiFunction.encodeData(latestAnchor) };
   const anchorIndex = await chain.rpc.call("eth_call", [request, "latest"]).then(
-    (data) => Number(AbiFunction.decodeResult(latestAnchor, data as `0x${string}`).index),
+    (data) => Number(decodeResult(latestAnchor, data as `0x${string}`).index),
     () => null,
   );
   const isConfirmed = reply.outcome === "ok";

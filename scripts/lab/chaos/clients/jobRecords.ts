@@ -45,7 +45,7 @@ async function readFromNode(node: NodeUnderTest): Promise<JobRecords> {
   ): Promise<ReadonlyMap<string, Row>> {
     const rows = new Map<string, Row>();
     const { from, to } = prefixInterval(toBytes(`dstack-cluster/${prefix}`));
-    for (let key = from; ; ) {
+    for (let key = from; ;) {
       const request = { key, range_end: to ?? toBytes("\0"), limit: pageLength, revision };
       const reply = await callEtcd(node, rangeMethod, request);
       if (reply.outcome !== "ok") throw new ReadError(reply.error);

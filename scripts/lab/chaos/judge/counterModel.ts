@@ -2,8 +2,7 @@
 import type { Model, Operation } from "./linearizability.ts";
 
 export type CounterInput =
-  | { readonly kind: "increment"; readonly by: number }
-  | { readonly kind: "read" };
+  { readonly kind: "increment"; readonly by: number } | { readonly kind: "read" };
 /** An increment returns the new value, and a read the current value. */
 export type CounterOperation = Operation<CounterInput, number>;
 

@@ -80,7 +80,7 @@ export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
     target: NodeUnderTest,
     from: number,
   ): Promise<readonly UnreadLog[]> {
-    for (let next = from; ; ) {
+    for (let next = from; ;) {
       const page = await fetchPage(target, next);
       if ("unseen" in page) return [{ node, ...page }];
       for (const each of page.entries) record(node, toLogEntry(each));

@@ -40,10 +40,14 @@ export function createFogExtension(adapter: Adapter): Extension {
   };
 }
 
+function searchWithout(context: Context, names: readonly string[]): string {
+  const kept = Object.entries(context.req.query()).filter(([name]) => !names.includes(name));
+  return `?${new URLSearchParams(kept.map(([name, value = ""]) => [name, value]))}`;
+}
+
 function addForwardedRoutes(app: Hono, forward: Forward, market: Market, notes: Notes): void {
   app.get("/api/idle-compute/devices", (context) => {
-    const { status: _status, device_type: _type, ...query } = context.req.query();
-    return forward(context, { search: `?${new URLSearchParams(query)}` });
+    return forward(context, { search: searchWithout(context, ["status", "device_type"]) });
   });
   app.get("/api/idle-compute/devices/:id", (context) => {
     const id = context.req.param("id");
@@ -60,9 +64,9 @@ function addForwardedRoutes(app: Hono, forward: Forward, market: Market, notes: 
   app.post("/api/betanet/deploy", (context) => forward(context));
   app.post("/api/benchmarks/start", (context) => forward(context));
   app.post("/api/benchmarks/stop", async (context) => {
-    const { benchmark_id: id, ...query } = context.req.query();
+    const id = context.req.query("benchmark_id");
     if (id !== undefined) await requireNoOtherBenchmark(market, id);
-    return await forward(context, { search: `?${new URLSearchParams(query)}` });
+    return await forward(context, { search: searchWithout(context, ["benchmark_id"]) });
   });
 }
 

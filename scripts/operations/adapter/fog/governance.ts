@@ -13,6 +13,7 @@ import {
   clusterTokenAbi,
 } from "../../../../node/src/chain/abi/governance.abi.ts";
 import { RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { decodeError } from "../../../../node/src/lib/abiDecoding.ts";
 import { proposerSuffix } from "../../../../node/src/services/governance/proposals.ts";
 import { uint256 } from "../../../../node/src/services/governance/toSign.ts";
 import { describeTransactionError } from "../../deploy/refusal.ts";
@@ -210,12 +211,12 @@ async function simulate(
 /** @returns null if the call has reverted for another reason */
 function describeRefusedProposal(data: `0x${string}`): string | null {
   if (data.startsWith(AbiError.getSelector(errors.votes))) {
-    const [proposer, votes, threshold] = AbiError.decode(errors.votes, data);
+    const [proposer, votes, threshold] = decodeError(errors.votes, data);
     const [staked, needed] = [votes, threshold].map((units) => Value.formatEther(units));
     return `expected the votes of ${needed} staked tokens, but ${proposer} has ${staked}; a new stake counts from the next second`;
   }
   if (!data.startsWith(AbiError.getSelector(errors.state))) return null;
-  const [id, , expectedStates] = AbiError.decode(errors.state, data);
+  const [id, , expectedStates] = decodeError(errors.state, data);
   if (BigInt(expectedStates) !== 0n) return null;
   return `the proposal ${id} has the same title and description; change one of them`;
 }

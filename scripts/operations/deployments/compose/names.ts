@@ -20,8 +20,7 @@ export type NamingOptions = {
 };
 
 export type Choice =
-  | { readonly name: string; readonly note?: string }
-  | { readonly problem: string };
+  { readonly name: string; readonly note?: string } | { readonly problem: string };
 
 export function chooseName(service: string, settings: SpecInput, options: NamingOptions): Choice {
   const { holders, prefersServiceName, adopt } = options;

@@ -1,6 +1,5 @@
 /** Finds grants of the role `private` in the chain's events, as far back as an endpoint allows. */
 import * as AbiEvent from "ox/AbiEvent";
-import * as AbiParameters from "ox/AbiParameters";
 import * as Hex from "ox/Hex";
 import { z } from "zod";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
@@ -12,6 +11,7 @@ import {
   hexText,
   parseResult,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { decodeParameters } from "../../../../node/src/lib/abiDecoding.ts";
 import type { BlockRange, Page } from "../../../../node/src/runtime/contract/logRanges.ts";
 import { privateRole } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { readSearchStart, searchBackwards } from "../searchBackwards.ts";
@@ -86,7 +86,7 @@ async function fetchPage(
     ({ topics: [event, membership, app = "", hash = ""], data, blockNumber }) => {
       if (event !== allowedTopic || membership !== contractTopic) return [];
       // The members use the same decoder, so no unusual spelling of the role counts for them alone.
-      const [role] = AbiParameters.decode([{ type: "string" }], data as Hex.Hex);
+      const [role] = decodeParameters([{ type: "string" }], data as Hex.Hex);
       if (role !== privateRole) return [];
       return { appId: app.slice(-40), composeHash: hash.slice(2), block: Number(blockNumber) };
     },

@@ -5,6 +5,7 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { readRecoveries } from "../../../../node/src/chain/contract/recoveries.ts";
 import { readWithQuorum } from "../../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { decodeData } from "../../../../node/src/lib/abiDecoding.ts";
 import { createViemActions } from "../../../lib/viem.ts";
 import type { Address } from "../../deploy/deployment.ts";
 import { type ClusterOnChain, openContract } from "../contract.ts";
@@ -84,7 +85,7 @@ function findDeclarations(
 function decodeDeclaration(operation: string, data: `0x${string}`) {
   if (!data.startsWith(AbiFunction.getSelector(declareRecovery))) return null;
   try {
-    const [request] = AbiFunction.decodeData(declareRecovery, data);
+    const [request] = decodeData(declareRecovery, data);
     return {
       operation,
       number: Number(request.number),

@@ -1,12 +1,12 @@
 /** Puts a timelock's call into words. */
 import type * as Abi from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
-import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../../../node/src/chain/abi/workloads.abi.ts";
 import { workloadsContract } from "../../../../node/src/chain/contract/workloads.ts";
+import { decodeParameters } from "../../../../node/src/lib/abiDecoding.ts";
 import { printable } from "../../../../node/src/runtime/lib/printable.ts";
 import { timelockControllerAbi } from "../../../contracts/timelockController.ts";
 import { formatDelay } from "../../../lib/duration.ts";
@@ -110,7 +110,7 @@ export function decodeCall(abi: Abi.Abi, data: Hex.Hex): DecodedCall | null {
   if (item?.type !== "function") return null;
   const { name, inputs } = item;
   try {
-    const values = inputs.length === 0 ? [] : AbiParameters.decode(inputs, Hex.slice(data, 4));
+    const values = inputs.length === 0 ? [] : decodeParameters(inputs, Hex.slice(data, 4));
     const args = values.map((value, index) =>
       inputs[index]?.type === "string" ? JSON.stringify(value) : formatValue(value),
     );

@@ -21,6 +21,7 @@ type OwnerAccount = Omit<Owner, "timelock"> & { readonly timelock: Timelock | nu
 const governanceCodeHashes = [
   "0xcd092c67094409af155ae00c0cb4b9e8f32c740f4ad6b3a7f7288e8ba731fed5",
   "0x94ef9c742b2827a0cc4451742218f6b857b30e65ddef6d436966d8ad49efdb91",
+  "0xdb493a61bf5aada98eb4042211a93f4f1c45b271cddcabbb66d2cb84753af26c",
 ];
 const ownerGetters = [
   ["owner", "owner"],

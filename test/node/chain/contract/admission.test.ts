@@ -1,9 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { readAppEpochs } from "../../../../node/src/chain/contract/appEpochs.ts";
 import { createViewCalls } from "../../../../node/src/chain/contract/viewCalls.ts";
+import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { falsifyResult } from "../../../../scripts/local/network/lies.ts";
 import { freezeHead } from "../../../support/forgedCluster.ts";
 import { transact } from "../../../support/membership.ts";
@@ -114,53 +115,49 @@ test("readAdmission agrees with the contract's isAppAllowed", async () => {
     osImageHash: one,
     tcbStatus: fc.constantFrom("UpToDate", "OutOfDate"),
   });
-  const property = fc.asyncProperty(
-    settings,
-    fc.array(quote, { minLength: 1 }),
-    async (set, all) => {
-      const before = await anvil.rpc<string>("evm_snapshot");
-      if (set.compose) await sendAsOwner("addComposeHash", `0x${listed}`);
-      if (set.device) await sendAsOwner("addDevice", `0x${listed}`);
-      if (set.image) await sendAsOwner("addOsImageHash", `0x${listed}`);
-      await sendAsOwner("setAllowAnyDevice", set.anyDevice);
-      await sendAsOwner("setRequireTcbUpToDate", set.upToDate);
-      const { readAdmission } = await open();
-      for (const { tcbStatus, ...of } of all) {
-        const word = `0x${"00".repeat(32)}` as const;
-        const address = `0x${"00".repeat(20)}` as const;
-        const info = {
-          appId: address,
-          instanceId: address,
-          mrAggregated: word,
-          mrSystem: word,
-          composeHash: hex(of.composeHash),
-          deviceId: hex(of.deviceId),
-          osImageHash: hex(of.osImageHash),
-          tcbStatus,
-          advisoryIds: [],
-        };
-        const call = {
-          to: membership.contract,
-          data: AbiFunction.encodeData(isAppAllowed, [info]),
-        };
-        const answer = await anvil.rpc<`0x${string}`>("eth_call", [call, "latest"]);
-        const [isAllowedByContract] = AbiFunction.decodeResult(isAppAllowed, answer) as readonly [
-          boolean,
-          string,
-        ];
-        const read = await readAdmission(of);
-        const meetsTcbPolicy = !read.tcbUpToDateRequired || tcbStatus === "UpToDate";
-        const checks = [
-          read.composeHashAllowed,
-          read.deviceAllowed,
-          read.osImageAllowed,
-          meetsTcbPolicy,
-        ];
-        expect(checks.every(Boolean)).toBe(isAllowedByContract);
-      }
-      await anvil.rpc("evm_revert", [before]);
-    },
-  );
+  const property = fc.property(settings, fc.array(quote, { minLength: 1 }), async (set, all) => {
+    const before = await anvil.rpc<string>("evm_snapshot");
+    if (set.compose) await sendAsOwner("addComposeHash", `0x${listed}`);
+    if (set.device) await sendAsOwner("addDevice", `0x${listed}`);
+    if (set.image) await sendAsOwner("addOsImageHash", `0x${listed}`);
+    await sendAsOwner("setAllowAnyDevice", set.anyDevice);
+    await sendAsOwner("setRequireTcbUpToDate", set.upToDate);
+    const { readAdmission } = await open();
+    for (const { tcbStatus, ...of } of all) {
+      const word = `0x${"00".repeat(32)}` as const;
+      const address = `0x${"00".repeat(20)}` as const;
+      const info = {
+        appId: address,
+        instanceId: address,
+        mrAggregated: word,
+        mrSystem: word,
+        composeHash: hex(of.composeHash),
+        deviceId: hex(of.deviceId),
+        osImageHash: hex(of.osImageHash),
+        tcbStatus,
+        advisoryIds: [],
+      };
+      const call = {
+        to: membership.contract,
+        data: AbiFunction.encodeData(isAppAllowed, [info]),
+      };
+      const answer = await anvil.rpc<`0x${string}`>("eth_call", [call, "latest"]);
+      const [isAllowedByContract] = decodeResult(isAppAllowed, answer) as readonly [
+        boolean,
+        string,
+      ];
+      const read = await readAdmission(of);
+      const meetsTcbPolicy = !read.tcbUpToDateRequired || tcbStatus === "UpToDate";
+      const checks = [
+        read.composeHashAllowed,
+        read.deviceAllowed,
+        read.osImageAllowed,
+        meetsTcbPolicy,
+      ];
+      expect(checks.every(Boolean)).toBe(isAllowedByContract);
+    }
+    await anvil.rpc("evm_revert", [before]);
+  });
   await fc.assert(property, { numRuns: 40 });
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { privateKeyToAccount } from "viem/accounts";
 import { hashTypedData } from "viem/utils";
 import { expect, test } from "vitest";
@@ -69,7 +69,7 @@ test("recovering a signer never throws, whatever the signature text is", async (
     .uint8Array({ minLength: 64, maxLength: 64 })
     .map((bytes) => Buffer.from(bytes).toString("hex"));
   await fc.assert(
-    fc.asyncProperty(fc.oneof(fc.string(), hex), async (text) => {
+    fc.property(fc.oneof(fc.string(), hex), async (text) => {
       for (const candidate of [text, `0x${text}1b`, `0x${text}1c`])
         expect(await recover(checkpoint, candidate)).not.toBe(wallet.address);
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { privateKeyToAccount } from "viem/accounts";
 import { hashTypedData } from "viem/utils";
 import { expect, test } from "vitest";
@@ -92,16 +92,16 @@ test("recovering a signer never throws, whatever the signature text is", async (
       .uint8Array({ minLength: bytes, maxLength: bytes })
       .map((b) => Buffer.from(b).toString("hex"));
   await fc.assert(
-    fc.asyncProperty(fc.oneof(fc.string(), hex(64)), async (text) => {
+    fc.property(fc.oneof(fc.string(), hex(64)), async (text) => {
       for (const candidate of [text, `0x${text}1b`, `0x${text}1c`])
         await recover(statement, candidate);
     }),
   );
 });
 
-test("signatures are packed in slot order, one per slot, whatever order they came in", () => {
+test("signatures are packed in slot order, one per slot, whatever order they came in", async () => {
   const signatureOf = (slot: number) => `0x${slot.toString(16).padStart(130, "0")}`;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 40 }), (slots) => {
       const packed = packSignatures(slots.map((slot) => ({ slot, signature: signatureOf(slot) })));
       const ascending = [...new Set(slots)].sort((a, b) => a - b);

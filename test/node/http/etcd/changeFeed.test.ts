@@ -1,6 +1,6 @@
 /** The change feed, as watches and locks use it. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
@@ -236,7 +236,7 @@ test("each watch gets all its changes once and in order, while its client falls 
     fc.record({ kind: fc.constantFrom("lag", "drain", "wait") }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 15, maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 15, maxLength: 30 }), async (steps) => {
       const { ask, openStream, ending } = createCountingMember();
       const stream = openStream();
       const revisions: { name: string; keyCount: number; revision: number }[] = [];

@@ -93,7 +93,7 @@ test("RangeStream sends more than a client's window, in messages of less than 4 
   const stream = openStream(session, "etcdserverpb.KV/RangeStream").end(all);
   const trailers = once(stream, "trailers");
   const received: string[] = [];
-  for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0; ) {
+  for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0;) {
     const end = 5 + rest.readUInt32BE(1);
     expect(end).toBeLessThan(4 * 1_048_576);
     const { range_response } = decode(schema.rangeStreamResponse, rest.subarray(5, end));
@@ -221,7 +221,7 @@ test("keep-alives that are sent together get their responses in order", async ()
   const keepAlive = openStream(session, "etcdserverpb.Lease/LeaseKeepAlive");
   const bytes = Buffer.concat(await keepAlive.end(Buffer.concat(requests)).toArray());
   const responses: unknown[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 5 + bytes.readUInt32BE(at + 1);
     responses.push(decode(schema.leaseKeepAliveResponse, bytes.subarray(at + 5, end)));
     at = end;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   addItem,
@@ -12,10 +12,10 @@ const keys = ["", "a", "a\0", "ab", "b", "c", "d", "e", "\xff"].map(toBytes);
 const key = fc.constantFrom(...keys);
 const interval = fc.oneof(key.map(singleKey), fc.record({ from: key, to: fc.option(key) }));
 
-test("the interval index finds exactly the items whose interval contains a key, as items are added and removed", () => {
+test("the interval index finds exactly the items whose interval contains a key, as items are added and removed", async () => {
   const intervals = fc.array(interval, { minLength: 30, maxLength: 30 });
   const toggles = fc.array(fc.nat(29), { minLength: 60, maxLength: 120 });
-  fc.assert(
+  await fc.assert(
     fc.property(intervals, toggles, (all, toggled) => {
       const index = emptyIndex<number>();
       const added = new Map<number, Interval>();

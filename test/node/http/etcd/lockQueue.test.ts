@@ -1,6 +1,6 @@
 /** A client repeats a call at another member, while the member that had the first call is frozen. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -116,7 +116,7 @@ describe.each(["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"])("%s", (p
   test("a call that got the lock keeps it, in any order of freezes and aborts of the other calls", async () => {
     const action = fc.constantFrom("freeze", "thaw", "abort", "unlock");
     const steps = fc.array(fc.tuple(fc.nat(2), action), { minLength: 8, maxLength: 12 });
-    const property = fc.asyncProperty(steps, async (steps) => {
+    const property = fc.property(steps, async (steps) => {
       const { lock, unlock, list } = await createQueue(path);
       const frozen = { isFrozen: true };
       const calls = [await lock("2", frozen), await lock("2", frozen), await lock("2", frozen)];

@@ -1,5 +1,5 @@
 /** Messages that arrive in pieces, from clients that complete them and from clients that do not. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { toFailure } from "../../../../node/src/http/etcd/context.ts";
 import { createMessageReader, frameMessage } from "../../../../node/src/http/etcd/messages.ts";
@@ -76,7 +76,7 @@ function* cutUp(bytes: Buffer, lengths: readonly number[]): Generator<Buffer> {
   }
 }
 
-test("messages of any size arrive intact and before the stream's end, however frames and TLS records divide them", () => {
+test("messages of any size arrive intact and before the stream's end, however frames and TLS records divide them", async () => {
   const length = (max: number) =>
     fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max }));
   const cuts = fc
@@ -108,5 +108,5 @@ test("messages of any size arrive intact and before the stream's end, however fr
     for (const record of cutUp(Buffer.concat(frames), recordCuts)) readRecord(record);
     expect(received).toEqual([...sent.map(String), "end"]);
   });
-  fc.assert(property, { seed });
+  await fc.assert(property, { seed });
 });

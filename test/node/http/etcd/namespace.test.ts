@@ -1,5 +1,5 @@
 /** A program in a namespace sees an etcd of its own, and everything that it stores is private. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { paths } from "../../../../node/src/http/etcd/gatewayPaths.ts";
 import { namespaceCalls } from "../../../../node/src/http/etcd/namespace/calls.ts";
@@ -54,7 +54,7 @@ const listKeys = ({ kvs = [] }: { readonly kvs?: unknown }) =>
 test("random calls get the responses of a store that has no other keys", async () => {
   const isOfKeys = ([path]: readonly [string, object]) => !/^auth|compaction/.test(path);
   const someCalls = fc.array(anyCall.filter(isOfKeys), { minLength: 30, maxLength: 30 });
-  const property = fc.asyncProperty(someCalls, async (calls) => {
+  const property = fc.property(someCalls, async (calls) => {
     const { program, neighbour, anybody } = await createStore();
     const { anybody: alone } = await createStore();
     await neighbour.ask("kv/put", put("b", "the neighbour's"));

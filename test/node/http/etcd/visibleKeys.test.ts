@@ -1,5 +1,5 @@
 /** Clients see the cluster's own keys only if they request them explicitly. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { visibleIntervals } from "../../../../node/src/stateMachine/etcd/visibleKeys.ts";
 import { isWithin, keyAfter, toBytes } from "../../../../node/src/store/bytes.ts";
@@ -92,14 +92,14 @@ test.each([
   },
 );
 
-test("pagination hides no client key, and no later page shows the cluster's internal keys if the first page did not", () => {
+test("pagination hides no client key, and no later page shows the cluster's internal keys if the first page did not", async () => {
   const key = fc
     .tuple(
       fc.constantFrom("", "d", "dstack-cluster", "e"),
       fc.string({ unit: fc.constantFrom("\0", ".", "/", "0", "a"), maxLength: 2 }),
     )
     .map((parts) => toBytes(parts.join("")));
-  fc.assert(
+  await fc.assert(
     fc.property(key, fc.option(key), key, key, (from, to, last, probe) => {
       const isVisible = (start: typeof from, each: typeof from) =>
         visibleIntervals({ from: start, to }).some((part) => isWithin(each, part));

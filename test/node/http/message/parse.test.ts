@@ -1,16 +1,16 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { JsonError, parseSteps } from "../../../../node/src/http/message/parse.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 
 const parse = (json: string) => finish(parseSteps(json, Number));
 
-test("the parser accepts and refuses the same texts as JSON.parse", () => {
+test("the parser accepts and refuses the same texts as JSON.parse", async () => {
   const spaced = fc.tuple(fc.json(), fc.constantFrom("", " ", "\n\t"), fc.nat(3)).map(
     // With white space, as people write it.
     ([json, space, width]) => `${space}${JSON.stringify(JSON.parse(json), null, width)}${space}`,
   );
-  fc.assert(
+  await fc.assert(
     fc.property(spaced, (json) => {
       expect(parse(json)).toEqual(JSON.parse(json));
     }),
@@ -28,7 +28,7 @@ test("the parser accepts and refuses the same texts as JSON.parse", () => {
       return error instanceof SyntaxError || error instanceof JsonError ? "refused" : error;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(broken, (json) => {
       expect(tryParse(parse, json)).toEqual(tryParse(JSON.parse, json));
     }),

@@ -1,6 +1,6 @@
 /** A request means the same route, whichever way it enters the node. */
 import type { IncomingMessage } from "node:http";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AnyService } from "../../../../node/src/framework/anyService.ts";
 import { service } from "../../../../node/src/framework/service.ts";
@@ -48,7 +48,7 @@ async function findChosenRoute(
 
 test("the router and the fast path choose the same route, whatever the order of declaration", async () => {
   const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(toPath);
-  const property = fc.asyncProperty(paths, sent, async (declared, path) => {
+  const property = fc.property(paths, sent, async (declared, path) => {
     const services = [serviceWithRoutes(declared)];
     const chosen = await findChosenRoute(services, `${path}/?`);
     expect(await findChosenRoute([serviceWithRoutes(declared.toReversed())], path)).toBe(chosen);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Certificate } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import type { Body, Entry } from "../../../../node/src/consensus/state/entry.ts";
@@ -129,7 +129,7 @@ const action = fc.record({
 });
 
 test("the last signed state survives any later writes, compactions and snapshots, and a restart", async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(action, { minLength: 15, maxLength: 50 }),
     async (actions) => {
       const disk: Disk = { entries: [] };

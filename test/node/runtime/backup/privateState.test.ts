@@ -308,7 +308,7 @@ test("the check notices a file from which sealed records are missing", async () 
   const { old } = await backUpMarks();
   const backup = await old.readBackup();
   const kept = [backup.subarray(0, privateMagic.length)];
-  for (let offset = privateMagic.length; frameKinds[backup[offset] ?? 0] !== "end"; ) {
+  for (let offset = privateMagic.length; frameKinds[backup[offset] ?? 0] !== "end";) {
     const frame = backup.subarray(offset, offset + 5 + backup.readUInt32BE(offset + 1));
     if (frameKinds[frame[0] ?? 0] !== "sealed") kept.push(frame);
     offset += frame.length;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { readResult, toCallCommand, toRequest } from "../../../../node/src/framework/command.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
@@ -69,7 +69,7 @@ test.each(methods)(
   "a %s restore brings back every key with its revisions, whatever interrupts it",
   async (_method, version) => {
     await fc.assert(
-      fc.asyncProperty(history, faults, async (transactions, planned) => {
+      fc.property(history, faults, async (transactions, planned) => {
         const [old, next] = [createBackupCluster(), createBackupCluster({ version })];
         await old.ask("lease/grant", { ID: "7", TTL: 60 });
         for (const success of transactions) await old.ask("kv/txn", { success });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ChainError } from "../../../../node/src/chain/errors.ts";
 import { type BlockRange, searchLogs } from "../../../../node/src/runtime/contract/logRanges.ts";
@@ -12,30 +12,24 @@ test("a search reads each block once within its budget, and claims the whole spa
   const count = fc.bigInt(0n, 600n);
   const limits = fc.constantFrom(0n, 5n, 10n, 99n, 1_000n);
   await fc.assert(
-    fc.asyncProperty(
-      count,
-      count,
-      limits,
-      fc.nat(60),
-      async (fromBlock, length, limit, requestsMax) => {
-        let requests = 0;
-        async function read(range: BlockRange) {
-          requests += 1;
-          if (range.toBlock - range.fromBlock >= limit) throw tooLarge;
-          return { items: listBlocks(range.fromBlock, range.toBlock), isLast: false };
-        }
-        const toBlock = fromBlock + length;
-        const { items, nextBlock, end } = await searchLogs({
-          fromBlock,
-          toBlock,
-          read,
-          requestsMax,
-        });
-        expect(items).toEqual(listBlocks(nextBlock + 1n, toBlock));
-        expect(end === "wholeSpan").toBe(items[0] === fromBlock);
-        expect(requests).toBeLessThanOrEqual(requestsMax);
-        if (limit > 0n) expect(end).not.toBe("refused");
-      },
-    ),
+    fc.property(count, count, limits, fc.nat(60), async (fromBlock, length, limit, requestsMax) => {
+      let requests = 0;
+      async function read(range: BlockRange) {
+        requests += 1;
+        if (range.toBlock - range.fromBlock >= limit) throw tooLarge;
+        return { items: listBlocks(range.fromBlock, range.toBlock), isLast: false };
+      }
+      const toBlock = fromBlock + length;
+      const { items, nextBlock, end } = await searchLogs({
+        fromBlock,
+        toBlock,
+        read,
+        requestsMax,
+      });
+      expect(items).toEqual(listBlocks(nextBlock + 1n, toBlock));
+      expect(end === "wholeSpan").toBe(items[0] === fromBlock);
+      expect(requests).toBeLessThanOrEqual(requestsMax);
+      if (limit > 0n) expect(end).not.toBe("refused");
+    }),
   );
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createClientWork } from "../../../../node/src/runtime/lib/clientWork.ts";
 import type { Steps } from "../../../../node/src/store/steps.ts";
@@ -110,8 +110,8 @@ test("nested work counts as part of the outer work", () => {
 
 const workCount = fc.integer({ min: 2, max: 20 });
 
-test("long tasks that arrive together finish in order, and the first task finishes long before the last", () => {
-  fc.assert(
+test("long tasks that arrive together finish in order, and the first task finishes long before the last", async () => {
+  await fc.assert(
     fc.property(workCount, fc.integer({ min: 20, max: 200 }), (count, steps) => {
       const { work, long, due, turn } = setUp();
       const names = Array.from({ length: count }, (_, at) => String.fromCharCode(97 + at));
@@ -128,9 +128,9 @@ test("long tasks that arrive together finish in order, and the first task finish
   );
 });
 
-test("endless work starves neither short work nor other long work", () => {
+test("endless work starves neither short work nor other long work", async () => {
   const arriving = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(workCount, arriving, (count, shortInTurn) => {
       const { work, short, long, turn } = setUp();
       void work.runSteps(long("-", Number.POSITIVE_INFINITY));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createDueQueue } from "../../../../node/src/runtime/lib/dueQueue.ts";
 
@@ -9,8 +9,8 @@ const step = fc.oneof(
   fc.record({ passMs: fc.nat(40), takesMax: fc.nat(4) }),
 );
 
-test("an item is dequeued once, never before it is due, and at most 10 ms late", () => {
-  fc.assert(
+test("an item is dequeued once, never before it is due, and at most 10 ms late", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       let nowMs = 1_003;
       const queue = createDueQueue<number>(nowMs);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { printable, printableLines } from "../../../../node/src/runtime/lib/printable.ts";
 
@@ -20,8 +20,8 @@ test("ordinary text is unchanged", () => {
   expect(printableLines(`${text}\n${text}\n`)).toBe(`${text}\n${text}\n`);
 });
 
-test("escaped JSON parses to the same value", () => {
-  fc.assert(
+test("escaped JSON parses to the same value", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = JSON.stringify(value);
       expect(JSON.parse(printable(text))).toEqual(JSON.parse(text));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   fromProofJson,
@@ -31,8 +31,8 @@ const stateProof: fc.Arbitrary<StateProof> = fc.record({
   neighbour: fc.option(fc.record({ keyHash: bytes(32), recordHash: bytes(32) })),
 });
 
-test("a proof with arbitrary bytes survives a round trip", () => {
-  fc.assert(
+test("a proof with arbitrary bytes survives a round trip", async () => {
+  await fc.assert(
     fc.property(stateProof, (proof) => {
       const text = JSON.stringify(toProofJson({ ...keyProof, proof }));
       expect(fromProofJson(proofSchema.parse(JSON.parse(text)))).toEqual(proof);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Certificate } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import type { TreeHash } from "../../../../node/src/consensus/checkpoints/merkle.ts";
@@ -128,7 +128,7 @@ test("Merkle paths stay correct while the log grows, gets newer certificates and
     },
   );
   await fc.assert(
-    fc.asyncProperty(moves, async (steps) => {
+    fc.property(moves, async (steps) => {
       let [size, before] = [0, 0];
       const node = createNode(
         createTestReplica({ entries: longLog, certificate: null, roster }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Ticket } from "../../../../node/src/consensus/input.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
@@ -176,7 +176,7 @@ const interruptions = fc.array(
   { maxLength: 4 },
 );
 
-test("an interrupted request has the same effect as an uninterrupted one, or none", () => {
+test("an interrupted request has the same effect as an uninterrupted one, or none", async () => {
   const schedules = fc.array(fc.tuple(requests, interruptions), { maxLength: 6 });
   const property = fc.property(schedules, (schedule) => {
     const { machine, log, turn } = createSingleStepLeader();
@@ -211,7 +211,7 @@ test("an interrupted request has the same effect as an uninterrupted one, or non
     ]);
     expect(others).toEqual([own, own]);
   });
-  fc.assert(property, { seed: 1, numRuns: 25 });
+  await fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
 test("a lease with more keys than one entry can delete is revoked in several entries, and cannot be renewed in between", () => {

@@ -1,5 +1,5 @@
 /** Keep-alives and time-to-live without a log entry, on leaders that share one log. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
@@ -262,7 +262,7 @@ const step = fc.oneof(fc.integer({ min: 1, max: 55 }), fc.constantFrom("renew", 
 test("9.4 no leader expires a lease before the TTL that a keep-alive returned", async () => {
   const steps = fc.array(step, { maxLength: 40, size: "max" });
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(59, 60, 400), steps, async (ttl, all) => {
+    fc.property(fc.constantFrom(59, 60, 400), steps, async (ttl, all) => {
       const world = createWorld();
       let leader = startLeader(world);
       leader.grant(7n, ttl);

@@ -1,5 +1,5 @@
 /** The time of leases across changes of leader. All leaders share one log, and each has a clock of its own. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
@@ -171,8 +171,8 @@ const step = fc.oneof(
   fc.constantFrom("renew", "renew at an earlier release", "change", "change by snapshot"),
 );
 
-test("a lease never expires before the TTL that its last renewal returned", () => {
-  fc.assert(
+test("a lease never expires before the TTL that its last renewal returned", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25, size: "max" }), (steps) => {
       const cluster = createCluster();
       cluster.grant(7n, 60);

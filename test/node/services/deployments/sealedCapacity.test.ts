@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   add,
@@ -16,7 +16,7 @@ const amount = fc.integer({ min: 0, max: amountMax });
 
 test("an encrypted amount decrypts to the remainder after subtractions, even if that is negative", async () => {
   await fc.assert(
-    fc.asyncProperty(amount, amount, amount, async (total, subtracted, added) => {
+    fc.property(amount, amount, amount, async (total, subtracted, added) => {
       const left = add(subtract(sealAmount(publicKey, total), subtracted), added);
       const expected = total - subtracted + added;
       fc.pre(expected <= amountMax);

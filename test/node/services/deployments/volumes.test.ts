@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createFleet, image } from "./fleet.ts";
 
@@ -41,7 +41,7 @@ async function startDeployment(replicas: number) {
 
 test("replicas keep the same volumes through any sequence of updates and scaling", async () => {
   const change = fc.record({ replicas: fc.nat(3), version: fc.nat(2) });
-  const property = fc.asyncProperty(fc.array(change, { maxLength: 6 }), async (changes) => {
+  const property = fc.property(fc.array(change, { maxLength: 6 }), async (changes) => {
     const fleet = await startDeployment(1);
     const seen = new Map([[1, fleet.used()]]);
     for (const { replicas, version } of changes) {

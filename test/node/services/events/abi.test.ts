@@ -1,7 +1,8 @@
 /** How members read events, and what they report of one that is too long for them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as AbiParameters from "ox/AbiParameters";
 import { expect, test } from "vitest";
+import { decodeParameters } from "../../../../node/src/lib/abiDecoding.ts";
 import {
   createLogDecoder,
   eventsByTopic,
@@ -24,7 +25,7 @@ function shorten(calls: readonly `0x${string}`[], name: string, text: string) {
   expect(data.length).toBeGreaterThan(lengthMax);
   const short = truncateEventData(proposed, { topics: [], data }, lengthMax);
   expect(short.length).toBeLessThanOrEqual(lengthMax);
-  return AbiParameters.decode(types, short as `0x${string}`);
+  return decodeParameters(types, short as `0x${string}`);
 }
 
 test("a long string argument of an event is truncated, and the other arguments are kept", () => {
@@ -85,8 +86,8 @@ const abiValues: fc.Arbitrary<{ type: string; value: unknown }> = fc.letrec((tie
   ),
 })).one as never;
 
-test("any data encoded as Solidity does passes the overlap check", () => {
-  fc.assert(
+test("any data encoded as Solidity does passes the overlap check", async () => {
+  await fc.assert(
     fc.property(fc.array(abiValues, { minLength: 1, maxLength: 3 }), (parts) => {
       const types = AbiParameters.from(parts.map(({ type }, at) => `${type} a${at}`).join(", "));
       const data = AbiParameters.encode(types, parts.map(({ value }) => value) as never);

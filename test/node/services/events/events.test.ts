@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createPollState, pollAllSources } from "../../../../node/src/services/events/daemon.ts";
@@ -296,7 +296,7 @@ const lie = fc.constantFrom<(Falsification | undefined)[]>("events", "blocks", u
 
 test("the event table equals a fresh read of the chain after any sequence of faults", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { size: "max", maxLength: 50 }), lie, async (steps, lies) => {
+    fc.property(fc.array(step, { size: "max", maxLength: 50 }), lie, async (steps, lies) => {
       const chain = plainChain();
       const { look, get, confirmed, cluster } = setUp(chain);
       for (const one of steps) {

@@ -7,6 +7,7 @@ import {
   clusterTokenAbi,
 } from "../../../../node/src/chain/abi/governance.abi.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
+import { decodeData } from "../../../../node/src/lib/abiDecoding.ts";
 import { newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
 import { governance } from "../../../../node/src/services/governance/index.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
@@ -68,7 +69,7 @@ function decodeCall({ to, value, data }: Call) {
   const found = Object.entries(contracts).find(([, { at }]) => at === to) ?? expect.fail();
   const item = AbiFunction.fromAbi(found[1].abi as readonly unknown[], data) as never;
   const { name } = item as { readonly name: string };
-  return [found[0], name, AbiFunction.decodeData(item, data), value] as const;
+  return [found[0], name, decodeData(item, data), value] as const;
 }
 
 const decodeTransactions = (action: string, body: object) => {

@@ -1,4 +1,4 @@
-import { bytesToHex } from "@noble/hashes/utils";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
 import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";

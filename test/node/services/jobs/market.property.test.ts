@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schema.ts";
 import { addToTotals, noTotals, toOverview } from "../../../../node/src/services/jobs/totals.ts";
@@ -110,7 +110,7 @@ function createWorld() {
 
 test("every job ends once and the totals agree, after any sequence of calls", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
       const { market, take } = createWorld();
       await take({ kind: "create", replication: 1 });
       for (const each of steps) await take(each);

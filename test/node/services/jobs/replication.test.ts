@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   type Event,
@@ -50,9 +50,9 @@ const wrong = fc.oneof(
   fc.record({ exitCode: fc.integer({ min: 1 }) }),
 );
 
-test("a single worker with a wrong result is never paid, in any order of results", () => {
+test("a single worker with a wrong result is never paid, in any order of results", async () => {
   const position = fc.nat(3);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 3 }), position, wrong, (replication, liar, lie) => {
       const submissions = ["0xa", "0xb", "0xc", "0xd"].map(
         (worker, nth) => [worker, nth === liar ? lie : {}] as const,

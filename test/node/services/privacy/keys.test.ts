@@ -1,4 +1,4 @@
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
 import { readKeyConfig, sealRequest } from "../../../../node/src/services/privacy/encapsulation.ts";
 import { createKeyRing } from "../../../../node/src/services/privacy/keys.ts";

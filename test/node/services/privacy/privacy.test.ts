@@ -1,4 +1,4 @@
-import { hexToBytes } from "@noble/hashes/utils";
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";

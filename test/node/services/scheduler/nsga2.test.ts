@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { dominates, evolve, type Fitness } from "../../../../node/src/services/scheduler/nsga2.ts";
 
@@ -60,8 +60,8 @@ const point = fc.record({
 });
 const points = fc.array(point, { minLength: 1, maxLength: 30 });
 
-test("with no generations, the Pareto front consists of the non-dominated seeds", () => {
-  fc.assert(
+test("with no generations, the Pareto front consists of the non-dominated seeds", async () => {
+  await fc.assert(
     fc.property(points, (points) => {
       const front = evolve<Fitness>({
         seeds: points,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type Options,
@@ -251,8 +251,8 @@ function isEligible(worker: Worker, job: Job): boolean {
 }
 
 describe("for any workers, jobs and strategy", () => {
-  test("each job is placed once or waits, within each worker's capacity and capabilities", () => {
-    fc.assert(
+  test("each job is placed once or waits, within each worker's capacity and capabilities", async () => {
+    await fc.assert(
       fc.property(workers, jobs, options, (workers, jobs, options) => {
         const result = plan(workers, jobs, options);
         const named = [...result.assignments, ...result.waiting].map((each) => each.job);
@@ -271,8 +271,8 @@ describe("for any workers, jobs and strategy", () => {
     );
   });
 
-  test("no job waits while an eligible worker has room", () => {
-    fc.assert(
+  test("no job waits while an eligible worker has room", async () => {
+    await fc.assert(
       fc.property(workers, jobs, options, (workers, jobs, options) => {
         const result = plan(workers, jobs, options);
         const waiting = jobs.filter(({ id }) => result.waiting.some((each) => each.job === id));
@@ -291,7 +291,7 @@ describe("for any workers, jobs and strategy", () => {
     );
   });
 
-  test("the order of the input does not change the plan", () => {
+  test("the order of the input does not change the plan", async () => {
     const shuffled = fc.tuple(workers, jobs).chain(([workers, jobs]) =>
       fc.record({
         workers: fc.constant(workers),
@@ -300,7 +300,7 @@ describe("for any workers, jobs and strategy", () => {
         otherJobs: fc.shuffledSubarray(jobs, { minLength: jobs.length }),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, options, ({ workers, jobs, otherWorkers, otherJobs }, options) => {
         expect(plan(otherWorkers, otherJobs, options)).toEqual(plan(workers, jobs, options));
       }),
@@ -308,9 +308,9 @@ describe("for any workers, jobs and strategy", () => {
   });
 });
 
-test("pareto is never worse than the trust or cost strategy in both trust and cost", () => {
+test("pareto is never worse than the trust or cost strategy in both trust and cost", async () => {
   const sameRank = jobs.map((all) => all.map((each) => ({ ...each, priority: 0 })));
-  fc.assert(
+  await fc.assert(
     fc.property(workers, sameRank, options, (workers, jobs, { seed }) => {
       const merits = createMeritCalculator(workers);
       const measured = (result: Plan) => {

@@ -143,7 +143,7 @@ test("a call takes one anchor, although snapshots pass it before its block is mi
   onTestFinished(() => agent.destroy());
   const write = () => leader.request("POST /v3/kv/put", toPut("other"), { agent, headers });
   // A snapshot keeps the last 5,000 entries.
-  for (let firstIndex = 0; firstIndex <= (lastIndex ?? expect.unreachable()); ) {
+  for (let firstIndex = 0; firstIndex <= (lastIndex ?? expect.unreachable());) {
     const writes = await Promise.all(Array.from({ length: 500 }, write));
     expect(writes.find(({ status }) => status !== 200)).toBeUndefined();
     const page = await leader.request("GET /log?limit=1", undefined, { headers });

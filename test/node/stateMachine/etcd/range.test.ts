@@ -1,5 +1,5 @@
 /** Compares Range's responses with a naive implementation: find all keys, sort them, and apply the limit. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { range } from "../../../../node/src/stateMachine/etcd/range.ts";
@@ -37,7 +37,7 @@ const runRange = (data: Keyspace, fields: Partial<typeof rangeRequest.empty>) =>
     create(rangeRequest, { key: toBytes("k"), range_end: toBytes("l"), ...fields }),
   );
 
-test("a sorted range with a limit returns the first keys of the full sorted range", () => {
+test("a sorted range with a limit returns the first keys of the full sorted range", async () => {
   const values = fc.array(fc.constantFrom("", "a", "b", "c", "\xff"), { maxLength: 40 });
   const orders = fc.constantFrom("NONE", "ASCEND", "DESCEND");
   const targets = fc.constantFrom("KEY", "VALUE", "MOD");
@@ -47,7 +47,7 @@ test("a sorted range with a limit returns the first keys of the full sorted rang
     limit: fc.nat(6),
     min_mod_revision: fc.constantFrom(0, 9),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(values, asked, (held, request) => {
       const { kvs, more, count } = finish(runRange(makeKeyspace(held), request));
       const passing = held

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
@@ -53,8 +53,8 @@ test("encoding in steps gives the same bytes", () => {
   }
 });
 
-test("64-bit integers survive a round trip, signed and unsigned", () => {
-  fc.assert(
+test("64-bit integers survive a round trip, signed and unsigned", async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (bits) => {
       const signed = create(keyValue, { lease: BigInt.asIntN(64, bits) });
       expect(decode(keyValue, encode(keyValue, signed))).toEqual(signed);

@@ -2,7 +2,7 @@
  * Our Protocol Buffers against `protobufjs`, with random requests and responses of every call. Fields and the values of
  * enumerations are matched by their names, so a wrong number in our tables fails too.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
 import { calls } from "../../../../node/src/http/etcd/api.ts";
@@ -36,10 +36,10 @@ const messages = Object.entries({ ...calls, ...streams }).flatMap(([path, call])
   ] as const;
 });
 
-test.each(messages)("each codec reads what the other wrote: the %s", (_, schema, type) => {
+test.each(messages)("each codec reads what the other wrote: the %s", async (_, schema, type) => {
   const read = (bytes: Uint8Array) =>
     type.toObject(type.decode(bytes), { longs: String, bytes: String, defaults: true });
-  fc.assert(
+  await fc.assert(
     fc.property(drawMessage(schema, type, 0), ({ ours, theirs }) => {
       const written = Buffer.from(type.encode(type.fromObject(theirs as object)).finish());
       expect(decode(schema, written)).toEqual(ours);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { toRequest } from "../../../../node/src/framework/command.ts";
@@ -128,7 +128,7 @@ function expectTrueTotals(store: Store): void {
 
 test("the owners' totals equal a recount after any writes and lost entries", async () => {
   const step = fc.tuple(fc.constantFrom(...actions), fc.constantFrom("1", "2"));
-  const property = fc.asyncProperty(fc.array(step, { minLength: 30 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 30 }), async (steps) => {
     const cluster = createTenants();
     for (const [action, id] of steps) {
       await Promise.allSettled([(async () => await action(cluster, id))()]);

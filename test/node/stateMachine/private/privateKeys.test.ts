@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { openPartOf } from "../../../../node/src/consensus/state/entry.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
@@ -104,7 +104,7 @@ describe.each([
         fc.constantFrom("", "\0", "~"),
       )
       .map(([key, length, end]) => base64(key.slice(0, length) + end));
-    const property = fc.asyncProperty(bound, bound, async (key, range_end) => {
+    const property = fc.property(bound, bound, async (key, range_end) => {
       for (const path of ["kv/range", "kv/deleterange"]) {
         const body = { key, range_end, ...(path === "kv/deleterange" && { prev_kv: true }) };
         const response = await cluster.ask(path, body, caller).catch(() => ({}));
@@ -247,7 +247,7 @@ test("a leader, a follower and a restarted member have the same hash, whenever e
     fc.constant(["lease/revoke", { ID: "7" }] as const),
   );
   const steps = fc.array(fc.tuple(step, fc.boolean(), fc.boolean()), { maxLength: 25 });
-  const property = fc.asyncProperty(steps, async (history) => {
+  const property = fc.property(steps, async (history) => {
     const { ask, leader, follower, log, loseNextEntry } = createPrivateCluster();
     for (const [[path, body], isHashed, isLost] of history) {
       if (isLost && isHashed) loseNextEntry();

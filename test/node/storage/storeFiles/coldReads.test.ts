@@ -1,6 +1,6 @@
 /** After a restart no value is cached. Calls of etcd's API must wait for the disk, and never read it themselves. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { startReadAhead } from "../../../../node/src/http/etcd/readAhead.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
@@ -102,9 +102,9 @@ test.each(["ASCEND", "DESCEND"] as const)(
   },
 );
 
-test("the cache returns the bytes that were added at a position, or reports that they were evicted", () => {
+test("the cache returns the bytes that were added at a position, or reports that they were evicted", async () => {
   const items = fc.array(fc.uint8Array({ minLength: 1, maxLength: 700 }), { size: "medium" });
-  fc.assert(
+  await fc.assert(
     fc.property(items, (added) => {
       const cache = createValueCache(512);
       const kept: [number, Uint8Array][] = [];

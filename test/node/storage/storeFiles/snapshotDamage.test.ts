@@ -1,5 +1,5 @@
 import { existsSync, rmSync, truncateSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
 import { notCached, type StoredVersion } from "../../../../node/src/store/storedValues.ts";
@@ -160,7 +160,7 @@ test("values that one leader has sent are not fetched again from the next leader
 
 test("a follower ends up with exactly the values of which any member had an intact copy", async () => {
   const damagedAt = fc.tuple(fc.boolean(), fc.boolean(), fc.boolean());
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(damagedAt, { minLength: 6, maxLength: 12 }),
     fc.nat(6),
     async (keys, receivedCount) => {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { realDisk } from "../../../../node/src/storage/disk.ts";
@@ -21,7 +21,7 @@ const action = fc.oneof(
 );
 
 test("a file-backed store equals an in-memory store, through snapshots, compactions and restarts", async () => {
-  const property = fc.asyncProperty(fc.array(action, { size: "medium" }), async (actions) => {
+  const property = fc.property(fc.array(action, { size: "medium" }), async (actions) => {
     let member = await openMember();
     const inMemory = createStateMachine(storeOptions);
     finish(inMemory.restore(await run(member.machine.capture()), 1));

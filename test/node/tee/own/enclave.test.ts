@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { hashMessage, hexToBytes, recoverAddress, recoverMessageAddress } from "viem/utils";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { createGuestAgent } from "../../../../node/src/tee/own/agent.ts";
@@ -156,19 +157,24 @@ test.each([
     "from a JSON error",
     400,
     '{\n  "error": "no key: KMS is away"\n}',
-    "status 400: no key: KMS is away",
+    "HTTP 400: no key: KMS is away",
   ],
-  [
-    "from a plain text body",
-    500,
-    "out of \u001b[1mmemory\n",
-    "status 500: out of \\u001b[1mmemory",
-  ],
-  ["or the status if the body is empty", 502, "", "status 502: no reason given"],
+  ["from a plain text body", 500, "out of \u001b[1mmemory\n", "HTTP 500: out of \\u001b[1mmemory"],
+  ["or the status if the body is empty", 502, "", "HTTP 502: (empty response body)"],
 ])("the guest agent's own error message is passed on, %s", async (_, status, body, expected) => {
   expect(await readWaitReason(status, body)).toBe(
     `the guest agent did not respond to Info: ${expected}`,
   );
+});
+
+test("the error for a truncated response does not quote the key in it", async () => {
+  const key = "ab".repeat(32);
+  const server = createServer((_, response) => response.end(`{"key":"${key}","signat`));
+  const agent = createGuestAgent(`http://127.0.0.1:${await listenLocally(server)}`);
+
+  const error = await agent.key("wallet", "test").catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({ fault: { code: "enclave.malformed" } });
+  expect(inspect(error)).not.toContain(key);
 });
 
 test("the private key appears in nothing that the adapter returns or logs", async () => {
@@ -178,9 +184,9 @@ test("the private key appears in nothing that the adapter returns or logs", asyn
   const { wallet, keyProof } = enclave;
   const serialized = JSON.stringify([enclave, wallet, keyProof, lines]);
   expect(Object.keys(wallet).sort()).toEqual(["address", "sign"]);
-  const { DstackClient } = await import("@phala/dstack-sdk");
+  const { DstackClientV0 } = await import("@phala/dstack-sdk");
   const id = enclave.instanceId;
-  const { key } = await new DstackClient(simulator.sockets[0]).getKey(
+  const { key } = await new DstackClientV0(simulator.sockets[0]).getKey(
     `cluster-node/${id}`,
     `cluster-node:${id}`,
   );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseQuote, QuoteError } from "../../../../node/src/tee/quote/quote.ts";
 
@@ -100,9 +100,9 @@ test("a truncated quote is refused, never misread", () => {
   }
 });
 
-test("arbitrary bytes are refused with a QuoteError, and never with another exception", () => {
+test("arbitrary bytes are refused with a QuoteError, and never with another exception", async () => {
   const header = Uint8Array.of(4, 0, 2, 0, 0x81, 0, 0, 0);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 2_000 }), fc.boolean(), (bytes, plausible) => {
       const input = plausible ? Uint8Array.of(...header, ...bytes) : bytes;
       try {

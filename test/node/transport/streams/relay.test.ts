@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   createLocalEnd,
@@ -9,9 +9,9 @@ import {
 import { createPacer, relay } from "../../../../node/src/transport/streams/relay.ts";
 import { connectClient, readAll, serve } from "./support.ts";
 
-test("stream chunks are read identically however the bytes are split, and nothing is read after the end marker", () => {
+test("stream chunks are read identically however the bytes are split, and nothing is read after the end marker", async () => {
   const pieces = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, fc.integer({ min: 1, max: 30 }), (sent, chunkBytes) => {
       const framed = sent.flatMap((piece) => [0, 0, 0, piece.length, ...piece]);
       const bytes = Buffer.from([...framed, 255, 255, 255, 255, 0, 0, 0, 1, 7]);

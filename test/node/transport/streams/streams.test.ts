@@ -87,7 +87,7 @@ test("a program that does not read blocks its sender, but not the channel or oth
   await b.offer("other", echo);
   const other = await a.entrance("other", bob);
   const taken = () => a.counted("stream_bytes_total db entrance sent");
-  for (let before = -1; before < taken(); ) {
+  for (let before = -1; before < taken();) {
     before = taken();
     expect(await readAll(connectClient(other).end("hello"))).toBe("hello");
   }

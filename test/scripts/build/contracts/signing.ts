@@ -1,7 +1,7 @@
 /** What the membership contract expects to be signed, written without any of the node's code. */
-import { secp256k1 } from "@noble/curves/secp256k1";
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type Hex, toHex } from "viem";
 
 export const signedTypes = {
@@ -34,7 +34,7 @@ export function buildKeyProof(inputs: {
   readonly nodePublicKey: Uint8Array;
 }) {
   const { kmsKey, appKey, appId, instanceId, nodePublicKey } = inputs;
-  const compressed = secp256k1.ProjectivePoint.fromHex(nodePublicKey).toRawBytes(true);
+  const compressed = secp256k1.Point.fromBytes(nodePublicKey).toBytes(true);
   const purpose = `cluster-node:${bytesToHex(instanceId)}`;
   const nodeMessage = utf8ToBytes(`${purpose}:${bytesToHex(compressed)}`);
   const kmsMessage = concatBytes(
@@ -52,6 +52,6 @@ export function buildKeyProof(inputs: {
 
 /** r, s and v (0 or 1), for the raw Keccak hash of the message. */
 function signMessage(key: Uint8Array, message: Uint8Array): Hex {
-  const signature = secp256k1.sign(keccak_256(message), key, { lowS: true });
-  return toHex(concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery)));
+  const signed = secp256k1.sign(keccak_256(message), key, { prehash: false, format: "recovered" });
+  return toHex(concatBytes(signed.subarray(1), signed.subarray(0, 1)));
 }

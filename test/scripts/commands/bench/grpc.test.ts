@@ -18,7 +18,7 @@ async function serve(handle: (stream: ServerHttp2Stream, path: string) => void):
   const server: Http2Server = createServer();
   onTestFinished(() => void server.close());
   server.on("sessionError", () => undefined);
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     expect(headers).toMatchObject({ ":method": "POST", "content-type": "application/grpc" });
     stream.on("error", () => undefined);
     stream.respond({ ":status": 200 }, { waitForTrailers: true });

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { clusterGovernorAbi } from "../../../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
@@ -160,7 +161,7 @@ test("governance takes ownership of the contract through a --call proposal", asy
   const owner = AbiFunction.fromAbi(membershipAbi, "owner");
   const callRequest = { to: contract, data: AbiFunction.encodeData(owner) };
   const response = await anvil.rpc<`0x${string}`>("eth_call", [callRequest, "latest"]);
-  expect(AbiFunction.decodeResult(owner, response).toLowerCase()).toBe(addresses.timelock);
+  expect(decodeResult(owner, response).toLowerCase()).toBe(addresses.timelock);
   expect((await runReadOnly("list")).document).toMatchObject({
     proposals: [{ id, phase: "executed" }],
     staked: 200_000n * ether,
@@ -270,7 +271,7 @@ test("a vote can change the governor's own rules, such as its guardian", async (
   const guardian = AbiFunction.fromAbi(clusterGovernorAbi, "proposalGuardian");
   const callRequest = { to: addresses.governor, data: AbiFunction.encodeData(guardian) };
   const guardianNow = async () =>
-    AbiFunction.decodeResult(guardian, await anvil.rpc("eth_call", [callRequest, "latest"]));
+    decodeResult(guardian, await anvil.rpc("eth_call", [callRequest, "latest"]));
   expect((await guardianNow()).toLowerCase()).toBe(developmentAccount);
   const propose = (...call: readonly string[]) =>
     runAsDeveloper("propose", "--call", addresses.governor, ...call);

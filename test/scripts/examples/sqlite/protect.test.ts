@@ -1,6 +1,6 @@
 import { copyFileSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { StaleFileError } from "../../../../scripts/examples/sqlite/protect.ts";
 import { type App, createHost, mishaps, settle } from "./host.ts";
@@ -90,7 +90,7 @@ async function play(steps: readonly Step[]): Promise<readonly unknown[]> {
 
 test("kills, delayed swaps and outages never make the app refuse its own file", async () => {
   await fc.assert(
-    fc.asyncProperty(schedules(ownSteps), async (steps) => {
+    fc.property(schedules(ownSteps), async (steps) => {
       expect((await play(steps)).filter((error) => error instanceof StaleFileError)).toEqual([]);
     }),
   );
@@ -98,7 +98,7 @@ test("kills, delayed swaps and outages never make the app refuse its own file", 
 
 test("old files and clones never undo a result that the app has released", async () => {
   await fc.assert(
-    fc.asyncProperty(schedules([...ownSteps, ...copySteps]), async (steps) => {
+    fc.property(schedules([...ownSteps, ...copySteps]), async (steps) => {
       await play(steps);
     }),
   );

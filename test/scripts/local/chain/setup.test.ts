@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { developmentBookCreation } from "../../../../scripts/contracts/deploymentBook.ts";
 import {
   developmentGovernanceCreation,
@@ -100,7 +101,7 @@ test("the set-up deploys a job book whose verifier is bound to this cluster", as
   const data = AbiFunction.encodeData(settlementKey, [17n]);
   const response = await anvil.rpc<`0x${string}`>("eth_call", [{ to: jobBook, data }, "latest"]);
   const key = `dstack-cluster/jobs/settlements/${jobBook}/17/0x${"0".repeat(64)}`;
-  expect(AbiFunction.decodeResult(settlementKey, response)).toBe(key);
+  expect(decodeResult(settlementKey, response)).toBe(key);
 });
 
 test("the set-up deploys a deployment book that the operator owns", async () => {

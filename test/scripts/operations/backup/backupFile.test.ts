@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import {
   encodeFrame,
@@ -61,7 +61,7 @@ describe.each(["a plain", "an encrypted"])("%s backup", (kind) => {
 
   test("with one flipped bit is refused before anything is written", async () => {
     const { bytes, expectRefusal } = await setUp();
-    const flip = fc.asyncProperty(fc.nat(bytes.length * 8 - 1), (bit) =>
+    const flip = fc.property(fc.nat(bytes.length * 8 - 1), (bit) =>
       expectRefusal(
         bytes.map((byte, index) => (index === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
       ),
@@ -71,7 +71,7 @@ describe.each(["a plain", "an encrypted"])("%s backup", (kind) => {
 
   test("that is cut off, or has bytes after its end, is refused", async () => {
     const { bytes, expectRefusal } = await setUp();
-    const cut = fc.asyncProperty(fc.nat(bytes.length - 1), (end) =>
+    const cut = fc.property(fc.nat(bytes.length - 1), (end) =>
       expectRefusal(bytes.subarray(0, end)),
     );
     await fc.assert(cut, { numRuns: 30, examples: [[bytes.length - 37]] });
@@ -83,7 +83,7 @@ type Frames = [kind: (typeof frameKinds)[number], content: string][];
 
 function rewrite(bytes: Buffer, change: (frames: Frames) => Frames): Buffer {
   const frames: Frames = [];
-  for (let offset = magic.length; offset < bytes.length; ) {
+  for (let offset = magic.length; offset < bytes.length;) {
     const end = offset + 5 + bytes.readUInt32BE(offset + 1);
     frames.push([
       frameKinds[bytes.readUInt8(offset)] ?? "end",

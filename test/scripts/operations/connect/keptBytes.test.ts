@@ -40,7 +40,7 @@ async function openFullTunnel() {
     const client = connect(portOf(server), host).on("error", () => undefined);
     onTestFinished(() => void client.destroy());
     const chunks: Buffer[] = [];
-    client.on("data", (chunk) => chunks.push(chunk)).write(bytes);
+    client.on("data", (chunk: Buffer) => chunks.push(chunk)).write(bytes);
     const [accepted] = (await once(server, "connection")) as [Socket];
     while (accepted.bytesRead < bytes.length && !accepted.isPaused())
       await new Promise(setImmediate);

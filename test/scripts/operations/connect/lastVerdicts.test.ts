@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   type LastVerdict,
@@ -16,8 +16,8 @@ const roundArbitrary = fc.record({
   expired: kinds.map((all) => all.slice(1)),
 });
 
-test("a verdict holds exactly if it is the newest pass, is recent, and only unexpired evidence has been missing since", () => {
-  fc.assert(
+test("a verdict holds exactly if it is the newest pass, is recent, and only unexpired evidence has been missing since", async () => {
+  await fc.assert(
     fc.property(fc.array(roundArbitrary, { minLength: 30, maxLength: 60 }), (rounds) => {
       let nowMs = 0;
       let kept: (LastVerdict & { readonly index: number }) | null = null;

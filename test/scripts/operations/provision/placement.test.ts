@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Hosting } from "../../../../scripts/operations/deploy/deployment.ts";
 import { findDeadMachines } from "../../../../scripts/operations/provision/lostMembers.ts";
@@ -41,9 +41,9 @@ function place(
   });
 }
 
-test("no device gets so many members that the others lack a quorum, unless the placement is refused", () => {
+test("no device gets so many members that the others lack a quorum, unless the placement is refused", async () => {
   const machine = fc.record({ device: fc.nat(5), region: fc.nat(2), hasRoom: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(machine, { maxLength: 8 }),
       fc.integer({ min: 3, max: 7 }),

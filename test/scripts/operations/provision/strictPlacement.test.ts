@@ -1,5 +1,5 @@
 /** `deploy` and `verify --strict` must not have different rules for one fact. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { placeMembers } from "../../../../scripts/operations/provision/placement.ts";
 import type { Machine, Placement } from "../../../../scripts/operations/provision/provider.ts";
@@ -15,8 +15,8 @@ const changes = fc.array(
   { maxLength: 6 },
 );
 
-test("whatever the guides build has no weakness under a timelock", () => {
-  fc.assert(
+test("whatever the guides build has no weakness under a timelock", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 7 }), changes, (machineCount, drawn) => {
       const shareMachines = machineCount === 2;
       let machines = Array.from({ length: machineCount }, (_, at) => makeMachine(at));

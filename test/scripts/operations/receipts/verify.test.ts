@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
@@ -115,7 +115,7 @@ test("changing any single digit fails the receipt", async () => {
   const digits = [...text.matchAll(/(?<=0x[0-9a-f]*|[:,])[0-9a-f](?=[0-9a-f]*["},])/g)];
   expect(digits.length).toBeGreaterThan(1_000);
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...digits), fc.integer({ min: 1, max: 9 }), async (at, by) => {
+    fc.property(fc.constantFrom(...digits), fc.integer({ min: 1, max: 9 }), async (at, by) => {
       const digit = ((Number.parseInt(at[0], 16) + by) % (/\d/.test(at[0]) ? 10 : 16)).toString(16);
       fc.pre(digit !== at[0]);
       const tampered = text.slice(0, at.index) + digit + text.slice(at.index + 1);

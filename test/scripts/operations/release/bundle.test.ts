@@ -70,6 +70,7 @@ test("the node's bundle loads only the modules that it shares with services, and
   ]);
   expect([...new Set(listMatches(/\bimport\("(.+?)"\)/g))].toSorted()).toEqual([
     "age-encryption",
+    "crypto",
     "hpke",
     "ipfs-unixfs-importer",
     "ipfs-unixfs-importer/layout",

@@ -1,5 +1,5 @@
 import { getComposeHash } from "@phala/dstack-sdk/get-compose-hash";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   findChangedFields,
@@ -40,7 +40,7 @@ test.each([
   expect(findChangedFields(rewritten, release)).toEqual([]);
 });
 
-test("any other change of a field is named, and its hash is not found", () => {
+test("any other change of a field is named, and its hash is not found", async () => {
   const names = fc.constantFrom(
     ...Object.keys(rewritten),
     "init_script",
@@ -53,7 +53,7 @@ test("any other change of a field is named, and its hash is not found", () => {
     fc.integer({ min: 3 }),
     fc.constant(["kms"]),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(names, values, (name, value) => {
       const changed = { ...rewritten, [name]: value };
       expect(findChangedFields(changed, release)).toEqual([name]);

@@ -13,6 +13,7 @@ import {
   RpcRefusal,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
+import { decodeData } from "../../../../node/src/lib/abiDecoding.ts";
 import { main as verifyCommand } from "../../../../scripts/commands/verify/main.ts";
 import { currentBuild, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
@@ -390,7 +391,7 @@ async function prepareRecovery() {
     const head = await anvil.rpc<{ timestamp: string }>("eth_getBlockByNumber", ["latest", false]);
     const definition = AbiFunction.fromAbi(membershipAbi, "declareRecovery");
     const zeros = Hex.concat(AbiFunction.getSelector(definition), Hex.padLeft("0x", 1_024));
-    const [blank] = AbiFunction.decodeData(definition, zeros);
+    const [blank] = decodeData(definition, zeros);
     const expiry = BigInt(Number(head.timestamp) + 31 * daySeconds);
     const request = { ...blank, number: BigInt(number), expiry };
     return await owned.schedule([[owned.contract, AbiFunction.encodeData(definition, [request])]]);

@@ -115,7 +115,7 @@ export function fillFilesAndEmpty(clients: Clients): Promise<void> {
 
 async function fill(clients: Clients, value: string, firstCount: number): Promise<void> {
   let next = 0;
-  for (let perCall = firstCount; perCall > 0 && !clients.isOver; ) {
+  for (let perCall = firstCount; perCall > 0 && !clients.isOver;) {
     const success = Array.from({ length: perCall }, (_, at): Put => {
       return { kind: "put", key: `set/${value.length}/${next + at}`, value };
     });

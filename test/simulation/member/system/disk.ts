@@ -198,7 +198,7 @@ function writeSomeSectors(file: File, bytes: Buffer, position: number): void {
   if (file.path.endsWith(".values")) cover("torn values");
   if (file.path.endsWith(".index")) cover("torn index");
   const end = position + bytes.length;
-  for (let from = position; from < end; ) {
+  for (let from = position; from < end;) {
     const to = Math.min(end, (Math.floor(from / sectorBytes) + 1) * sectorBytes);
     if (random().chance(0.5)) {
       bytes.copy(file.bytes, from, from - position, to - position);

@@ -45,7 +45,7 @@ export async function guessPins(tenants: Tenants, sender: Sender, box: string): 
   for (let round = 1; !tenants.isOver; round += 1) {
     await sleep(random().integer(100, 500));
     if ("error" in (await send(tenants, vaultUser, createDeposit(box, round)))) continue;
-    for (let isLocked = false; !isLocked && !tenants.isOver; ) {
+    for (let isLocked = false; !isLocked && !tenants.isOver;) {
       await sleep(random().integer(50, 400));
       const guesses = Array.from({ length: random().pick([1, 1, 1, 4]) }, () => guess(round));
       isLocked = (await Promise.all(guesses)).includes(true);

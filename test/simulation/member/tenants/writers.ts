@@ -81,7 +81,7 @@ export async function flood(
   { sender, event, createWrite }: Flood,
 ): Promise<void> {
   const bytesMax = quotaBytes / 32;
-  for (let bytes = bytesMax; !tenants.isOver; ) {
+  for (let bytes = bytesMax; !tenants.isOver;) {
     const reply = await send(tenants, sender, createWrite(tenants.callCount, "x".repeat(bytes)));
     if (lacksSpace(reply) && !tenants.restrictions.wasRestricted(sender.owner, 0)) cover(event);
     bytes = lacksSpace(reply) ? bytesMax >> random().integer(0, 8) : bytesMax;

@@ -145,7 +145,7 @@ export function decodeOutput(framed: Buffer): string {
 /** The frames' contents. In a log, each is one line, or one part of a long line. */
 export function splitFrames(framed: Buffer): readonly Buffer[] {
   const payloads: Buffer[] = [];
-  for (let offset = 0; offset + 8 <= framed.length; ) {
+  for (let offset = 0; offset + 8 <= framed.length;) {
     const end = offset + 8 + framed.readUInt32BE(offset + 4);
     payloads.push(framed.subarray(offset + 8, end));
     offset = end;

@@ -37,7 +37,7 @@ export async function describeHiddenFiles(
 
 function listEntries(tar: Buffer): readonly string[] {
   const names: string[] = [];
-  for (let offset = 0; offset + blockBytes <= tar.length; ) {
+  for (let offset = 0; offset + blockBytes <= tar.length;) {
     const readField = (start: number, length: number) =>
       tar.toString("utf8", offset + start, offset + start + length).split("\0")[0] ?? "";
     if (entryTypes.includes(readField(156, 1)))

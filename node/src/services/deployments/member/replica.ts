@@ -257,7 +257,7 @@ async function runWithRestarts(
   // A finished task stays finished, even if its container was lost.
   if (isDone(context.replica, deployment.spec)) return;
   let isFirstAttempt = true;
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     const startedMs = performance.now();
     const runResult = await runOnce(context, deployment, isFirstAttempt).catch(
       (error: unknown) => ({

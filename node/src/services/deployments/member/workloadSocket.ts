@@ -130,7 +130,7 @@ function serveConnection(connection: Socket, handleRequest: RequestHandler): voi
   let head = "";
   for (const event of ["end", "error", "timeout"]) connection.on(event, () => connection.destroy());
   connection.setTimeout(idleTimeoutMs);
-  connection.on("data", (chunk) => {
+  connection.on("data", (chunk: Buffer) => {
     head += chunk.subarray(0, headBytesMax).toString("latin1");
     const isComplete = head.includes("\r\n\r\n");
     if (!isComplete && head.length < headBytesMax) return;

@@ -5,8 +5,8 @@
  * @see Shanks' baby-step giant-step algorithm
  */
 import { setImmediate as endOfTurn } from "node:timers/promises";
-import { FpInvertBatch } from "@noble/curves/abstract/modular";
-import { secp256k1 } from "@noble/curves/secp256k1";
+import { FpInvertBatch } from "@noble/curves/abstract/modular.js";
+import { secp256k1 } from "@noble/curves/secp256k1.js";
 
 const { Point } = secp256k1;
 const { Fp, Fn } = Point;

@@ -10,11 +10,7 @@ export type Workload = (typeof workloads)[number];
 export type RouteWorkload = (typeof routeWorkloads)[number];
 /** The loads of `--round-trip`. All of them call the leader. */
 export type RoundTripWorkload =
-  | "steady-put"
-  | "steady-range"
-  | "put"
-  | "leader-range"
-  | "large-put";
+  "steady-put" | "steady-range" | "put" | "leader-range" | "large-put";
 
 /** The rate of `steady-put` and `steady-range`. */
 export const steadyPerSecond = 200;

@@ -10,6 +10,7 @@ import { createContractCalls } from "../../../../../node/src/chain/contract/call
 import { readRecoveries } from "../../../../../node/src/chain/contract/recoveries.ts";
 import { bootKey, mandate } from "../../../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../../../node/src/consensus/state/quorum.ts";
+import { decodeResult } from "../../../../../node/src/lib/abiDecoding.ts";
 import { membershipReader } from "../../../../../scripts/contracts/membership.ts";
 import { createNodeContainer } from "../../../../../scripts/local/rehearsal/container.ts";
 import { decryptEnvironment } from "../../../../../scripts/local/rehearsal/environmentKey.ts";
@@ -213,17 +214,14 @@ async function readRoster({ chain: { rpc }, world }: Model): Promise<Roster> {
   const to = `0x${first.appId}`;
   const read = async (data: string) =>
     (await rpc.call("eth_call", [{ to, data }, "latest"])) as `0x${string}`;
-  const cluster = AbiFunction.decodeResult(
+  const cluster = decodeResult(
     clusterFunction,
     await read(AbiFunction.encodeData(clusterFunction)),
   );
   return {
     ...cluster,
     mandate: Number(cluster.mandate),
-    pending: AbiFunction.decodeResult(
-      pendingFunction,
-      await read(AbiFunction.encodeData(pendingFunction)),
-    ),
+    pending: decodeResult(pendingFunction, await read(AbiFunction.encodeData(pendingFunction))),
     recoveryCount: (await readRecoveries(rpc, to)).length,
   };
 }

@@ -1,6 +1,7 @@
 /** A model operator, who types the guide's command for a wish, and from then on does only what the runs print. */
 import * as AbiFunction from "ox/AbiFunction";
 import { expect } from "vitest";
+import { decodeData } from "../../../../../node/src/lib/abiDecoding.ts";
 import { timelockControllerAbi } from "../../../../../scripts/contracts/timelockController.ts";
 import type { Address } from "../../../../../scripts/operations/deploy/deployment.ts";
 import { computeBatchId } from "../../../../../scripts/operations/verify/timelock/operationId.ts";
@@ -94,7 +95,7 @@ async function waitForTimelock(story: Story, run: RunResult): Promise<void> {
   const call = readMultisigCall(run);
   story.args = readNextArguments(run) ?? story.args;
   if (call !== null) {
-    const [targets, , calls, , salt] = AbiFunction.decodeData(scheduleBatch, call.data);
+    const [targets, , calls, , salt] = decodeData(scheduleBatch, call.data);
     const batch = targets.map((to, at) => ({ to, value: 0n, data: calls[at] ?? "0x" }));
     const operation = { address: call.to as Address, id: computeBatchId(batch, salt), calls };
     await checkNewOperation(story, operation);

@@ -17,7 +17,7 @@ async function open(load: Load, respond: (stream: ServerHttp2Stream, number: num
   const seen = { connections: 0, puts: 0, tokens: new Set<unknown>() };
   const watchers: ServerHttp2Stream[] = [];
   const server = createServer().on("session", () => seen.connections++);
-  server.on("stream", (stream, { token, ":path": path }) => {
+  server.on("stream", (stream: ServerHttp2Stream, { token, ":path": path }) => {
     seen.tokens.add(token);
     stream.on("error", () => undefined);
     stream.respond({ ":status": 200 }, { waitForTrailers: true });

@@ -1,6 +1,6 @@
 /** The calls of `bench --scale`, against a small store on Node's HTTP/2 server, which enforces flow control. */
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { create } from "../../../../../node/src/stateMachine/etcd/message.ts";
@@ -53,7 +53,7 @@ async function startStore(refusals: Refusal[] = []) {
   const server = createServer();
   onTestFinished(() => void server.close());
   server.on("sessionError", () => undefined);
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     const chunks: Buffer[] = [];
     stream.on("error", () => undefined);
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   findOrderViolations,
@@ -84,8 +84,8 @@ function toCounterOperation({
     : { input: { kind: "increment", by: after - before }, output: after, invoked, returned: ended };
 }
 
-test("the counter check agrees with the general linearizability search", () => {
-  fc.assert(
+test("the counter check agrees with the general linearizability search", async () => {
+  await fc.assert(
     fc.property(history, (placed) => {
       const { linearizable } = checkLinearizable(counterModel, placed.map(toCounterOperation));
       return (findOrderViolations(placed).length === 0) === linearizable;

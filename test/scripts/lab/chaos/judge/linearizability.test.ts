@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   type CounterOperation,
@@ -96,11 +96,11 @@ const trueHistory = fc
       });
   });
 
-test("every history that a single copy of the counter produces is linearizable", () => {
-  fc.assert(fc.property(trueHistory, (history) => judge(...history)));
+test("every history that a single copy of the counter produces is linearizable", async () => {
+  await fc.assert(fc.property(trueHistory, (history) => judge(...history)));
 });
 
-test("the linearizability search agrees with trying every order", () => {
+test("the linearizability search agrees with trying every order", async () => {
   const few = fc.array(
     fc.record({
       by: fc.integer({ min: 0, max: 2 }),
@@ -110,7 +110,7 @@ test("the linearizability search agrees with trying every order", () => {
     }),
     { maxLength: 5 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(few, (calls) => {
       const history = calls.map(({ by, from, length, output }, order) => {
         const span = [from + order / 100, from + length + order / 100 + 0.005] as const;

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import { recordPlaceholderRelease } from "../../../../../scripts/operations/deploy/rehearse.ts";
 import {
@@ -110,7 +110,7 @@ async function renderCluster({ values, services, form, ...source }: Cluster): Pr
 const runs = { numRuns: 40 };
 
 test("any rendered file, in any provider's form, matches its release", async () => {
-  const property = fc.asyncProperty(cluster, async (inputs) => {
+  const property = fc.property(cluster, async (inputs) => {
     expect(await examineFile(await renderCluster(inputs), record)).toMatchObject({
       release: { version: inputs.release, changedFields: [] },
       services: Object.keys(inputs.services?.services ?? {}).map((name) => ({ name, image })),
@@ -133,7 +133,7 @@ test("any other value of a field is reported by the field's name", async () => {
     ],
   );
   const value = fc.constantFrom<unknown>("echo root", 7, ["LD_PRELOAD"], { a: 1 });
-  const property = fc.asyncProperty(cluster, name, value, async (inputs, field, changed) => {
+  const property = fc.property(cluster, name, value, async (inputs, field, changed) => {
     const file = withSettings(await renderCluster(inputs), { [field]: changed });
     expect(await examineFile(file, record)).toMatchObject({
       release: { version: inputs.release, changedFields: [field] },
@@ -144,7 +144,7 @@ test("any other value of a field is reported by the field's name", async () => {
 
 test("a file with any character of its compose text changed matches no release", async () => {
   const character = fc.constantFrom("", " ", "0", "x", "$", '"', "\n");
-  const property = fc.asyncProperty(
+  const property = fc.property(
     cluster,
     fc.noBias(fc.nat()),
     character,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   chooseJobAction,
@@ -58,8 +58,8 @@ test("a load near the limit does not make the device flap", () => {
 
 const sample = fc.record({ busy: fc.double({ min: 0, max: 1, noNaN: true }), ms: fc.nat(20_000) });
 
-test("a device is available only after a minute within its limits, and releases jobs that were paused too long, for any readings", () => {
-  fc.assert(
+test("a device is available only after a minute within its limits, and releases jobs that were paused too long, for any readings", async () => {
+  await fc.assert(
     fc.property(fc.array(sample, { minLength: 1, maxLength: 60 }), (samples) => {
       let state: State = free;
       let [nowMs, busyMs, restedMs] = [0, Number.NEGATIVE_INFINITY, 0];
