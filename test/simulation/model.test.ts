@@ -2,9 +2,10 @@ import { expect, test } from "vitest";
 import { columns } from "../../scripts/lib/columns.ts";
 import { isCoreRun } from "../levels/levels.ts";
 import { readWholeNumber, seed } from "../support/seed.ts";
-import type { Walk } from "./model/actions.ts";
+import { play, type Walk } from "./model/actions.ts";
 import { type Clause, clauses } from "./model/clauses.ts";
 import { compare } from "./model/compare.ts";
+import { regressions } from "./model/regressions.ts";
 import { replay } from "./model/replay.ts";
 import { generateWalks, search } from "./model/search.ts";
 import type { Finding, Task } from "./model/worker.ts";
@@ -45,6 +46,11 @@ test("after each action of a walk, the model's boots are in the state of the rea
     for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += counts[name];
   }
   expect(Object.values(totals), JSON.stringify(totals)).not.toContain(0);
+});
+
+test.for(regressions)("the model and the real core agree that $rule", ({ walk }) => {
+  expect(play(walk, null).walk, "every action is possible").toEqual(walk);
+  expect(compare(walk, null)).toMatchObject({ violation: null, assertions: [] });
 });
 
 /** It has its own seed, because another one may need more walks than the test allows. */

@@ -111,6 +111,8 @@ export type Leadership = {
   /** A term that it must exceed. Zero if it has only read an earlier mandate. */
   blockedBy: number | null;
   readonly promises: Map<Boot, Promised>;
+  /** The boots whose logs it could not fetch. Their promises do not count until time passes (4.10). */
+  readonly excluded: Set<Boot>;
   fetched: Entry | null;
   /** From the stage `starting` on: its `term-start`, the rosters in play, and the members that a cold start need not hear. */
   start: Entry;

@@ -40,12 +40,16 @@ export function read(model: Model, boot: Boot, view: Block): boolean {
   return true;
 }
 
-/** Time passes for the leader, so it takes a higher term if it was refused. Then it asks this boot for a promise. */
+/**
+ * Time passes for the leader, so its exclusions end, and it takes a higher term if it was refused. Then it asks this boot for a
+ * promise.
+ */
 export function ask(model: Model, leader: Boot, boot: Boot): boolean {
   const isBlocked = leader.leadership?.blockedBy != null && leader.view.leader === leader.member;
   if (!isBlocked && leader.leadership?.stage !== "gathering") return false;
   if (isBlocked && leader.view.mandate > boot.view.mandate) return false;
   if (!isBlocked && !isAddressable(leader, boot)) return false;
+  leader.leadership?.excluded.clear();
   if (isBlocked) becomeCandidate(model, leader);
   else maybeAdopt(model, leader);
   maybeSign(model, leader);
@@ -78,6 +82,7 @@ function becomeCandidate(model: Model, boot: Boot): void {
     stage: "gathering",
     blockedBy: null,
     promises: new Map(),
+    excluded: new Set(),
     fetched: null,
     start: emptyLog,
     rosters: [],
@@ -102,8 +107,8 @@ function describePromise(model: Model, boot: Boot, isInColdStart: boolean): Prom
   return { boot, log, commitIndex, isNormal, stillAbsent };
 }
 
-/** @param unfetched promises whose log could not be fetched (4.10) */
-function maybeAdopt(model: Model, leader: Boot, unfetched: readonly Boot[] = []): void {
+/** Rules 4.8 to 4.10. */
+function maybeAdopt(model: Model, leader: Boot): void {
   const { leadership, view } = leader;
   if (leadership?.stage !== "gathering") return;
   const { isCold, block } = leadership;
@@ -113,7 +118,7 @@ function maybeAdopt(model: Model, leader: Boot, unfetched: readonly Boot[] = [])
   ].filter(
     ({ boot, log, isNormal }) =>
       log.membership.beginning <= view.newest &&
-      !unfetched.includes(boot) &&
+      !leadership.excluded.has(boot) &&
       (isCold ? isNamed(block.roster, boot) : isNormal),
   );
   if (!areEnough(model, leadership, [block.roster], promises, null)) return;
@@ -124,7 +129,8 @@ function maybeAdopt(model: Model, leader: Boot, unfetched: readonly Boot[] = [])
   if (!holds(leader.log, log) && leadership.fetched !== log) {
     leadership.fetched = canFetch(leader, holder) ? log : null;
     if (leadership.fetched === null) {
-      maybeAdopt(model, leader, [...unfetched, holder.boot]);
+      leadership.excluded.add(holder.boot);
+      maybeAdopt(model, leader);
       return;
     }
   }
