@@ -1,13 +1,11 @@
 /** `dstack-cluster COMMAND`: sets up Node.js's code cache, and then loads `program.ts` or its bundle. */
 import module from "node:module";
 import { pathToFileURL } from "node:url";
-import "./lib/olderNode.ts";
 import { findBundle } from "./lib/bundles.ts";
 import { compileCacheDir } from "./lib/compileCache.ts";
 
 endWithLauncher();
-// Node.js 20 has no such cache.
-module.enableCompileCache?.(compileCacheDir);
+module.enableCompileCache(compileCacheDir);
 const { runAndFlush } = (await loadBundle()) ?? (await import("./program.ts"));
 const exitCode = await runAndFlush(process.argv.slice(2));
 // A cancelled command may still wait for an answer on which nothing depends.
@@ -24,7 +22,7 @@ async function loadBundle(): Promise<typeof import("./program.ts") | null> {
   return null;
 }
 
-/** If `dstack-cluster.js` is killed, the command must not go on unseen, with its locks. */
+/** A rehearsal starts its sidecar with this variable. If the rehearsal is killed, the sidecar must not go on unseen. */
 function endWithLauncher(): void {
   const { DSTACK_CLUSTER_LAUNCHER: launcher } = process.env;
   if (launcher === undefined) return;

@@ -50,12 +50,6 @@ export type Result = {
 /** An entry in the command table. The command's modules are loaded only when they are needed. */
 export type CommandEntry = {
   readonly summary: string;
-  /** Set if the command runs nodes or jobs, which may need a newer Node.js than the caller's. */
-  readonly runsNodes?: true;
-  /**
-   * Whether the command locks a folder when it gets these arguments. Locking needs SQLite, and therefore the Node.js version that cluster nodes need.
-   */
-  readonly locksFolder?: (args: readonly string[]) => boolean;
   /** A module that defines the command's options and arguments. */
   readonly options: () => Promise<{ readonly command: () => Command }>;
   /** A module that runs the command; `args` are the arguments after the command's name. */

@@ -1,20 +1,16 @@
 /** The npm package as its users get it: packed, and installed into a folder that knows nothing of the clone. */
 
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { isCoreRun } from "../levels/levels.ts";
 import { runCli } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);
 const folder = sharedFolder();
-const oldest = "20.20.2";
-const versions = isCoreRun ? [oldest] : [oldest, "22.24.0", "24.24.0"];
 const installMs = 900_000;
 /** Saves requests to the registry. */
 const npmSettings = {
@@ -32,7 +28,7 @@ import { service, z } from "dstack-cluster/service";
 import type { flags } from "dstack-cluster/services/flags";
 import { authenticateCall, nonces, signatureFields } from "dstack-cluster/signed";
 import { inMemory } from "dstack-cluster/testing";
-import { toggles } from "./toggles.js";
+import { toggles } from "./toggles.ts";
 
 const shop = service("shop", { ...onChain, nonces });
 shop.command("POST /shop", { body: z.object(signatureFields) }, (c): string => authenticateCall(c));
@@ -49,19 +45,20 @@ console.log(JSON.stringify({ percent, typed, builtIn, untyped, verify: typeof ve
 
 const compilerOptions = {
   module: "nodenext",
-  target: "es2022",
+  target: "esnext",
   strict: true,
   exactOptionalPropertyTypes: true,
   noUncheckedIndexedAccess: true,
   types: ["node"],
-  outDir: "out",
+  allowImportingTsExtensions: true,
+  noEmit: true,
 };
 
 beforeAll(async () => {
   const { stdout } = await execute("npm", ["pack", "--pack-destination", folder]);
   const packed = stdout.trim().split("\n").at(-1) ?? "";
   await write("package.json", JSON.stringify({ private: true, type: "module" }));
-  await install(folder, `./${packed}`, "@types/node@20");
+  await install(folder, `./${packed}`, "@types/node@26");
   const guide = await readFile("docs/reference/services.md", "utf8");
   await write("toggles.ts", /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide)?.[1] ?? "");
   await write("program.ts", program);
@@ -69,12 +66,12 @@ beforeAll(async () => {
   await execute(process.execPath, ["node_modules/typescript/bin/tsc", "-p", folder]);
 }, installMs);
 
-test.each(versions)(
-  "the package starts a cluster with a custom service on Node.js %s",
-  async (version) => {
+test(
+  "the package starts a cluster with a custom service",
+  async () => {
     const env = {
-      ...(await environmentWith(version)),
-      DSTACK_CLUSTER_DATA_DIR: `cluster-${version}`,
+      ...userEnvironment(),
+      DSTACK_CLUSTER_DATA_DIR: "cluster",
       SERVICES: "toggles.ts",
     };
     const run = async (command: string, ...args: readonly string[]) =>
@@ -82,13 +79,12 @@ test.each(versions)(
     const dstackCluster = join(folder, "node_modules/.bin/dstack-cluster");
     const basePort = await findBasePort(3);
     const url = `http://127.0.0.1:${basePort}`;
-    expect(await run("node", "--version")).toBe(`v${version}\n`);
     // The template's test runs three nodes.
     await run(dstackCluster, "start", "--detach", "--nodes", "1", "--base-port", `${basePort}`);
     try {
       const counted = await fetch(`${url}/increment`, { method: "POST" });
       expect(await counted.json()).toMatchObject({ value: 1 });
-      expect(JSON.parse(await run("node", "out/program.js", url))).toEqual({
+      expect(JSON.parse(await run("node", "program.ts", url))).toEqual({
         percent: 100,
         typed: 1,
         builtIn: true,
@@ -99,9 +95,9 @@ test.each(versions)(
     } finally {
       await run(dstackCluster, "stop");
     }
-    const fromDisk = ["--from", `cluster-${version}`, "--prefix", "dstack-cluster/counter"];
-    await run(dstackCluster, "store", "save", `${version}.jsonl`, ...fromDisk);
-    const saved = await readFile(join(folder, `${version}.jsonl`), "utf8");
+    const fromDisk = ["--from", "cluster", "--prefix", "dstack-cluster/counter"];
+    await run(dstackCluster, "store", "save", "saved.jsonl", ...fromDisk);
+    const saved = await readFile(join(folder, "saved.jsonl"), "utf8");
     expect(saved).toContain(btoa("dstack-cluster/counter"));
   },
   installMs,
@@ -110,7 +106,7 @@ test.each(versions)(
 test(
   "a service from the template passes its tests, runs on a cluster and survives a killed leader",
   async () => {
-    const env = await environmentWith(oldest);
+    const env = userEnvironment();
     const service = join(folder, "my-rooms");
     const runShell = async (script: string, cwd = service) =>
       (await execute("bash", ["-ec", script], { cwd, env })).stdout;
@@ -118,7 +114,7 @@ test(
     // As a workspace it gets its own copy of the package, and shares that one's dependencies.
     await runShell("npm pkg set 'workspaces[]=my-rooms'", folder);
     await install(folder);
-    expect(await runShell("npm test")).toMatch(/^# pass 1$/m);
+    expect(await runShell("npm test")).toMatch(/ pass 1$/m);
 
     const readme = await readFile(join(service, "README.md"), "utf8");
     const [, steps = ""] = /```sh\n(npm start.*?)```/s.exec(readme) ?? [];
@@ -138,7 +134,7 @@ test(
 test(
   "`new` hands out one tarball, from the clone and from a package that has been used",
   async () => {
-    const env = await environmentWith(oldest);
+    const env = userEnvironment();
     const installed = "npx dstack-cluster start --help && npx dstack-cluster new from-package";
     await execute("bash", ["-ec", `umask 077; ${installed}`], { cwd: folder, env });
     await runCli(["new", join(folder, "from-clone")]);
@@ -160,13 +156,13 @@ test("the package has the examples of private state", async () => {
   ]);
 });
 
-/** A user's environment with that Node.js, and without the programs of the clone. */
-async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
+/** A user's environment with this Node.js, and without the other programs of the clone. */
+function userEnvironment(): NodeJS.ProcessEnv {
   const { PATH: path = "" } = process.env;
   const outside = path.split(":").filter((entry) => !entry.startsWith(resolve("node_modules")));
   return {
     ...process.env,
-    PATH: [await installNode(version), ...outside].join(":"),
+    PATH: [dirname(process.execPath), ...outside].join(":"),
     ...npmSettings,
     XDG_CACHE_HOME: join(folder, "cache"),
     NODE_COMPILE_CACHE: undefined,
@@ -182,18 +178,4 @@ function install(directory: string, ...packages: readonly string[]): Promise<unk
     cwd: directory,
     env: { ...process.env, ...npmSettings },
   });
-}
-
-/** @returns the folder with that version's program */
-async function installNode(version: string): Promise<string> {
-  if (version === process.versions.node) return dirname(process.execPath);
-  const directory = join(folder, `node-${version}`);
-  const { platform, arch } = process;
-  const source = `node${platform === "darwin" && arch === "arm64" ? "-bin" : ""}-${platform}-${arch}`;
-  if (!existsSync(directory)) {
-    await mkdir(directory);
-    await writeFile(join(directory, "package.json"), "{}");
-    await install(directory, `${source}@${version}`);
-  }
-  return dirname(join(directory, "node_modules", source, "bin/node"));
 }

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, cpSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
@@ -104,23 +104,27 @@ test("bash completes commands, options and choices", () => {
 test("a command ends when the program that launched it is killed", async () => {
   const silent = createServer((socket) => socket.resume());
   const rpc = `http://127.0.0.1:${await listenLocally(silent)}`;
-  const args = [
-    "scripts/dstack-cluster.js",
-    "deploy",
-    "--dry-run",
-    "--rpc",
-    rpc,
-    "--dir",
-    temporaryFolder(),
-  ];
-  // Only another Node.js than the project's starts the command as a child.
-  const otherNode = join(temporaryFolder(), "node");
-  copyFileSync(process.execPath, otherNode);
-  const launcher = spawn(otherNode, args);
+  const args = ["scripts/main.ts", "deploy", "--dry-run", "--rpc", rpc, "--dir", temporaryFolder()];
+  const script = 'DSTACK_CLUSTER_LAUNCHER=$$ "$@" & wait';
+  const launcher = spawn("sh", ["-c", script, "sh", process.execPath, ...args]);
   await once(silent, "connection");
   launcher.kill("SIGKILL");
   // The command shares this pipe. Left alone, it would complain that the endpoint does not answer.
   expect(await textOf(launcher.stderr)).toMatch(/^\nStopped.*\nA report .*\n$/);
+});
+
+test("a Node.js older than the package requires is refused, also with --json", () => {
+  const required = Number(manifest.engines.node.replace(">=", ""));
+  const runOn = (version: string, ...args: readonly string[]) => {
+    const preload = `data:text/javascript,Object.defineProperty(process.versions, "node", { value: "${version}" })`;
+    return run(process.execPath, ["--import", preload, "scripts/dstack-cluster.js", ...args]);
+  };
+  const older = `${required - 1}.9.0`;
+  const error = `found Node.js ${older}; expected ${required} or newer. Install it from https://nodejs.org.`;
+  expect(runOn(older, "status")).toEqual({ code: 1, output: "", complaint: `error: ${error}\n` });
+  const { code, output } = runOn(older, "status", "--json");
+  expect([code, JSON.parse(output)]).toEqual([1, { error }]);
+  expect(runOn(`${required}.0.0`, "--help").code).toBe(0);
 });
 
 test("npm scripts and npx ask for `npm ci` if it has not been run", () => {
@@ -134,6 +138,6 @@ test("npm scripts and npx ask for `npm ci` if it has not been run", () => {
     expect(stderr).toContain("Run `npm ci`");
     expect(status).toBe(1);
   }
-  // An older Node.js cannot load this file, and so could not print the advice.
+  // This file checks neither the version of Node.js nor the packages.
   expect(Object.values(manifest.scripts).join("\n")).not.toContain("scripts/main.ts");
 }, 120_000);
