@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Lets forge use the compiler of the npm package `solc`, so that `npm ci` is the whole tool chain.
 // Forge talks to a native solc through two calls, `--version` and `--standard-json`; this answers
-// both. CommonJS because Node 20, which may start it, wants an extension or CommonJS for that.
+// both.
 
 const { readFileSync, writeSync } = require("node:fs");
 

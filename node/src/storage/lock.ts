@@ -11,7 +11,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import type { DatabaseSync } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { StorageError } from "./faults.ts";
 
 export type DirectoryLock = { release(): void };
@@ -37,10 +37,9 @@ export function lockDirectory(directory: string): DirectoryLock {
 }
 
 function acquire(path: string, directory: string, holderPath: string): DatabaseSync {
-  const sqlite = loadSqlite();
   let database: DatabaseSync | null = null;
   try {
-    database = new sqlite.DatabaseSync(path);
+    database = new DatabaseSync(path);
     database.exec("PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
     return database;
   } catch (error) {
@@ -60,15 +59,6 @@ function acquire(path: string, directory: string, holderPath: string): DatabaseS
       { cause: error },
     );
   }
-}
-
-/** SQLite is loaded only when a lock is needed, so that other commands still run on Node.js 20, which has no SQLite. */
-function loadSqlite(): typeof import("node:sqlite") {
-  const sqlite = process.getBuiltinModule("node:sqlite");
-  if (sqlite !== undefined) return sqlite;
-  throw new Error(
-    `reading a data directory needs Node.js 22.13 or newer; this one is ${process.version}`,
-  );
 }
 
 /** Written for the error message of a second process. A full disk must not prevent the start. */

@@ -75,7 +75,7 @@ export function readCertificate(der: Uint8Array): Certificate {
     const fields = readChildren(expectTag(toBeSigned, tags.sequence));
     // If the version is not 1, it comes first, with a tag of its own.
     const [serial, , , validity] = fields[0]?.tag === 0xa0 ? fields.slice(1) : fields;
-    // Node 20, on which client programs also run this code, provides the dates only as text.
+    // `x509.validFromDate` would be an invalid Date for a malformed time, where `readTime` throws.
     const [from, to] = readChildren(expectTag(validity, tags.sequence));
     return {
       x509,
