@@ -91,9 +91,7 @@ async function buildManifest(name: string, tarballName: string): Promise<object>
     type: "module",
     engines,
     scripts: {
-      // The tests are compiled first, because Node.js 20 cannot run TypeScript. The cluster's nodes load the source
-      // directly.
-      test: "tsc && cd build && node --test",
+      test: "tsc && node --test",
       start: "SERVICES=service.ts dstack-cluster start",
       stop: "dstack-cluster stop",
       rehearse: "dstack-cluster deploy --phala --rehearse",

@@ -13,7 +13,7 @@ import { noCommit, readReleases } from "../../operations/release/records.ts";
 export type FindNodeArguments = (image: string) => Promise<readonly string[] | null>;
 
 /** No image has these, and they may be large. */
-const skipped = /^(\.git|\.cluster|node_modules|build|deployment)$|\.(tar|tgz)$/;
+const skipped = /^(\.git|\.cluster|node_modules|deployment)$|\.(tar|tgz)$/;
 
 /**
  * @param records the files that list the rehearsal's releases
