@@ -21,7 +21,7 @@ test("the guide's steps produce three responding replicas, and evidence of them"
   );
   const [deploy = "", evidence = ""] = rest;
   const image = await tagLocally("node:24-slim");
-  const urls = (await run(deploy.replace("node:24-slim", image))).match(/http:\S+/g) ?? [];
+  const urls = (await run(deploy.replace("node:26-slim", image))).match(/http:\S+/g) ?? [];
   expect(urls).toHaveLength(3);
   for (const url of urls) expect(await (await fetch(url)).text()).toBe("hello");
   expect(await run(evidence)).toContain("hello matches its specification");
