@@ -195,7 +195,11 @@ test.for([
   for (const member of bed.chain.ledger().roster.members.slice(1)) bed.chain.blind.add(member.id);
   expect(await app.put(leader, "new")).toMatchObject(confirmed);
   const { index } = contract.shown.anchor ?? expect.unreachable();
-  contract.beforeMining = () => Promise.reject(unreachable("it is down"));
+  // Only the old leader is cut off, because its successor may send an anchor before it has stopped.
+  const { wallet } = (await leader.status()).node;
+  contract.beforeMining = async (sender) => {
+    if (sender === wallet) throw unreachable("it is down");
+  };
   contract.shown = {};
   bed.chain.blind.clear();
   await leader.stop();

@@ -12,7 +12,7 @@ export function controlAnchors(bed: ReturnType<typeof createTestBed>) {
     canPay: true,
     isReadable: true,
     sentCount: 0,
-    beforeMining: async (): Promise<unknown> => null,
+    beforeMining: async (_sender: string): Promise<unknown> => null,
     logRoot: null as string | null,
   };
   const openChain: Adapters["openChain"] = async (options) => {
@@ -28,7 +28,7 @@ export function controlAnchors(bed: ReturnType<typeof createTestBed>) {
       },
       async anchor({ checkpoint: { beginning, index, logRoot } }) {
         contract.sentCount += 1;
-        await contract.beforeMining();
+        await contract.beforeMining(options.wallet.address);
         contract.shown = {
           anchor: { beginning, index, logRoot: hash(contract.logRoot ?? logRoot) },
         };
