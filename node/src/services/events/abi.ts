@@ -139,6 +139,16 @@ function asBytes({ type: declared, components }: Parameter): AbiParameters.Param
   return components === undefined ? { type } : { type, components: components.map(asBytes) };
 }
 
+/**
+ * The library refuses a small integer whose word is far out of range. Every release stores such an event with its
+ * arguments, and members that decided otherwise would end up with different states.
+ */
+function widenIntegers(parameter: AbiParameters.Parameter): AbiParameters.Parameter {
+  const type = parameter.type.replace(/^(u?int)\d+/, (_, kind) => `${kind}256`);
+  if (!("components" in parameter)) return { type };
+  return { type, components: parameter.components.map(widenIntegers) };
+}
+
 /** @param bytesMax how many bytes of a hex string to keep. With 40, no fixed-size value is truncated */
 export function truncateValue(value: unknown, bytesMax: number, itemsMax = bytesMax): unknown {
   const truncateItem = (item: unknown) => truncateValue(item, bytesMax, itemsMax);
@@ -161,7 +171,7 @@ function decodeArguments(
     return { args: null, mismatch };
   }
   try {
-    const types = event.inputs.filter(isInData).map(asBytes);
+    const types = event.inputs.filter(isInData).map(asBytes).map(widenIntegers);
     requireNoOverlap(types, data);
     const dataValues = types.length === 0 ? [] : [...decodeParameters(types, data as Hex.Hex)];
     const indexedTopics = topics.slice(1);
@@ -180,12 +190,15 @@ function decodeArguments(
 /** For a string, a byte string, an array or a tuple, the topic contains only the hash of the value. */
 function topicValue(input: Parameter, topic: string): unknown {
   if (/^(string|bytes|tuple)$|\]$/.test(input.type)) return topic;
-  return asJson(input, decodeParameters([asBytes(input)], topic as Hex.Hex)[0]);
+  return asJson(input, decodeParameters([widenIntegers(asBytes(input))], topic as Hex.Hex)[0]);
 }
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** @param value decoded with the types from `asBytes` */
+/** Wider integers are stored as text. */
+const numberBitsMax = 48;
+
+/** @param value decoded with the types from `asBytes` and `widenIntegers` */
 function asJson(parameter: Parameter, value: unknown): unknown {
   const { type, components } = parameter;
   if (type.endsWith("]")) {
@@ -200,5 +213,7 @@ function asJson(parameter: Parameter, value: unknown): unknown {
     return Object.fromEntries(components.map(({ name }, position) => [name, parts[position]]));
   }
   if (type === "string") return utf8.decode(Hex.toBytes(value as Hex.Hex));
-  return typeof value === "bigint" ? String(value) : value;
+  if (typeof value !== "bigint") return value;
+  const bits = Number(/\d+$/.exec(type)?.[0] ?? 256);
+  return bits <= numberBitsMax ? Number(value) : String(value);
 }

@@ -65,6 +65,19 @@ test("event data with overlapping offsets is treated as not matching the ABI", (
   expect(decodeWithOffsets([64, 2 ** 255], part + part).args).toBeNull();
 });
 
+test("addresses and small integers out of range are decoded as 0.6.0 stored them", () => {
+  const events = eventsByTopic(["event Set(int16 indexed a, address b, (uint8 c)[1] d, uint56 e)"]);
+  const word = (value: bigint) => value.toString(16).padStart(64, "0");
+  const topics = [...Object.keys(events), `0x${word(2n ** 255n)}`];
+  const data = `0x${[BigInt(by), 2n ** 200n, 7n].map(word).join("")}`;
+  expect(createLogDecoder(events)({ topics, data }).args).toEqual({
+    a: -(2 ** 255),
+    b: by,
+    d: [{ c: 2 ** 200 }],
+    e: "7",
+  });
+});
+
 const abiValues: fc.Arbitrary<{ type: string; value: unknown }> = fc.letrec((tie) => ({
   one: fc.oneof(
     { maxDepth: 3 },
