@@ -24,6 +24,8 @@ import { fillSections, formatTable, type Table } from "./manual/markdown.ts";
 /** The fields that every report has. */
 type ReportHead = {
   readonly release: string;
+  /** Such as v26.15.1. */
+  readonly node: string;
   readonly etcdVersion: string | null;
   readonly machine: { readonly cores: number; readonly cpu: string };
 };
@@ -79,9 +81,9 @@ function createPerformanceSections(): Sections {
 /** Says below each table which programs and machine it has measured. */
 function addOrigins(sections: Sections): Sections {
   const entries = Object.entries(sections).map(([name, content]) => {
-    const { release, etcdVersion, machine } = readReport<ReportHead>(name);
+    const { release, node, etcdVersion, machine } = readReport<ReportHead>(name);
     const baseline = etcdVersion === null ? "" : ` and etcd ${etcdVersion}`;
-    const origin = `Release ${release}${baseline}, on ${machine.cores} cores (${machine.cpu}).`;
+    const origin = `Release ${release}${baseline}, on ${machine.cores} cores (${machine.cpu}), with Node.js ${node.slice(1)}.`;
     return [name, `${formatSection(content)}\n\n${origin}`];
   });
   return Object.fromEntries(entries);
