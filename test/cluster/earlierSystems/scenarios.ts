@@ -45,7 +45,7 @@ let keys = 0;
 
 export function newKey() {
   keys += 1;
-  const key = Hash.keccak256(Hex.fromNumber(keys));
+  const key = Hash.keccak256(Hex.fromNumber(keys, { size: 32 }));
   return { key, address: signerAddress(key) };
 }
 
