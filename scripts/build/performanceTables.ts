@@ -24,7 +24,7 @@ import { fillSections, formatTable, type Table } from "./manual/markdown.ts";
 /** The fields that every report has. */
 type ReportHead = {
   readonly release: string;
-  /** Such as v26.15.1. */
+  /** The version of Node.js, such as v26.15.1. */
   readonly node: string;
   readonly etcdVersion: string | null;
   readonly machine: { readonly cores: number; readonly cpu: string };

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import type { startCluster } from "../../scripts/local/launch.ts";
 
-/** Its content is kept until the next `npm ci`. Builds in it find the releases' packages beside them. */
+/** This folder holds the releases' builds, and beside them their packages, until the next `npm ci`. */
 export const releasesFolder = resolve("node_modules/.cache/releases");
 /** All releases up to this one run with its packages. They cannot run with the current ones. */
 const packagesCommit = "9a5cc60b";

@@ -13,5 +13,5 @@ export function resolveLocalhostNames(): void {
   });
 }
 
-/** For `--import`. A data URL is the same in a clone, in a bundle and in the installed package. */
+/** The argument of `--import`. A data URL is the same in a clone, in a bundle and in the installed package. */
 export const localhostNamesModule = `data:text/javascript;base64,${Buffer.from(`(${resolveLocalhostNames})()`).toString("base64")}`;
