@@ -159,6 +159,28 @@ test.each([
   expect(response).toContain(`"code":"${code}"`);
 });
 
+test("an impossible host is refused with what was expected", async () => {
+  const { open } = await start();
+  const socket = await open();
+  socket.write("GET / HTTP/1.1\r\nhost: a b\r\n\r\n");
+  expect(await nextResponse(socket)).toContain("expected a Host header with a name");
+});
+
+test.each([
+  "/a/../increment",
+  "/a/%2e%2E/increment",
+  "/a/.%2e/increment?forward=true",
+  "/%2e/increment",
+  "/a\\..\\increment",
+  "http://node/a/%2e./increment",
+])("the target %s is resolved as the URL standard says", async (target) => {
+  const { open, asked } = await start();
+  const socket = await open();
+  socket.write(increment(target));
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200/);
+  expect(asked).toHaveLength(1);
+});
+
 /**
  * The Node.js server that gets the next request. Tests shorten its limits after they have connected, because a slow
  * machine would exceed short limits during the handshake.
