@@ -97,6 +97,8 @@ export function quoted(value: unknown): string {
 }
 
 function stringifySafely(value: unknown): string {
+  // JSON would turn Infinity, which `1e999` parses to, into null.
+  if (typeof value === "number") return String(value);
   try {
     return JSON.stringify(truncateValue(value, { values: 64 })) ?? String(value);
   } catch {

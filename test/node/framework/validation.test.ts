@@ -7,6 +7,7 @@ const wholeNumberText = "a whole number from -9007199254740991 to 90071992547409
 test.each<[z.ZodType, unknown, string]>([
   [z.int().min(1).max(9), "x", 'expected a whole number from 1 to 9, got "x"'],
   [z.int().min(1).max(9), 10, "expected a whole number from 1 to 9, got 10"],
+  [z.int(), JSON.parse("1e999"), `expected ${wholeNumberText}, got Infinity`],
   [z.int(), undefined, `expected ${wholeNumberText}, got nothing`],
   [z.number().min(0), -1, "expected a number from 0, got -1"],
   [z.number().gt(0).multipleOf(0.5), 0.3, "expected a number above 0 in steps of 0.5, got 0.3"],
