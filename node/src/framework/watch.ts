@@ -8,7 +8,13 @@ import { findErasure } from "../store/erasures.ts";
 import type { Version } from "../store/version.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { versionsAfter } from "./changes.ts";
-import { executeQuery, type LocalStore, type QueryRequest, type QueryResponse } from "./query.ts";
+import {
+  executeQuery,
+  type LocalStore,
+  notATableError,
+  type QueryRequest,
+  type QueryResponse,
+} from "./query.ts";
 import { parseRowId, type Rows, readRow, type Source, source } from "./tables.ts";
 
 export type TableEvent =
@@ -40,7 +46,8 @@ export function watchTable(
 ): WatchBatch | QueryResponse {
   const response = executeQuery(definition, call, request, local);
   if (response.status !== 200) return response;
-  const rows = response.value as Rows<unknown> & { readonly [source]: Source };
+  const rows = response.value as (Rows<unknown> & { readonly [source]?: Source }) | null;
+  if (rows?.[source] === undefined) throw notATableError(definition, call);
   const { at } = local;
   const { keyPrefix, field } = rows[source];
   const compacted = Math.max(at.compacted, findErasure(local.store, at, keyPrefix).watchFrom);

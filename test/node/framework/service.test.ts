@@ -104,6 +104,16 @@ test("a command that throws or returns a promise writes nothing", () => {
   expect(cluster.call("GET /notes").body).toEqual({});
 });
 
+test.each([5, null, { count: 5 }])("a watch that returns %j fails, and names query", (value) => {
+  const notes = service("notes", { notes: table(z.string()) }).watch(
+    "GET /notes",
+    () => value as never,
+  );
+  expect(() => inMemory([notes]).call("GET /notes")).toThrow(
+    /^notes: the watch GET \/notes returned no table: .* with \.query$/,
+  );
+});
+
 test("rows in an older format are read through defaults or an upgrade function, and are not rewritten", () => {
   const shape = z.object({ text: z.string() });
   const before = service("notes", { notes: table(z.object({ note: z.string() })) }).command(
