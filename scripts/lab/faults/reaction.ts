@@ -110,7 +110,11 @@ function checkMinorityNode({ number, status, trouble }: ObservedNode): string | 
 
 function checkMajorityNode(member: ObservedNode, leader: ObservedNode | null): string | null {
   const { number, trouble, status } = member;
-  if (trouble !== null) return `${nodeName(number)} does not serve: ${trouble}`;
+  if (trouble !== null) {
+    // A node's own reason, such as a missing leader, may not hold for the others.
+    const reason = status === null ? trouble : `it reports "${trouble}"`;
+    return `${nodeName(number)} does not serve: ${reason}`;
+  }
   if (leader === null) return `${nodeName(number)} has no reachable leader`;
   if (status?.leader?.endpoint === leader.url) return null;
   return `${nodeName(number)} does not follow ${nodeName(leader.number)} yet`;

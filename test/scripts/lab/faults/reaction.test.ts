@@ -55,7 +55,7 @@ test("a node that should serve but is down or unhealthy is reported by name", ()
   expect(findUnmetExpectation(killed, withAnyLeader([1, 2, 3]))).toBe("node3 does not serve: down");
   const starting = withNode(healthyObservation, 2, { trouble: "the node is starting" });
   expect(findUnmetExpectation(starting, withAnyLeader([1, 2, 3]))).toContain(
-    "node2 does not serve: the node is",
+    'node2 does not serve: it reports "the node is',
   );
 });
 
