@@ -33,9 +33,11 @@ export function createDashboard(simulation: Simulation): Hono {
       return text(`Deleted ${lost.length} simulated CVMs and their disks.\n`);
     })
     .delete("/cvm", async ({ req, text }) => {
-      const cvm = cvms.all.find(({ id, name }) => [id, name].includes(req.query("id") ?? ""));
+      const wanted = req.query("id") ?? "";
+      const cvm = cvms.all.find(({ id, name }) => [id, name].includes(wanted));
       if (cvm === undefined) {
         const rows = cvms.all.map(({ id, name, machine }) => `  ${id}  ${name}  on ${machine}\n`);
+        if (wanted === "") return text(`To delete a CVM, give its id or name:\n${rows.join("")}`);
         return text(`error: expected the id or the name of one CVM:\n${rows.join("")}`, 404);
       }
       await cvms.lose(cvm);

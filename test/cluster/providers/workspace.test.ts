@@ -110,7 +110,8 @@ test("the account has room for eight CVMs, and a deleted one frees its place", a
     run(`${cli} deploy --phala --account operator --dry-run ${options}`);
   expect(await plan("--members 5")).toMatch(/node4 +prod2.*node5 +prod1/s);
   await expect(plan("--members 9")).rejects.toThrow("CVMs leaves 5");
-  await expect(run("sh deployment/delete-cvm.sh")).rejects.toThrow("-node3  on prod1");
+  expect(await run("sh deployment/delete-cvm.sh")).toContain("-node3  on prod1");
+  await expect(run("sh deployment/delete-cvm.sh node9")).rejects.toThrow("-node3  on prod1");
   await run(`sh deployment/delete-cvm.sh "cluster-\${CONTRACT:2:8}-node3"`);
   await expect(plan("--remove node3 --members 9")).rejects.toThrow("CVMs leaves 6");
 });
