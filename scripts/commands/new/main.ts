@@ -33,7 +33,8 @@ export async function main(args: readonly string[]): Promise<Result> {
     `  cd ${shellWord(folderArgument)}`,
     "  npm install",
     "  npm test",
-    "  npm start",
+    "  npm start          # runs it on three local members",
+    "  npm run rehearse   # deploys it to a simulated cloud",
   ].join("\n");
   const files = (await readdir(folder)).toSorted();
   return { exitCode: exitCodes.success, document: { name, folder, files }, text };
