@@ -184,6 +184,14 @@ function formatScript(
     ...formatExports(exported),
     ...formatAssignments(ofGuides),
     `cd ${shellWord(workspace)}`,
+    // Only for a person: a script that enters the workspace keeps its own output.
+    "case $- in *i*)",
+    '  if [ -f "$DSTACK_CLUSTER_REHEARSAL" ]; then',
+    '    echo "This terminal is now in the rehearsal, in $PWD. Edit and test your files in another one." >&2',
+    "  else",
+    '    echo "warning: this rehearsal has ended. Start a new one in another terminal, and source its enter.sh." >&2',
+    "  fi",
+    "esac",
     "",
   ].join("\n");
 }

@@ -115,3 +115,11 @@ test("the account has room for eight CVMs, and a deleted one frees its place", a
   await run(`sh deployment/delete-cvm.sh "cluster-\${CONTRACT:2:8}-node3"`);
   await expect(plan("--remove node3 --members 9")).rejects.toThrow("CVMs leaves 6");
 });
+
+test("a person who enters the workspace is told so, and is warned once the rehearsal has ended", async () => {
+  const enter = () =>
+    openTerminal(clone, "bash --norc -ic '. deployment/rehearsal/enter.sh' 2>&1").ended;
+  expect(await enter()).toMatch(/now in the rehearsal, in .*rehearsal-workspace\./);
+  await terminals[0]?.pressCtrlC();
+  expect(await enter()).toContain("warning: this rehearsal has ended");
+});
