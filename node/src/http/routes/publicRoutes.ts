@@ -35,8 +35,8 @@ export function findPublicRoutesProblem(
   );
   if (unknown.length === 0) return null;
   const declared = services.flatMap(({ calls }) => calls.map(({ route }) => route));
-  const examples = [...ownRoutes, ...declared.slice(-8)].join(", ");
-  return `PUBLIC_ROUTES: ${unknown.join(", ")} cannot be public; expected routes that a service declares, or the node's status or health, such as ${examples}`;
+  const examples = [...declared.slice(-8), ...ownRoutes].join(", ");
+  return `PUBLIC_ROUTES: ${unknown.join(", ")} cannot be public, because no service declares such a route; expected a service's route, or the node's status or health, such as ${examples}`;
 }
 
 /**
