@@ -131,15 +131,14 @@ export function newCommand({
     .addHelpText("after", `\n${helpFooter.join("\n")}`)
     .exitOverride(({ exitCode, code, message }) => {
       if (exitCode === 0) throw new HelpWanted(help.trimEnd());
+      const seeHelp = `; see \`dstack-cluster ${name} --help\``;
       if (code !== "commander.help") {
         const problem = message.replace(/^error: /, "").replace("\n", " ");
-        const hint = code.startsWith("commander.unknown")
-          ? `; see \`dstack-cluster ${name} --help\``
-          : "";
-        throw new UsageError(`${problem}${hint}`);
+        const isUnexpected = /^commander\.(unknown|excess)/.test(code);
+        throw new UsageError(isUnexpected ? `${problem.replace(/\.$/, "")}${seeHelp}` : problem);
       }
       printError(help);
-      throw new UsageError("expected one of these commands");
+      throw new UsageError(`expected a command${seeHelp}`);
     });
 }
 

@@ -90,6 +90,8 @@ test.for([
 test("a missing subcommand lists the available ones", () => {
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());
-  expect(() => parseAction("chain")).toThrow("expected one of these commands");
+  expect(() => parseAction("chain")).toThrow(
+    "expected a command; see `dstack-cluster fault --help`",
+  );
   expect(stderr.mock.calls.join("")).toMatch(/^Usage: dstack-cluster fault chain/);
 });
