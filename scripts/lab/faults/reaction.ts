@@ -66,7 +66,7 @@ function findUnrecordedLeader({ nodes, head }: Observation): string | null {
     (node) => node.trouble === null && !isImpaired(node) && node.status?.leader?.recorded === false,
   );
   if (waiting === undefined) return null;
-  return `${nodeName(waiting.number)} does not see its leader on the contract yet`;
+  return `${nodeName(waiting.number)} does not see its leader on the contract yet, for which most RPC providers must work`;
 }
 
 /**

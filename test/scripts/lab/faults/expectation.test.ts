@@ -174,7 +174,7 @@ test("the contract is expected to name the leader, unless the chain is down or t
   const expected = expectRunningNodes(healthyObservation);
   const unrecorded = withNode(healthyObservation, 2, { status: unrecordedLeaderStatus });
   expect(findUnmetExpectation(unrecorded, expected)).toBe(
-    "node2 does not see its leader on the contract yet",
+    "node2 does not see its leader on the contract yet, for which most RPC providers must work",
   );
   expect(findUnmetExpectation({ ...unrecorded, head: null }, expected)).toBeNull();
   const marks = [{ text: "RPC is unreachable", hampers: true }];
