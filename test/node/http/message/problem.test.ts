@@ -66,7 +66,7 @@ test.each([
   ['{"by": -3}', `${byExpected} -3`],
   ['{"by": 1.5}', `${byExpected} 1.5`],
   ['{"by": 2147483648}', `${byExpected} 2147483648`],
-  ['{"by": 1e400}', `${byExpected} null`],
+  ['{"by": 1e400}', `${byExpected} Infinity`],
   ['{"by": "1"}', `${byExpected} "1"`],
   ['{"by": null}', `${byExpected} null`],
   ['{"by": [1]}', `${byExpected} [1]`],
