@@ -3,6 +3,7 @@ import { inflateRawSync } from "node:zlib";
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import type { Configuration } from "../../scripts/contracts/membershipCreation.ts";
+import { membership as release070 } from "./builds/8db5591e.ts";
 import { membership as release060 } from "./builds/9a5cc60b.ts";
 import { membership as release030 } from "./builds/90b2704d.ts";
 import { membership as release040 } from "./builds/0082f1d0.ts";
@@ -20,6 +21,7 @@ const builds = {
   "0082f1d0": release040,
   d88a4d09: release050,
   "9a5cc60b": release060,
+  "8db5591e": release070,
 } as const;
 export type Release = keyof typeof builds;
 

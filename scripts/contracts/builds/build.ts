@@ -16,6 +16,7 @@ import { clusterGovernanceBytecode, clusterTokenBytecode } from "../governance.b
 import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
 import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
+import { release as release070 } from "./8db5591e.ts";
 import { release as release030 } from "./90b2704d.ts";
 import { release as release020 } from "./4838b3b4.ts";
 import { release as release010 } from "./e48c7c7e.ts";
@@ -85,7 +86,7 @@ export const currentBuild: Build = {
  * What each release after the first changed in the build before it, oldest first. Each file is named after the release's
  * commit. A release that changed nothing has no file.
  */
-const releasedChanges: readonly BuildChanges[] = [release020, release030];
+const releasedChanges: readonly BuildChanges[] = [release020, release030, release070];
 
 /**
  * @param getCreation returns the contract's address and creation data for a given build

@@ -8,7 +8,7 @@ import { readJson } from "../../lib/readJson.ts";
 export type ServiceProject = {
   readonly folder: string;
   readonly name: string;
-  /** The source of dstack-cluster in its package.json, such as `file:dstack-cluster-0.7.0.tgz`. */
+  /** The source of dstack-cluster in its package.json, such as `file:dstack-cluster-0.8.0.tgz`. */
   readonly dependency: string;
 };
 
