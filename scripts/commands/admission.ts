@@ -1,8 +1,7 @@
 /** `admission`: authenticates a workload to a cluster's store by its quote, and writes its client certificate. */
-import { writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
-import { makeFolder } from "../../node/src/lib/folder.ts";
 import { EnclaveError } from "../../node/src/tee/keyProof.ts";
 import { admit } from "../clusterAccess/admit.ts";
 import { findMembers } from "../clusterAccess/find.ts";
@@ -67,7 +66,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     if (!isUnreachable || agent !== undefined) throw error;
     throw new Error(`${error.message}; ${suggestAgent(dataDir)}`, { cause: error });
   });
-  await makeFolder(dir);
+  await mkdir(dir, { recursive: true });
   const [certificateFile, keyFile] = [join(dir, "workload.pem"), join(dir, "workload-key.pem")];
   await writeFile(keyFile, key, { mode: 0o600 });
   await writeFile(certificateFile, certificate);

@@ -1,9 +1,8 @@
 /** The folders that serve as the nodes' disks. Each is a separate file system, if mounting is possible. */
 import { execFileSync } from "node:child_process";
 import { constants, readdirSync } from "node:fs";
-import { cp, lstat, rm, statfs, writeFile } from "node:fs/promises";
+import { cp, lstat, mkdir, rm, statfs, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { makeFolder } from "../../node/src/lib/folder.ts";
 
 /** The store grows throughout a run, and a node that has lost data needs room for two copies. Only used space takes memory. */
 const sizeBytes = 4 * 1_024 ** 3;
@@ -27,7 +26,7 @@ export type SmallDisks = {
  * @throws Error if they cannot be made
  */
 export async function openSmallDisks(folders: readonly string[]): Promise<SmallDisks> {
-  for (const folder of folders) await makeFolder(folder);
+  for (const folder of folders) await mkdir(folder, { recursive: true });
   const mounted: string[] = [];
   return {
     unfillableReason: mountAll(folders, mounted),

@@ -4,11 +4,10 @@
  */
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { makeFolder } from "../../node/src/lib/folder.ts";
 import { describeError, StartError } from "./failure.ts";
 import { withProgress } from "./progress.ts";
 import { printError } from "./terminal.ts";
@@ -54,7 +53,7 @@ export async function npmProgram(
  * to finish wins.
  */
 async function fetchInto(folder: string, packageSpec: string): Promise<void> {
-  await makeFolder(dirname(folder));
+  await mkdir(dirname(folder), { recursive: true });
   const stagingDir = await mkdtemp(`${folder}.`);
   try {
     const options = ["--ignore-scripts", "--no-save", "--no-audit", "--no-fund", "--no-global"];

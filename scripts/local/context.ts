@@ -1,7 +1,7 @@
 /** The context that all steps of a cluster's start share. It is created after all preconditions have been checked. */
 
-import { rm } from "node:fs/promises";
-import { makeFolder } from "../../node/src/lib/folder.ts";
+import { mkdir, rm } from "node:fs/promises";
+import { resolve } from "node:path";
 import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
 import {
@@ -97,7 +97,7 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
       `there is no cluster to recover in ${layout.dataDir}: expected the --data-dir with the backup's chain and contract; to fill a new cluster, use \`start\` and \`restore\``,
     );
   }
-  const [createdFolder] = await makeFolder(layout.dataDir);
+  const createdFolder = await mkdir(layout.dataDir, { recursive: true });
   const release = lockDataDir(layout);
   try {
     const context = await createContext(options, layout);

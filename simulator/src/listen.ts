@@ -1,8 +1,7 @@
 /** Listens on Unix sockets and TCP ports. */
-import { chmod, lstat, unlink } from "node:fs/promises";
+import { chmod, lstat, mkdir, unlink } from "node:fs/promises";
 import { connect, type Server as TcpServer } from "node:net";
 import { dirname } from "node:path";
-import { makeFolder } from "../../node/src/lib/folder.ts";
 
 export type Server = TcpServer & { closeAllConnections(): void };
 
@@ -20,7 +19,7 @@ export async function listen(server: Server, address: Address): Promise<void> {
     const { host, port } = address;
     return bind(server, `tcp://${host}:${port}`, () => server.listen(port, host));
   }
-  await makeFolder(dirname(address.path));
+  await mkdir(dirname(address.path), { recursive: true });
   await clearStaleSocket(address.path);
   await bind(server, address.path, () => server.listen(address.path));
   if (address.mode !== null) await chmod(address.path, address.mode);

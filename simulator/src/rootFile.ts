@@ -1,8 +1,7 @@
 /** Writes the development root certificate to a file, for verifiers that are configured to trust it. */
-import { readFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
-import { makeFolder } from "../../node/src/lib/folder.ts";
 
 export function rootFilePath(socketDir: string): string {
   return join(socketDir, "attestation-root.pem");
@@ -16,7 +15,7 @@ export async function writeRootFile(socketDir: string, pem: string): Promise<voi
   const path = rootFilePath(socketDir);
   const existingPem = await readFile(path, "utf8").catch(nullIfMissing);
   if (existingPem === pem) return;
-  await makeFolder(socketDir);
+  await mkdir(socketDir, { recursive: true });
   await writeDurably(path, pem);
 }
 

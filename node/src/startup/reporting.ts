@@ -1,9 +1,10 @@
 /** Opens the process's log and the record of its exits, which have to work with an unusable configuration too. */
+
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
 import { createSecretFilter } from "../config/secretFilter.ts";
 import type { Environment } from "../config/values.ts";
-import { makeFolder } from "../lib/folder.ts";
 import type { Log } from "../runtime/ports.ts";
 import type { ExitReport } from "../runtime/report/memberLog.ts";
 import { createLogFileWriter } from "../telemetry/logFile.ts";
@@ -28,7 +29,7 @@ export async function openReporting(
   // Outside a CVM, whatever runs the node keeps its output and its exit code.
   const dataDir = readCvmVariables(environment)?.DATA_DIR;
   const folder = dataDir === undefined ? null : join(dataDir, "logs");
-  if (folder !== null) await makeFolder(folder).catch(() => undefined);
+  if (folder !== null) await mkdir(folder, { recursive: true }).catch(() => undefined);
   const processRecord = openProcessRecord(folder, environment);
   const recentLog = openRecentLog(folder);
   const hideSecrets = createSecretFilter(environment);

@@ -4,8 +4,8 @@
  * Each line is written before the call returns, so the last lines are not lost when a node exits. pino's rotating
  * transports would write later, from a separate thread.
  */
-import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { appendFileSync, mkdirSync, renameSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { getErrorMessage } from "../errors.ts";
 
 export const logFileNames = { current: "node.log", previous: "node.previous.log" } as const;
@@ -24,7 +24,7 @@ export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
   return (line: string): string | null => {
     try {
       const bytes = statSync(file, { throwIfNoEntry: false })?.size;
-      if (bytes === undefined) makeFolderSync(resolve(folder));
+      if (bytes === undefined) mkdirSync(folder, { recursive: true, mode: 0o700 });
       else if (bytes + Buffer.byteLength(line) > bytesMax) {
         renameSync(file, join(folder, logFileNames.previous));
       }
@@ -37,11 +37,4 @@ export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
       return `LOG_DIR: expected a directory that this user can write; until then, logs go only to standard output: ${getErrorMessage(error)}`;
     }
   };
-}
-
-/** Creates one folder at a time, for the reason explained at `makeFolder`. */
-function makeFolderSync(folder: string): void {
-  if (existsSync(folder)) return;
-  makeFolderSync(dirname(folder));
-  mkdirSync(folder, 0o700);
 }

@@ -1,7 +1,7 @@
 /** Compares generated pages with the files on disk, and writes them. */
 import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { isGeneratedPage } from "./markdown.ts";
 
 /** Maps each page's path from the repository's root to its whole text. */
@@ -33,7 +33,7 @@ export async function updatePages(pages: Pages, root = repositoryRoot): Promise<
     if (text === undefined) {
       rmSync(file);
     } else {
-      await makeFolder(dirname(file));
+      await mkdir(dirname(file), { recursive: true });
       writeFileSync(file, text);
     }
   }

@@ -3,10 +3,10 @@
  * machine's cores and disk, so results are comparable only within a run. No result is checked against a threshold.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { measureAnchored } from "../../lab/bench/anchored/measure.ts";
 import { tabulateAnchored } from "../../lab/bench/anchored/report.ts";
 import { startDstackCluster } from "../../lab/bench/dstackCluster.ts";
@@ -115,7 +115,7 @@ async function startSystems(
   { options, etcd, dataDir }: BenchSetup,
   systems: BenchSystem[],
 ): Promise<void> {
-  await makeFolder(dataDir);
+  await mkdir(dataDir, { recursive: true });
   const withProxy = options.recovery !== null;
   const { tls, production } = options;
   systems.push(await startDstackCluster(join(dataDir, "ours"), { withProxy, tls, production }));
@@ -342,7 +342,7 @@ async function runScaleTests(
 ): Promise<Result> {
   const { options, etcd, dataDir } = setup;
   const { size, seconds, warmUp } = options;
-  await makeFolder(dataDir);
+  await mkdir(dataDir, { recursive: true });
   const figures = await runScale({
     parts,
     size,

@@ -1,7 +1,8 @@
 /** `chaos`: runs a cluster with clients and faults, checks the history, and saves the evidence. */
+
+import { mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { buildReservationMs, findBasePort } from "../../clusterAccess/ports.ts";
 import { closeConnections } from "../../lab/chaos/clients/call.ts";
 import { judge } from "../../lab/chaos/judge/judge.ts";
@@ -153,7 +154,7 @@ const exitCodeByVerdict = {
 async function createRunFolder({ out, seed }: ChaosOptions): Promise<string> {
   const timestamp = new Date().toISOString().slice(0, 19).replaceAll(":", "-");
   const folder = join(resolve(out), `${timestamp}-seed-${seed}`);
-  await makeFolder(folder);
+  await mkdir(folder, { recursive: true });
   return folder;
 }
 

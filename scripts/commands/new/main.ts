@@ -1,8 +1,7 @@
 /** Creates a repository for a service from the files in `template/`. */
-import { cp, lstat, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { isServiceName } from "../../../node/src/framework/builder.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -21,7 +20,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const name = basename(folder);
   requireUsableName(name);
   await requireEmpty(folder);
-  const [createdFolder] = await makeFolder(folder);
+  const createdFolder = await mkdir(folder, { recursive: true });
   try {
     await writeTemplate(folder, name);
   } catch (error) {

@@ -3,10 +3,9 @@
  * it the options and the real `deploy`.
  */
 import { randomBytes } from "node:crypto";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { findBasePort, getInitialNodeNumbers, getPccsPort } from "../../clusterAccess/ports.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
 import type { Result } from "../../lib/command.ts";
@@ -62,7 +61,7 @@ async function runMachines(
   const pccsPort = getPccsPort(basePort);
   const options = await adaptOptions(prepared, { names, pccsPort, rootPassword });
   const logDir = join(options.dir, "logs");
-  await makeFolder(logDir);
+  await mkdir(logDir, { recursive: true });
   const processes = createProcesses(await findPrograms(undefined), logDir);
   signal.throwIfAborted();
   // The sockets' paths must be short, so this folder is not in the deployment's.

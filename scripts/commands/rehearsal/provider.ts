@@ -2,9 +2,8 @@
 
 import assert from "node:assert";
 import { once } from "node:events";
-import { cp, rm } from "node:fs/promises";
+import { cp, mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
@@ -152,7 +151,7 @@ function withRecordedOptions(
 
 /** @throws Error while a rehearsal that was kept still uses the folder */
 async function requireUnused(logDir: string): Promise<void> {
-  await makeFolder(logDir);
+  await mkdir(logDir, { recursive: true });
   lockDirectory(logDir).release();
 }
 

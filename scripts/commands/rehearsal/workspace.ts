@@ -4,9 +4,8 @@
  * it by sourcing a script, which also sets the guides' variables. `adaptCommand.ts` deals with the commands there.
  */
 import { existsSync } from "node:fs";
-import { cp, realpath, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, realpath, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { foundryProgram } from "../../lib/foundry.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
 import { shellWord } from "../../lib/shellWord.ts";
@@ -50,7 +49,7 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   const dir = await realpath(options.dir);
   const workspace = `${dir}-workspace`;
   await rm(workspace, { recursive: true, force: true });
-  await makeFolder(join(workspace, "compose"));
+  await mkdir(join(workspace, "compose"), { recursive: true });
   await writeFile(join(workspace, ".gitignore"), "*\n");
   await symlink(dir, join(workspace, "deployment"));
   for (const name of ["releases.json", "releases"])
@@ -108,7 +107,7 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
 
 /** Stands in for a holder's clone of the owner's repository, and needs no `git pull`. */
 async function linkClone(workspace: string, holder: string): Promise<void> {
-  await makeFolder(join(workspace, holder));
+  await mkdir(join(workspace, holder), { recursive: true });
   for (const name of ["deployment", "compose", "node_modules"])
     await symlink(join("..", name), join(workspace, holder, name));
 }
@@ -122,7 +121,7 @@ export async function closeWorkspace(dir: string): Promise<void> {
 /** With a package.json here, npx runs these programs, and npm does not reach the scripts of the clone. */
 async function writePrograms(workspace: string, marker: Variables): Promise<void> {
   const folder = join(workspace, "node_modules/.bin");
-  await makeFolder(folder);
+  await mkdir(folder, { recursive: true });
   const preversion =
     "echo 'error: this terminal is in a rehearsal: set the version in another one' >&2; exit 1";
   await writeFile(

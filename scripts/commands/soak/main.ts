@@ -3,9 +3,9 @@
  * show: growing memory, handles, files or latency, and lost writes.
  */
 import { createWriteStream, rmSync, writeFileSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { findBasePort } from "../../clusterAccess/ports.ts";
 import { createCounterClient, startLoad } from "../../lab/soak/load.ts";
 import { sampleNode } from "../../lab/soak/sampler.ts";
@@ -34,7 +34,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseSoakOptions(args);
   const interrupted = abortOnSignal();
   const dataDir = join(options.out, "cluster");
-  await makeFolder(options.out);
+  await mkdir(options.out, { recursive: true });
   let cluster: Cluster | null = null;
   try {
     const { nodes: nodeCount } = options;

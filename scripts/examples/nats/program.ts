@@ -2,10 +2,9 @@
  * Runs a job on a worker that listens on NATS. That worker gets `{jobId, dockerImage, inputFileCID}` and more,
  * fetches the inputs from `/ipfs/CID` at any member, and replies `{exitCode, output, files}`, with each file in base64.
  */
-import { writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Program } from "../../operations/worker/program.ts";
 import { request } from "./exchange.ts";
@@ -24,7 +23,7 @@ export function natsProgram(server: string, subject: string): Program {
     const response = await request({ server, subject, text: JSON.stringify(message) }, signal);
     const { files, ...programExit } = replySchema.parse(JSON.parse(response));
     for (const path of resultPaths.parse(Object.keys(files))) {
-      await makeFolder(dirname(join(output, path)));
+      await mkdir(dirname(join(output, path)), { recursive: true });
       await writeFile(join(output, path), files[path] ?? "", "base64");
     }
     return { exitCode: programExit.exitCode, output: programExit.output.slice(-65_536) };

@@ -1,8 +1,8 @@
 /** etcd as a system under test: members of version 3.5 or later, with default settings. */
 import { execFileSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { delimiter, join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { findBasePort, host } from "../../clusterAccess/ports.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { anyKey } from "../../clusterAccess/tls.ts";
@@ -108,7 +108,7 @@ export async function startEtcd(
     });
   const services = positions.map(createService);
   const etcdProcesses = { supervisor, services, urls, network };
-  await makeFolder(dataDir);
+  await mkdir(dataDir, { recursive: true });
   const members = services.map((service) => toMember(supervisor, service));
   async function addMember(): Promise<void> {
     const position = members.length;

@@ -1,6 +1,7 @@
 /** The folders, ports and names of a containerized cluster under test. */
+
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import {
   getChainPort,
@@ -75,7 +76,7 @@ export async function makeFolders(layout: ContainerLayout): Promise<void> {
     logs,
     ...nodes.map(({ disk }) => disk),
   ]) {
-    await makeFolder(folder);
+    await mkdir(folder, { recursive: true });
   }
 }
 

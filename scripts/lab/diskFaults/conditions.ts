@@ -1,8 +1,9 @@
 /** Makes the nodes' disks slow or full, through the files that `diskPreload.ts` reads. */
+
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { Command } from "../../lib/child.ts";
 import type { DiskCondition } from "./diskPreload.ts";
@@ -26,7 +27,7 @@ export function createDiskConditions(folder: string): DiskConditions {
   const filePath = (number: number) => join(folder, conditionFileName(number));
 
   async function set(number: number, condition: DiskCondition): Promise<void> {
-    await makeFolder(folder);
+    await mkdir(folder, { recursive: true });
     // Replace the file atomically, so that a node never reads a partial file.
     await writeDurably(filePath(number), JSON.stringify(condition));
   }

@@ -1,8 +1,9 @@
 /** Shifts the nodes' wall clocks, through the files that `clockPreload.ts` reads. */
+
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
@@ -30,7 +31,7 @@ export function createClocks(folder: string): Clocks {
   const filePath = (number: number) => join(folder, clockFileName(number));
 
   async function set(number: number, offsetMs: number): Promise<void> {
-    await makeFolder(folder);
+    await mkdir(folder, { recursive: true });
     // Replace the file atomically, so that a node never reads a partial number.
     await writeDurably(filePath(number), String(offsetMs));
     offsets.set(number, offsetMs);

@@ -2,7 +2,6 @@
 import { createHash } from "node:crypto";
 import {
   copyFileSync,
-  existsSync,
   linkSync,
   mkdirSync,
   readFileSync,
@@ -10,10 +9,9 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { mkdtemp, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { findPackages, type Package, type Packages } from "./findPackages.ts";
 import { listFiles } from "./listFiles.ts";
 
@@ -38,7 +36,7 @@ export async function copyProgram(program: Program, folder: string): Promise<str
   if (await hasSources(copy, sources)) return copy;
 
   await rm(copy, { recursive: true, force: true });
-  await makeFolder(folder);
+  await mkdir(folder, { recursive: true });
   const staging = await mkdtemp(`${copy}.`);
   await Promise.all([writeSources(sources, staging), copyPackages(packages, staging)]);
   await rename(staging, copy);
@@ -118,12 +116,9 @@ function linkOrCopy(file: string, target: string): void {
 }
 
 async function makeParentFolders(root: string, files: readonly string[]): Promise<void> {
-  function make(folder: string): void {
-    if (existsSync(folder)) return;
-    make(dirname(folder));
-    mkdirSync(folder);
-  }
-  await mapInBatches([...new Set(files.map(dirname))], (folder) => make(join(root, folder)));
+  await mapInBatches([...new Set(files.map(dirname))], (folder) =>
+    mkdirSync(join(root, folder), { recursive: true }),
+  );
 }
 
 /**

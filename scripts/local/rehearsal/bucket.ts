@@ -1,7 +1,7 @@
 /** A bucket for the scheduled backups of a rehearsal. The `minio` on the user's PATH serves it. */
 import { randomBytes } from "node:crypto";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Processes } from "./processes.ts";
@@ -26,7 +26,7 @@ export async function startBucket(
 ): Promise<Bucket> {
   const objects = join(folder, "objects");
   // MinIO takes each folder in its directory for a bucket.
-  await makeFolder(join(objects, bucketName));
+  await mkdir(join(objects, bucketName), { recursive: true });
   const password = randomBytes(16).toString("hex");
   const { PATH = "" } = process.env;
   await processes.start("minio", ["server", "--address", `${host}:${port}`, objects], {

@@ -3,10 +3,9 @@
  * deployment's app-compose.json, and runs the node as a process with the variables of its container.
  */
 import { randomUUID } from "node:crypto";
-import { rm, writeFile } from "node:fs/promises";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { simulatedVariables } from "../../../node/src/config/measuredVariables.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { attestationRoot, guestSocket } from "../../clusterAccess/layout.ts";
 import { getNodePorts, host } from "../../clusterAccess/ports.ts";
@@ -61,7 +60,7 @@ export async function createMachine(
   const { http, peer } = ports;
   const [url, agent, disk] = [`https://${host}:${http}`, `${name}-agent`, join(scratch, name)];
   const healthFile = join(disk, "health");
-  await makeFolder(join(disk, "keys"));
+  await mkdir(join(disk, "keys"), { recursive: true });
 
   const ownVariables = getOwnVariables(options, disk);
 

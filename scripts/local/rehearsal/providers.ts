@@ -1,6 +1,6 @@
 /** Starts all that `deploy --phala` and `deploy --vmm` talk to: a chain with its RPC providers, a KMS, a gateway and the providers' APIs. */
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { listRpcUrls, localRpcUrl } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
 import {
@@ -104,7 +103,7 @@ export async function startSimulatedProviders(
   }
   try {
     resolveLocalhostNames();
-    await makeFolder(logDir);
+    await mkdir(logDir, { recursive: true });
     // The sockets' paths must be short, so this folder is not in the deployment's.
     const scratch = await mkdtemp(join(tmpdir(), "rehearsal-"));
     cleanups.push(() => rm(scratch, { recursive: true, force: true }));

@@ -5,9 +5,9 @@
  * node's own checks, and the members go on serving if one fails. They are then killed, because one of them may hang.
  */
 import { once } from "node:events";
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { dirname, join, relative } from "node:path";
+import { join, relative } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Layout } from "../../clusterAccess/layout.ts";
@@ -150,7 +150,7 @@ async function findFreePort(): Promise<number> {
 
 function createVersion(folder: string): string {
   rmSync(folder, { recursive: true, force: true });
-  for (const path of [dirname(folder), folder]) if (!existsSync(path)) mkdirSync(path);
+  mkdirSync(folder, { recursive: true });
   return folder;
 }
 

@@ -1,7 +1,6 @@
 /** Writes the files of a result into a folder. Their names come from a worker, and are not trusted. */
-import { constants, copyFile, lstat, readFile, writeFile } from "node:fs/promises";
+import { constants, copyFile, lstat, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Content } from "../worker/content.ts";
@@ -32,7 +31,7 @@ export async function writeResult(
   job: ResultFiles,
   dir: string,
 ): Promise<readonly UnwrittenPath[]> {
-  await makeFolder(dir);
+  await mkdir(dir, { recursive: true });
   const { signal } = new AbortController();
   // Write the files named by CID first, because one file's path may equal another file's CID.
   for (const cid of new Set(job.result)) {
@@ -54,7 +53,7 @@ async function copyInside(dir: string, cid: string, path: string): Promise<void>
   for (const segment of path.split("/").slice(0, -1)) {
     folder = join(folder, segment);
     const stats = await lstat(folder).catch(() => null);
-    if (stats === null) await makeFolder(folder);
+    if (stats === null) await mkdir(folder, { recursive: true });
     else if (!stats.isDirectory()) throw new Error(`${folder} is a file or a link, not a folder`);
   }
   const [from, to] = [join(dir, cid), join(dir, path)];

@@ -1,7 +1,6 @@
 /** The source of a release: a commit, and never the working tree. */
-import { rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { describeError } from "../../lib/failure.ts";
 import { run } from "./tools.ts";
 
@@ -39,7 +38,7 @@ export async function exportCommit(
   commit: Pick<Commit, "id">,
   folder: string,
 ): Promise<void> {
-  await makeFolder(folder);
+  await mkdir(folder, { recursive: true });
   const archive = join(folder, "..", `${commit.id}.tar`);
   // The user's settings for line ends must not change the files.
   const GIT_CONFIG_PARAMETERS =

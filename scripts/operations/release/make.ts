@@ -1,8 +1,7 @@
 /** Makes a release from a commit: the image, a template of app-compose.json, and the record. */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { buildTemplate } from "./appCompose.ts";
 import { listUncommitted } from "./commit.ts";
 import { computeComposeHash, findUnpinnedInputs } from "./composeHash.ts";
@@ -141,7 +140,7 @@ async function buildAndRecord(
     );
   // The template is written first, so that the record never names a missing file.
   const file = join(dirname(record), path);
-  await makeFolder(dirname(file));
+  await mkdir(dirname(file), { recursive: true });
   await writeFile(file, template);
   if (updatedReleases !== null) await writeReleases(record, updatedReleases);
   return { release, isNew: updatedReleases !== null };

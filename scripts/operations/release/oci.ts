@@ -9,12 +9,11 @@
  */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
-import { link, readFile, realpath, rm, stat, writeFile } from "node:fs/promises";
+import { link, mkdir, readFile, realpath, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { z } from "zod";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 
 export type ImageIdentity = {
   /** `sha256:` and 64 hex digits: the manifest's digest, which `image: name@…` names. */
@@ -51,7 +50,7 @@ export async function writeLayout(
   tag: string,
   layout: string,
 ): Promise<ImageIdentity> {
-  await makeFolder(join(layout, "blobs/sha256"));
+  await mkdir(join(layout, "blobs/sha256"), { recursive: true });
   const images = savedSchema.parse(await readJson(join(saved, "manifest.json")));
   // An engine may put its default registry before the name.
   const image = images.find(({ RepoTags }) => RepoTags.some((name) => name.endsWith(tag)));

@@ -10,9 +10,9 @@
  * memory, nor V8's code cache, whose bytes differ from build to build.
  */
 import { readFileSync, writeFileSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { stripTypeScriptTypes } from "node:module";
 import { dirname, join, normalize } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 
 /**
  * Matches double quotes only, because Biome formats imports that way. It may break the line after a parenthesis. The
@@ -78,7 +78,7 @@ export async function stripPrograms(
 }
 
 async function write(target: string, content: string | Buffer): Promise<void> {
-  await makeFolder(dirname(target));
+  await mkdir(dirname(target), { recursive: true });
   writeFileSync(target, content);
 }
 

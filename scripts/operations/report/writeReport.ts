@@ -1,10 +1,9 @@
 /** Writes `report.json`, the one file that shows why a deployment has failed. */
 import { readdirSync, statSync } from "node:fs";
-import { appendFile } from "node:fs/promises";
+import { appendFile, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { schema } from "../../../node/src/config/schema.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readTextIfExists, splitLines } from "../../../node/src/lib/textFile.ts";
 import { printableLines } from "../../../node/src/runtime/lib/printable.ts";
 import { withSourceLines } from "../../../node/src/telemetry/sourceLines.ts";
@@ -38,7 +37,7 @@ export async function writeReport(
 ): Promise<string> {
   const { dir, secrets } = recorder;
   const state = await collectState(recorder);
-  await makeFolder(dir);
+  await mkdir(dir, { recursive: true });
   const deployment = readPart(join(dir, fileNames.deployment), parseIfJson);
   addKnownSecrets(recorder, options, deployment);
   const { version } = Object(

@@ -1,10 +1,9 @@
 /** One attempt at a job on this worker, from the claim until the job is completed, failed or released. */
 import { randomUUID } from "node:crypto";
-import { link, writeFile } from "node:fs/promises";
+import { link, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { RefusedError } from "../../../node/client/index.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { generateKeyPair } from "../../../node/src/services/hpke.ts";
 import { envRoute } from "../../../node/src/services/jobs/openEnv.ts";
 import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
@@ -166,7 +165,7 @@ async function fetchInputs(
     if (!isPlainPath(path) || !job.inputs.includes(cid)) {
       throw new Error(`expected an input and a path inside /inputs, got ${JSON.stringify(path)}`);
     }
-    await makeFolder(dirname(join(inputs, path)));
+    await mkdir(dirname(join(inputs, path)), { recursive: true });
     await link(join(inputs, cid), join(inputs, path));
   }
 }

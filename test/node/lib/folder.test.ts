@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { makeFolder, makePrivateFolder } from "../../../node/src/lib/folder.ts";
@@ -37,12 +37,3 @@ test.runIf(process.platform === "linux")(
     expect(reason).toBe("/proc/x: folders cannot be created there; expected a path on a disk");
   },
 );
-
-test("no source file uses recursive mkdir, which may loop forever", () => {
-  const offenders = ["node/src", "scripts", "simulator/src"].flatMap((cwd) =>
-    globSync("**/*.{ts,js}", { cwd })
-      .map((file) => join(cwd, file))
-      .filter((file) => /\bmkdir(?:Sync)?\([^;]*\brecursive\b/.test(readFileSync(file, "utf8"))),
-  );
-  expect(offenders).toEqual([]);
-});

@@ -6,10 +6,9 @@
  * grace period after that only if no newer collateral is available. A host that cuts off its node can hide a revocation
  * for that long, and no longer. Liveness assumes: the PCCS responds at least once in that time.
  */
-import { readFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeDurably } from "../../lib/durableFile.ts";
-import { makeFolder } from "../../lib/folder.ts";
 import type { Log } from "../../runtime/ports.ts";
 import type { Deadline } from "../../runtime/report/deadlines.ts";
 import type { Certificate } from "../quote/certificates.ts";
@@ -247,7 +246,7 @@ function createDisk({ directory, root, log }: CollateralStoreOptions): Disk {
     save: async (model, collateral) => {
       try {
         const file = getPath(model);
-        await makeFolder(directory);
+        await mkdir(directory, { recursive: true });
         await writeDurably(file, JSON.stringify(collateral));
       } catch (error) {
         log.warn({ reason: describeError(error) }, "collateral could not be saved to disk");

@@ -1,8 +1,8 @@
 /** Runs etcd's own load generator, `benchmark`, against both systems: without TLS and logins, and then with both. */
 import { execFile } from "node:child_process";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { makeFolder } from "../../../../node/src/lib/folder.ts";
 import { callEtcd } from "../../../clusterAccess/callEtcd.ts";
 import { anyKey } from "../../../clusterAccess/tls.ts";
 import { printError } from "../../../lib/terminal.ts";
@@ -51,7 +51,7 @@ export async function measureWithEtcdTool(options: ToolOptions): Promise<readonl
     const dataDir = join(options.dataDir, isSecured ? "secured" : "plain");
     const started: BenchSystem[] = [];
     try {
-      await makeFolder(dataDir);
+      await mkdir(dataDir, { recursive: true });
       const shape = { ...options, dataDir, withRelay: false, ranges: [allKeys] };
       const systems = await (isSecured ? startSystems : startPlainSystems)(shape, started);
       // The tool uses TLS only if it is given a certificate authority, although it then checks nothing.

@@ -1,7 +1,6 @@
 /** Runs `bench --production --vs-etcd`. If a row fails, the following rows still run, on new clusters. */
-import { rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../../node/src/lib/folder.ts";
 import { describeError, StartError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { readProcessUsage } from "../../../lib/usage.ts";
@@ -70,7 +69,7 @@ export async function compareProduction(options: ComparisonOptions): Promise<Com
     await stopClusters();
     await rm(dataDir, { recursive: true, force: true });
     signal.throwIfAborted();
-    await makeFolder(dataDir);
+    await mkdir(dataDir, { recursive: true });
   }
 
   async function obtainStage(withRelay: boolean): Promise<Stage> {

@@ -1,7 +1,6 @@
 /** Measures clusters whose members are far apart. Clients stay close to the leader. */
-import { rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../../node/src/lib/folder.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
@@ -53,7 +52,7 @@ export async function measureRoundTrips(
     const dataDir = join(options.dataDir, `${roundTripMs}ms`);
     const withProxy = roundTripMs > 0;
     const systems: BenchSystem[] = [];
-    await makeFolder(dataDir);
+    await mkdir(dataDir, { recursive: true });
     try {
       systems.push(await startDstackCluster(join(dataDir, "ours"), { withProxy, tls: false }));
       if (etcd !== null)

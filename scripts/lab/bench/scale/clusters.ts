@@ -1,7 +1,7 @@
 /** Starts fresh clusters for one part of `bench --scale`, and removes them afterwards. */
 import { copyFileSync, globSync, rmSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { makeFolder } from "../../../../node/src/lib/folder.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";
@@ -79,7 +79,7 @@ export function reportExits(line: string): void {
 }
 
 export async function copyLogs(dataDir: string, logDir: string): Promise<void> {
-  await makeFolder(logDir);
+  await mkdir(logDir, { recursive: true });
   for (const file of globSync(["ours/logs/*.log", "etcd/*.log"], { cwd: dataDir })) {
     copyFileSync(join(dataDir, file), join(logDir, basename(file)));
   }

@@ -2,10 +2,11 @@
  * Runs a guard next to this node. A replica that must stop when its member is disconnected does not start until the
  * guard is running.
  */
+
+import { mkdir } from "node:fs/promises";
 import { connect } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { makeFolder } from "../../../lib/folder.ts";
 import type { Replica } from "../tables.ts";
 import { createNamedContainer, emptyComposeLabels, type WorkloadHost } from "./containers.ts";
 import {
@@ -64,7 +65,7 @@ export function createGuardClient({ socket, folder, lastHeartbeatMs }: GuardOpti
   return {
     async update(workloadHost) {
       if (await pingGuard()) return;
-      await makeFolder(folder);
+      await mkdir(folder, { recursive: true });
       await startGuardContainer(workloadHost, {
         socket: resolve(socket),
         folder: resolve(folder),

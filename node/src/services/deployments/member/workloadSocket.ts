@@ -6,12 +6,11 @@
  * `curl --unix-socket /run/dstack-cluster/member.sock http://member/secrets/database`
  */
 import { once } from "node:events";
-import { chmod, rm } from "node:fs/promises";
+import { chmod, mkdir, rm } from "node:fs/promises";
 import { STATUS_CODES } from "node:http";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import type { At } from "../../../framework/service.ts";
-import { makeFolder } from "../../../lib/folder.ts";
 import { sortedJson } from "../../typedCall.ts";
 
 export type SocketContext = Pick<
@@ -75,7 +74,7 @@ export async function openWorkloadSocket(
     await chmod(path, 0o666);
   }
 
-  await makeFolder(folder);
+  await mkdir(folder, { recursive: true });
   await chmod(folder, 0o755);
   await listen();
   let opening: Promise<void> = Promise.resolve();

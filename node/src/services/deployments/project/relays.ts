@@ -10,12 +10,11 @@
  * Safety assumes: the engine keeps its networks apart. The relay through which a connection arrives decides the
  * service to which it goes, so a replica cannot ask for a service of another project.
  */
-import { rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { At } from "../../../framework/service.ts";
 import type { MemberStreams, RelayEntrance } from "../../../framework/streams.ts";
-import { makeFolder } from "../../../lib/folder.ts";
 import type { WorkloadHost } from "../member/containers.ts";
 import { oneAtATime } from "../member/oneAtATime.ts";
 import type { deploymentTables } from "../tables.ts";
@@ -148,7 +147,7 @@ function createRelay(
     if (streams === null) throw new Error("this node cannot forward connections yet");
     const ports = listServicePorts(relay.service);
     last = { ports: String(ports), atMs: performance.now() };
-    await makeFolder(folder);
+    await mkdir(folder, { recursive: true });
     entrance ??= await connectStreams(streams, context.member, folder, () => relay.service);
     const { listenOn } = entrance;
     const responds = () =>
