@@ -13,6 +13,7 @@ import {
   findEnvironmentProblems,
   findSizeProblems,
 } from "../../operations/provision/memberProblems.ts";
+import { checkRollingUpgrade } from "../../operations/provision/oldMembers.ts";
 import { findHostProblems } from "../../operations/release/startProblems.ts";
 import { checkBoots } from "./checkBoots.ts";
 import type { Mismatches } from "./mismatches.ts";
@@ -28,6 +29,8 @@ export async function checkMembers(
   const { rollout, deployment, placements, outdated, existing } = plan;
   const { options } = plan.run;
   add(findUnknownFiles(plan));
+  if (outdated.some(({ name }) => !plan.newcomers.includes(name)))
+    add(await checkRollingUpgrade(plan.run.rpc, rollout.contract));
   add(await findEnvironmentProblems(rollout, existing));
   add(
     findSizeProblems(

@@ -23,6 +23,7 @@ import {
 import { filterSendable } from "../../operations/deploy/sendSteps.ts";
 import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
+import { checkRollingUpgrade } from "../../operations/provision/oldMembers.ts";
 import { findAppEffects, formatAppEffects } from "./appsReport.ts";
 import { type ChainPlan, listLaterSteps, planChain } from "./chainPlan.ts";
 import { parseDeployOptions } from "./cli.ts";
@@ -51,7 +52,7 @@ export function deployWithLock(options: DeployOptions, isQuiet = false): Promise
 
 async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
   const { options, recovery } = run;
-  const plan = await planChain(run, { name: "by-hand" });
+  const plan = await planByHand(run);
   const { deployment, steps, price, refusals, problems, later, voter } = plan;
   const document = planToJson(plan);
   for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
@@ -116,6 +117,15 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
   // The text ends with the proposal already.
   if (waitsOnlyForVote(plan, outcome)) return withVoteWait(result, []);
   return withTimelockWait(result, wait, { hasFailed: problems.length > 0 || !isFinal });
+}
+
+/** Once the contract allows a new file, the operator restarts the members with it. A recovery replaces them instead. */
+async function planByHand(run: Run): Promise<ChainPlan> {
+  const plan = await planChain(run, { name: "by-hand" });
+  const isNewFile = !plan.allowed.composeHashes.includes(plan.appCompose.hash);
+  if (!plan.isDeployed || !isNewFile || run.recovery !== undefined) return plan;
+  const refusals = await checkRollingUpgrade(run.rpc, plan.deployment.contract);
+  return { ...plan, refusals: [...plan.refusals, ...refusals] };
 }
 
 async function confirmSteps({ steps, signer, price, run }: ChainPlan): Promise<boolean> {

@@ -7,6 +7,7 @@ import { kmsReader } from "../deploy/kms.ts";
 import { fetchAttestation, readAllowedIssuers } from "../deploy/running.ts";
 import { chooseImageChange } from "../provision/imageChanges.ts";
 import { buildEnvironment } from "../provision/memberEnvironment.ts";
+import { findOldMemberRefusals } from "../provision/oldMembers.ts";
 import { openProvider } from "../provision/openProvider.ts";
 import type { OtherMember } from "../provision/otherMembers.ts";
 import { chooseImage, claimCvms, placeMembers } from "../provision/placement.ts";
@@ -114,6 +115,10 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
     await provider.offerCvm(rollout, placement);
   }
   const existing = await listMembers(rollout, record.placed);
+  if (existing.some(({ isOutdated }) => isOutdated)) {
+    const [refusal] = findOldMemberRefusals(await rollout.fetchOthers());
+    if (refusal !== undefined) throw new Error(refusal);
+  }
   const imageChanges = await planImageChanges(holding, rollout, existing, osImages);
   const unused = Object.entries(record.placed).flatMap(([name, { cvm, machine }]) => {
     const isGone = vmm.includes(machine) && !cvms.some(({ id }) => id === cvm);

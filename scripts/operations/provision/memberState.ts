@@ -16,6 +16,8 @@ export type MemberState = {
    * same `startId` here, so that a node which keeps exiting is not taken for an updated one.
    */
   readonly bootKey: string | null;
+  /** Its version of dstack-cluster; null if it does not respond. */
+  readonly version: string | null;
   readonly isLeader: boolean;
   /** Why the member does not serve, or why the others cannot rely on its disk yet; null if all is well. */
   readonly problem: string | null;
@@ -32,7 +34,11 @@ const chainLostAfterMs = 300_000;
 /** Longer than an election, or the rejoin of a member that has just begun to respond. */
 export const downAfterMs = 30_000;
 const statusSchema = z.object({
-  node: z.object({ wallet: address.nullable(), bootKey: z.string().regex(/^\w+$/) }),
+  node: z.object({
+    wallet: address.nullable(),
+    bootKey: z.string().regex(/^\w+$/),
+    version: z.string(),
+  }),
   role: z.string(),
   chain: z.object({ ageMs: z.number().nullish(), problem: z.string().optional() }).optional(),
   waitingFor: z.string().optional(),
@@ -48,6 +54,7 @@ export async function fetchMemberState(url: string | null): Promise<MemberState>
   const silent = {
     wallet: null,
     bootKey: null,
+    version: null,
     isLeader: false,
     cannotStart: false,
     hasFailingDaemon: false,

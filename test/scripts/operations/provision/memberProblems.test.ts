@@ -20,7 +20,7 @@ const composeHash = `0x${"ab".repeat(32)}` as const;
 const environment = { DATABASE_PASSWORD: "0123456789abcdefghij" };
 
 async function startMember() {
-  const node = { wallet: null, bootKey: "first" };
+  const node = { wallet: null, bootKey: "first", version: "0.7.0" };
   const url = await serveHttp((_request, response) => {
     response.end(JSON.stringify({ node, role: "leader" }));
   });

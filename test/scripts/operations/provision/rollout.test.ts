@@ -151,7 +151,11 @@ test("the leader restarts last, so that a rollout causes one election", async ()
   };
   for (const name of members) {
     const ENDPOINT = await serveHttp((_request, response) => {
-      const node = { wallet: address, bootKey: restarted.includes(name) ? "new" : "old" };
+      const node = {
+        wallet: address,
+        bootKey: restarted.includes(name) ? "new" : "old",
+        version: "0.7.0",
+      };
       response.end(JSON.stringify({ node, role: name === "node2" ? "leader" : "follower" }));
     });
     writeFileSync(join(rollout.dir, `${name}.env`), `ENDPOINT=${ENDPOINT}\n`);
@@ -187,7 +191,7 @@ test("members that have lost the chain all restart, but only once the new endpoi
       const chain = isNew
         ? { ageMs: newEndpoints.areWorking ? 0 : null }
         : { ageMs: 3_600_000, problem: "unreachable" };
-      const node = { wallet: address, bootKey: isNew ? "new" : "old" };
+      const node = { wallet: address, bootKey: isNew ? "new" : "old", version: "0.7.0" };
       response.end(JSON.stringify({ node, role: "follower", chain }));
     });
     writeFileSync(join(rollout.dir, `${name}.env`), `ENDPOINT=${ENDPOINT}\n`);
@@ -214,7 +218,9 @@ async function awaitOneMember(getCvm: (poll: number) => Partial<Cvm>, respondsFr
   });
   const ENDPOINT = await serveHttp((_request, response) => {
     response.statusCode = poll < respondsFrom ? 502 : 200;
-    response.end(JSON.stringify({ node: { wallet: address, bootKey: "a" }, role: "leader" }));
+    response.end(
+      JSON.stringify({ node: { wallet: address, bootKey: "a", version: "0.7.0" }, role: "leader" }),
+    );
   });
   writeFileSync(join(rollout.dir, "node1.env"), `ENDPOINT=${ENDPOINT}\n`);
   await awaitHealth(rollout, created, "node1");

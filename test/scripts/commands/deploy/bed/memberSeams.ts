@@ -5,6 +5,7 @@ import { vi } from "vitest";
 import { readRecoveries } from "../../../../../node/src/chain/contract/recoveries.ts";
 import { quorumSize } from "../../../../../node/src/consensus/state/quorum.ts";
 import type { parseEvidence } from "../../../../../node/src/tee/verifyBoot.ts";
+import manifest from "../../../../../package.json" with { type: "json" };
 import { getDeviceId } from "../../../../../scripts/local/rehearsal/kms.ts";
 import { hashFile } from "../../../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
 import type { Etcd } from "../../../../../scripts/operations/store/etcd.ts";
@@ -106,8 +107,9 @@ function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, o
   if (path !== "/status") return [404, { detail: "the model has no such route" }];
   const role = findSeat(roster.members, cvm)?.slot === roster.leader ? "leader" : "follower";
   const number = roster.recoveryCount;
+  const version = world.oldVersions.get(node?.bootKey ?? "") ?? manifest.version;
   const status = {
-    node: { wallet: identity.wallet, bootKey: node?.bootKey, appEpoch: 0 },
+    node: { wallet: identity.wallet, bootKey: node?.bootKey, appEpoch: 0, version },
     role: listJoined(model).includes(cvm) ? role : "starting",
     chain: { ageMs: 0 },
     ...(node !== null && node.crashCount > 0 && { lastExit: exit }),

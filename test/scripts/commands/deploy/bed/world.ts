@@ -65,6 +65,8 @@ export type World = {
   badRelease: BadRelease | null;
   /** The members that commands cannot reach, although they reach each other. */
   readonly hiddenMembers: Set<string>;
+  /** By boot key, the versions of nodes that do not run this release. */
+  readonly oldVersions: Map<string, string>;
 };
 
 export function createWorld(machineCount: number): World {
@@ -79,6 +81,7 @@ export function createWorld(machineCount: number): World {
     hasFirstKey: false,
     badRelease: null,
     hiddenMembers: new Set(),
+    oldVersions: new Map(),
   };
 }
 
