@@ -33,9 +33,9 @@ leases, users with their passwords, files, and all services' tables and timers. 
 members have BACKUP_RECIPIENTS, pass --identity. New members in CVMs need ALLOW_RESTORE=on.
 
 If no backup can be used, it copies only keys without leases, the counter, flags, your services' tables unless they
-are guarded, roles, and users without their passwords. That happens if a cluster runs an earlier release, if the new
-one is not empty or allows no restore, if old members in CVMs have no recipients, or if --identity is missing. Use
---dry-run first: it names the method, and what a complete move needs.
+are guarded, roles, and users without their passwords. That happens if the new cluster is not empty or allows no
+restore, if old members in CVMs have no recipients, or if --identity is missing. Use --dry-run first: it names the
+method, and what a complete move needs.
 
 On the same chain the new members follow the old governance, so voting tokens and stakes stay as they are.
 

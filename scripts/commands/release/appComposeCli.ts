@@ -57,9 +57,9 @@ export function command(): Command {
       "--with <file>",
       "a compose file with services to run beside each node: see docs/postgres.md",
     )
-    .option("--no-gateway", "for CVMs without dstack's gateway; no effect on 0.2.0 and earlier")
+    .option("--no-gateway", "for CVMs without dstack's gateway")
     .option("--public-logs", "let anyone read the logs of all containers")
-    .option("--no-public-logs", "keep the logs private (the default after 0.2.0)")
+    .option("--no-public-logs", "keep the logs private (the default)")
     .option(
       "--kms-ca-key <hex>",
       "write Phala Cloud's form, with the caPubkey of the KMS contract's kmsInfo()",
