@@ -1,7 +1,6 @@
 /** The context that all steps of a cluster's start share. It is created after all preconditions have been checked. */
 
 import { mkdir, rm } from "node:fs/promises";
-import { resolve } from "node:path";
 import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
 import {
