@@ -17,9 +17,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          # The upgrade tests run the sources of earlier releases.
+          # The upgrade tests run the sources of the last release.
           fetch-depth: 0
           persist-credentials: false
       # As root, it installs the programs that tests need. `npm ci` brings the project's own Node.js.

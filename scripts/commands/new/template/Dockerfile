@@ -1,6 +1,6 @@
 # A node of the cluster with this service. `dstack-cluster release` builds it from a commit, and names NODE_IMAGE by its
 # digest. Every build of one commit must give the same image, so download nothing here that is not in package-lock.json.
-ARG NODE_IMAGE=node:26.15.1-bookworm-slim
+ARG NODE_IMAGE=node:26.15.1-trixie-slim
 
 FROM ${NODE_IMAGE} AS files
 WORKDIR /image/app

@@ -21,7 +21,7 @@ test.each(["compose/Dockerfile", "scripts/commands/new/template/Dockerfile"])(
   (file) => {
     const { devDependencies } = JSON.parse(readFileSync("package.json", "utf8"));
     expect(findBaseImage(readFileSync(file, "utf8"))).toBe(
-      `node:${devDependencies.node}-bookworm-slim`,
+      `node:${devDependencies.node}-trixie-slim`,
     );
   },
 );
