@@ -8,7 +8,7 @@
  */
 import { createRequire } from "node:module";
 import type { Cron, CronOptions } from "croner";
-import { createOffsetLookup } from "./timeZone.ts";
+import { toZonedTime } from "./timeZone.ts";
 
 export type Calendar = {
   /** They compute local times, represented as if they were UTC. A run's time must match all of them. */
@@ -94,14 +94,16 @@ function wordsToCron(words: string): string | null {
  * @returns the first run time after `afterMs`; null if there is none, as for the 30th of February
  */
 export function nextDueTime(calendar: Calendar, timeZone: string, afterMs: number): number | null {
-  const offsetAt = createOffsetLookup(timeZone);
+  const after = toZonedTime(afterMs, timeZone);
   // Around a clock change, local times and instants are not in the same order. So the search begins at the earliest
   // local time that may be due, and goes on until no later local time can be due sooner.
-  const offsetsMs = [afterMs - dayMs, afterMs, afterMs + dayMs].map(offsetAt);
+  const offsetsMs = [-24, 0, 24].map((hours) => after.add({ hours }).offsetNanoseconds / 1e6);
   let dueMs = Number.POSITIVE_INFINITY;
   for (const wallTimeMs of listWallTimes(calendar, afterMs + Math.min(...offsetsMs))) {
     if (wallTimeMs - Math.max(...offsetsMs) >= dueMs) break;
-    const runsMs = listRuns(wallTimeMs, calendar.clockChange, offsetAt);
+    const runsMs = listRuns(wallTimeMs, calendar.clockChange, after.timeZoneId).map(
+      (run) => run.epochMilliseconds,
+    );
     dueMs = Math.min(dueMs, ...runsMs.filter((ms) => ms > afterMs));
   }
   return Number.isFinite(dueMs) ? dueMs : null;
@@ -128,17 +130,13 @@ function* listWallTimes({ patterns }: Calendar, afterMs: number): Generator<numb
 function listRuns(
   wallTimeMs: number,
   clockChange: Calendar["clockChange"],
-  offsetAt: (ms: number) => number,
-): readonly number[] {
-  const withEarlierOffset = wallTimeMs - offsetAt(wallTimeMs - dayMs);
-  const withLaterOffset = wallTimeMs - offsetAt(wallTimeMs + dayMs);
-  const instants = [withEarlierOffset, withLaterOffset].filter(
-    (ms) => ms + offsetAt(ms) === wallTimeMs,
-  );
-  if (clockChange === "follow") return instants;
-  if (instants.length > 0) return instants.slice(0, 1);
-  if (clockChange === "shift") return [withEarlierOffset];
-  let changeMs = withLaterOffset;
-  while (changeMs + offsetAt(changeMs) < wallTimeMs) changeMs += minuteMs;
-  return [changeMs];
+  timeZone: string,
+): readonly Temporal.ZonedDateTime[] {
+  const wallTime = toZonedTime(wallTimeMs, "UTC").toPlainDateTime();
+  const earlier = wallTime.toZonedDateTime(timeZone, { disambiguation: "earlier" });
+  const later = wallTime.toZonedDateTime(timeZone, { disambiguation: "later" });
+  const isSkipped = !wallTime.equals(earlier.toPlainDateTime());
+  if (clockChange === "follow") return isSkipped ? [] : [earlier, later];
+  if (!isSkipped) return [earlier];
+  return [clockChange === "shift" ? later : (earlier.getTimeZoneTransition("next") ?? later)];
 }

@@ -1,10 +1,15 @@
-/** Checks the names of time zones, and looks up their offsets. */
+/** Checks the names of time zones, and converts times to them. */
 
 /**
  * Abbreviations that stand for several zones, or usually for another zone than Node.js takes them for. For example, it
  * reads BST as Bangladesh, and AST as Alaska.
  */
 const ambiguousNames = /^(?:ACT|ART|AST|BST|CST|ECT|IST|NST|PST|SST)$/i;
+/** The time zone database has dropped the `SystemV` zones. The other ones have a fixed offset, or exist without the prefix. */
+const systemVZones: Readonly<Record<string, string>> = {
+  "SystemV/AST4ADT": "America/Halifax",
+  "SystemV/YST9YDT": "America/Anchorage",
+};
 
 /**
  * Checks the zone of a new schedule. A stored schedule keeps its zone, even if the name is ambiguous.
@@ -13,7 +18,7 @@ const ambiguousNames = /^(?:ACT|ART|AST|BST|CST|ECT|IST|NST|PST|SST)$/i;
 export function findTimeZoneProblem(name: string): string | null {
   const expected = "expected a time zone, such as Europe/Berlin";
   try {
-    createOffsetLookup(name);
+    toZonedTime(0, name);
   } catch {
     return expected;
   }
@@ -26,24 +31,24 @@ export function describeTimeZone(name: string): string {
   return ambiguousNames.test(name) ? `${name}, read as ${resolveName(name)}` : name;
 }
 
+/** Intl also knows names that Temporal refuses, such as JST and BST, and stored schedules have them. */
 function resolveName(timeZone: string): string {
-  return new Intl.DateTimeFormat("en-US", { timeZone }).resolvedOptions().timeZone;
+  // Avoid Intl for UTC, because it loads several MB of data on first use.
+  if (timeZone === "UTC") return timeZone;
+  const name = new Intl.DateTimeFormat("en-US", { timeZone }).resolvedOptions().timeZone;
+  return (
+    systemVZones[name] ?? name.replace(/^SystemV\/\D+(\d+)$/, "Etc/GMT+$1").replace("SystemV/", "")
+  );
 }
 
-/** @returns how far the zone's clocks are ahead of UTC at a time @throws RangeError for an unknown zone */
-export function createOffsetLookup(timeZone: string): (ms: number) => number {
-  // Avoid Intl for UTC, because it loads several MB of data on first use.
-  if (timeZone === "UTC") return () => 0;
-  const format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
-  return (ms) => {
-    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(ms)) ?? [];
-    return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
-  };
+/** @throws RangeError for an unknown zone */
+export function toZonedTime(ms: number, timeZone: string): Temporal.ZonedDateTime {
+  return Temporal.Instant.fromEpochMilliseconds(Math.floor(ms)).toZonedDateTimeISO(
+    resolveName(timeZone),
+  );
 }
 
 /** Formats a time as the zone's clocks show it, with their offset: `2027-07-01T12:00+01:00`. */
 export function formatLocalTime(ms: number, timeZone: string): string {
-  const offsetMs = createOffsetLookup(timeZone)(ms);
-  const offset = new Date(Math.abs(offsetMs)).toISOString().slice(11, 16);
-  return `${new Date(ms + offsetMs).toISOString().slice(0, 16)}${offsetMs < 0 ? "-" : "+"}${offset}`;
+  return toZonedTime(ms, timeZone).toString({ smallestUnit: "minute", timeZoneName: "never" });
 }
