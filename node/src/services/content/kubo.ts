@@ -6,8 +6,8 @@
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
-import { randomUUID } from "node:crypto";
 import { unescape as percentDecoded } from "node:querystring";
+import { Readable } from "node:stream";
 import { getErrorMessage } from "../../errors.ts";
 import { openRequest } from "../../lib/httpRequest.ts";
 import { readResponseBody, waitForResponse } from "../../lib/httpResponse.ts";
@@ -33,8 +33,8 @@ export function createKuboFileStore(url: string): FileStore {
   const { origin, username, password } = new URL(url);
   const login = Buffer.from(percentDecoded(`${username}:${password}`)).toString("base64");
   const headers = username + password === "" ? {} : { authorization: `Basic ${login}` };
-  const call = (command: string, query: Readonly<Record<string, string>>, body?: Form) =>
-    callKubo(`${origin}/api/v0/${command}?${new URLSearchParams(query)}`, headers, body);
+  const call = (command: string, query: Readonly<Record<string, string>>, form?: FormData) =>
+    callKubo(`${origin}/api/v0/${command}?${new URLSearchParams(query)}`, headers, form);
   const has = async (cid: string) =>
     (await call("pin/ls", { arg: cidSchema.parse(cid), type: "recursive" })).succeeded;
   return {
@@ -50,10 +50,12 @@ export function createKuboFileStore(url: string): FileStore {
       return offset === 0 ? null : new Uint8Array(0);
     },
     async write(cid, parts) {
+      const form = new FormData();
+      form.set("file", new Blob(parts as Uint8Array<ArrayBuffer>[]));
       const { succeeded, bytes } = await call(
         "add",
         { ...cidOptions, pin: "true", quieter: "true" },
-        createForm(parts),
+        form,
       );
       if (succeeded && (await has(cid))) return;
       throw new Error(
@@ -66,49 +68,28 @@ export function createKuboFileStore(url: string): FileStore {
   };
 }
 
-type Form = { readonly type: string; readonly chunks: readonly Uint8Array[] };
-
-/** A form with one file. See RFC 7578. */
-function createForm(parts: readonly Uint8Array[]): Form {
-  const boundary = randomUUID();
-  const head = [
-    `--${boundary}`,
-    'Content-Disposition: form-data; name="file"; filename="blob"',
-    "Content-Type: application/octet-stream",
-  ];
-  return {
-    type: `multipart/form-data; boundary=${boundary}`,
-    chunks: [
-      Buffer.from(`${head.join("\r\n")}\r\n\r\n`),
-      ...parts,
-      Buffer.from(`\r\n--${boundary}--\r\n`),
-    ],
-  };
-}
-
 type KuboResponse = { readonly succeeded: boolean; readonly bytes: Uint8Array };
 
 /** @throws Error if the Kubo node is unreachable */
 async function callKubo(
   url: string,
   headers: Readonly<Record<string, string>>,
-  body?: Form,
+  form?: FormData,
 ): Promise<KuboResponse> {
-  const chunks = body?.chunks ?? [];
+  const encoded = new Response(form);
   const signal = AbortSignal.timeout(requestTimeoutMs);
   const request = openRequest(new URL(url), {
     method: "POST",
     headers: {
       ...headers,
-      ...(body && { "content-type": body.type }),
-      "content-length": chunks.reduce((sum, { length }) => sum + length, 0),
+      ...Object.fromEntries(encoded.headers),
       // A new connection for each call, because the Kubo node may be closing an idle one.
       connection: "close",
     },
     signal,
   });
-  for (const chunk of chunks) request.write(chunk);
-  const response = await waitForResponse(request.end()).catch((error: Error) => {
+  Readable.from(encoded.body ?? []).pipe(request);
+  const response = await waitForResponse(request).catch((error: Error) => {
     throw unreachableError(getErrorMessage(signal.aborted ? signal.reason : error), error);
   });
   // The body is cut off if the Kubo node finds that a block is missing.
