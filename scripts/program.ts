@@ -1,10 +1,10 @@
 /** Finds the command that the user names, and loads nothing of the others. */
 import { readFileSync } from "node:fs";
 import { isatty } from "node:tty";
-import { Command } from "commander";
+import type { Command } from "commander";
+import { editDistance } from "../node/src/config/unknownVariables.ts";
 import { commandGroups, commands } from "./commands/table.ts";
 import { exitCodes, type Result, runAndReport, UsageError } from "./lib/command.ts";
-import { describeError } from "./lib/failure.ts";
 import { flushOutput } from "./lib/terminal.ts";
 
 /** @returns the exit code, once all output is written */
@@ -57,14 +57,9 @@ async function adaptToRehearsal(name: string, args: readonly string[]): Promise<
 }
 
 function unknownCommand(name: string): string {
-  const program = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
-  for (const known of commands.keys()) program.command(known);
-  try {
-    program.parse([name], { from: "user" });
-  } catch (error) {
-    const [, meant] = /Did you mean (?:one of )?(.*)\?\)/.exec(describeError(error)) ?? [];
-    if (meant !== undefined) return `there is no command ${name}: did you mean ${meant}?`;
-  }
+  const distances = Map.groupBy(commands.keys(), (known) => editDistance(name.slice(0, 64), known));
+  const meant = distances.get(1) ?? distances.get(2);
+  if (meant !== undefined) return `there is no command ${name}: did you mean ${meant.join(", ")}?`;
   return `there is no command ${name}; expected one of ${[...commands.keys()].join(", ")}`;
 }
 
