@@ -1,10 +1,12 @@
 /** `effects`: lists the services' wallets and pending effects, or gives up or releases an effect's transactions. */
+
 import { type Command, Option } from "commander";
 import * as Value from "ox/Value";
 import { z } from "zod";
 import { withClusterOptions } from "../clusterAccess/options.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { formatDuration } from "../lib/duration.ts";
 import type { Etcd } from "../operations/store/etcd.ts";
 import { withStore } from "./shared/openStore.ts";
 import { type StoreAccessOptions, withStoreAccessOptions } from "./shared/storeAccess.ts";
@@ -114,14 +116,19 @@ function toWalletRow({ service, address, balance }: Wallet): readonly string[] {
 }
 
 function toTransactionRows({ service, pending }: Wallet): readonly (readonly string[])[] {
-  return pending.map(({ nonce, hash, ageMs }) => [service, String(nonce), hash, formatAge(ageMs)]);
+  return pending.map(({ nonce, hash, ageMs }) => [
+    service,
+    String(nonce),
+    hash,
+    formatDuration(ageMs / 1_000),
+  ]);
 }
 
 function toEffectRow(effect: z.infer<typeof effectSchema>): readonly string[] {
   const { service, name, id, ageMs, failures, lastError } = effect;
   const state =
     effect.isGivenUp && !effect.isHeld ? "given up at its next attempt" : (lastError ?? "-");
-  return [service, name, id, formatAge(ageMs), String(failures), state];
+  return [service, name, id, formatDuration(ageMs / 1_000), String(failures), state];
 }
 
 function formatTable(
@@ -130,8 +137,4 @@ function formatTable(
   ifEmpty: string,
 ): string {
   return rows.length === 0 ? ifEmpty : columns([header, ...rows]).join("\n");
-}
-
-function formatAge(ms: number): string {
-  return ms < 120_000 ? `${Math.round(ms / 1_000)} s` : `${Math.round(ms / 60_000)} min`;
 }

@@ -40,3 +40,17 @@ export function parseDelay(text: string): number {
 export function formatDelay(seconds: number): string {
   return seconds === 0 ? "0s" : signedDuration(seconds * 1_000).slice(1);
 }
+
+/** Formats a duration for reading, rounded to its two largest units: "2 days, 3 hours". */
+export function formatDuration(seconds: number): string {
+  const step = seconds >= 86_400 ? 3_600 : seconds >= 3_600 ? 60 : 1;
+  // A contract can report a longer time than Intl accepts.
+  const total = seconds > 0 ? Math.round(Math.min(seconds, 2 ** 52) / step) * step : 0;
+  const secondsDisplay = total === 0 ? "always" : "auto";
+  return new Intl.DurationFormat("en", { style: "long", secondsDisplay }).format({
+    days: Math.floor(total / 86_400),
+    hours: Math.floor(total / 3_600) % 24,
+    minutes: Math.floor(total / 60) % 60,
+    seconds: total % 60,
+  });
+}

@@ -414,7 +414,7 @@ test("the console shows leases with their keys, and a lock's holder and queue", 
   await expect.poll(readLock, patience).toEqual(["bb", "aa"]);
   const leases = page.getByRole("region", { name: "Leases", exact: true });
   await leases.getByRole("button", { name: "Next" }).click();
-  await leases.getByRole("row", { name: /^bb .* of 1 h 0 min orders\/bb session\/anna/ }).waitFor();
+  await leases.getByRole("row", { name: /^bb .* of 1 hr orders\/bb session\/anna/ }).waitFor();
   await leases.getByRole("link", { name: "session/anna" }).click();
   const keys = page.getByRole("table", { name: "Keys", exact: true });
   await keys

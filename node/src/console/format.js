@@ -38,17 +38,19 @@ export function formatTime(ms) {
  * @param {number} ms
  */
 export function duration(ms) {
-  const seconds = Math.floor(Math.max(0, ms) / 1_000);
-  if (seconds < 60) return `${seconds} s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return `${minutes} min`;
-  const hours = Math.floor(minutes / 60);
-  if (hours < 24) return `${hours} h ${minutes % 60} min`;
-  return `${Math.floor(hours / 24)} d ${hours % 24} h`;
+  // A proposal can name a longer time than Intl accepts.
+  const seconds = ms > 0 ? Math.floor(Math.min(ms / 1_000, 2 ** 52)) : 0;
+  const secondsDisplay = seconds === 0 ? "always" : "auto";
+  return new Intl.DurationFormat("en", { style: "short", secondsDisplay }).format({
+    days: Math.floor(seconds / 86_400),
+    hours: Math.floor(seconds / 3_600) % 24,
+    minutes: seconds < 86_400 ? Math.floor(seconds / 60) % 60 : 0,
+    seconds: seconds < 60 ? seconds : 0,
+  });
 }
 
 /**
- * "now", "12 s ago".
+ * "now", "12 sec ago".
  *
  * @param {number} ms
  */

@@ -16,6 +16,7 @@ import { legacyMembershipAbi } from "../../contracts/legacyMembershipAbi.ts";
 import { formatValue } from "../../contracts/proposal.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import { mine, resolveGovernance } from "../../operations/governance/act.ts";
 import {
@@ -27,7 +28,6 @@ import {
 } from "../../operations/governance/proposals.ts";
 import {
   type Address,
-  formatDuration,
   formatTokens,
   type GovernanceContext,
   readChainTime,

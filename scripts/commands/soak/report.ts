@@ -3,6 +3,7 @@
 import { series } from "../../lab/soak/series.ts";
 import type { Finding, WriteAudit } from "../../lab/soak/verdict.ts";
 import { columns } from "../../lib/columns.ts";
+import { formatDuration } from "../../lib/duration.ts";
 
 export type Run = {
   readonly seconds: number;
@@ -54,10 +55,4 @@ function formatNumber(value: number): string {
 
 function formatSigned(value: number): string {
   return `${value > 0 ? "+" : ""}${formatNumber(value)}`;
-}
-
-function formatDuration(seconds: number): string {
-  if (seconds < 120) return `${seconds.toFixed(0)} s`;
-  const minutes = seconds / 60;
-  return minutes < 120 ? `${minutes.toFixed(0)} min` : `${(minutes / 60).toFixed(1)} h`;
 }

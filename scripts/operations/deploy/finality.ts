@@ -5,12 +5,13 @@
  * To find out whether a change is pending, whoever sent it, this file compares the settings that the KMS reads at the
  * latest block and at the finalized block.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import { describeError } from "../../lib/failure.ts";
 import { setProgress } from "../../lib/progress.ts";
 import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
-import { formatDuration } from "../governance/readView.ts";
 import { union } from "./chooseDeployment.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";
@@ -120,6 +121,5 @@ export async function awaitFinality(
 
 /** Rounds to whole minutes, so that the text rarely changes. */
 export function formatTimeLeft(seconds: number): string {
-  const minutes = Math.max(1, Math.ceil(seconds / 60));
-  return `about ${minutes} minute${minutes === 1 ? "" : "s"}`;
+  return `about ${formatDuration(60 * Math.max(1, Math.ceil(seconds / 60)))}`;
 }

@@ -1,4 +1,5 @@
 /** Advises a longer `CHAIN_GRACE_MS` where apps would stop before an outage ends, or before `RPC_URLS` can change. */
+
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import {
@@ -6,10 +7,10 @@ import {
   chainGraceMsDefault,
   chainGraceMsMax,
 } from "../../../node/src/runtime/contract/chainGrace.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { readMembership } from "../deploy/membership.ts";
 import { readController } from "../verify/audit/readContractFacts.ts";
-import { formatDuration } from "../verify/audit/summary.ts";
 import { createNodeClient } from "../verify/node.ts";
 import type { NamedEndpoint } from "./deadlines.ts";
 import { type Diagnosis, doubtful } from "./diagnosis.ts";

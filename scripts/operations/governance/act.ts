@@ -1,9 +1,11 @@
 /** Stakes, proposes, votes and executes proposals. The signing options are those of `deploy`. */
+
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findChain, findContract } from "../../clusterAccess/find.ts";
 import { developmentAccount } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
 import type { Step } from "../deploy/planTypes.ts";
@@ -14,7 +16,7 @@ import { executeWhenDue } from "./carry.ts";
 import { formatFollowUpOptions } from "./followUpOptions.ts";
 import { readPhase, resolveProposalId } from "./proposals.ts";
 import { planProposal } from "./propose.ts";
-import { formatDuration, type GovernanceContext } from "./readView.ts";
+import type { GovernanceContext } from "./readView.ts";
 import { planStakeSteps } from "./stakes.ts";
 import type { GovernanceAction, SigningOptions } from "./tasks.ts";
 import { planExecution, planVote, readSecondsUntilReady, readVoteTimes } from "./votes.ts";

@@ -1,11 +1,13 @@
 /** `carry --wait`: waits for the vote, then queues and executes the proposal, each step when it is due. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import { setProgress } from "../../lib/progress.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import type { Phase } from "./phases.ts";
 import { readPhase } from "./proposals.ts";
-import { formatDuration, type GovernanceContext } from "./readView.ts";
+import type { GovernanceContext } from "./readView.ts";
 import { planExecution, readSecondsUntilReady, readVoteTimes } from "./votes.ts";
 
 type ExecuteOptions = {

@@ -1,13 +1,14 @@
 /** Changes an account's stake. Everything that the contract would refuse is reported before anything is paid for. */
+
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterStakingAbi, clusterTokenAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { UsageError } from "../../lib/command.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import { printError } from "../../lib/terminal.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { formatEther } from "../deploy/report.ts";
 import {
   type Address,
-  formatDuration,
   formatTokens,
   type GovernanceContext,
   isLegacyGovernance,

@@ -1,16 +1,12 @@
 /** Votes on a proposal, and executes one that has passed. */
+
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
+import { formatDuration } from "../../lib/duration.ts";
 import { nullIfLacking } from "../../lib/viem.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { findProposalByPrefix, readPhase, readVoteStart } from "./proposals.ts";
-import {
-  type Address,
-  formatDuration,
-  type GovernanceContext,
-  readChainTime,
-  readView,
-} from "./readView.ts";
+import { type Address, type GovernanceContext, readChainTime, readView } from "./readView.ts";
 import { createStep } from "./stakes.ts";
 import { type Side, sides } from "./tasks.ts";
 

@@ -96,14 +96,14 @@ test.each([
     [5n * ether],
     "Requires proposers to stake at least 5 tokens",
   ],
-  [clusterGovernorAbi, "setVotingDelay", [3_600], "Starts voting 1 h 0 min after a proposal"],
-  [clusterGovernorAbi, "setVotingPeriod", [259_200], "Sets the voting period to 3 d 0 h"],
+  [clusterGovernorAbi, "setVotingDelay", [3_600], "Starts voting 1 hr after a proposal"],
+  [clusterGovernorAbi, "setVotingPeriod", [259_200], "Sets the voting period to 3 days"],
   [clusterGovernorAbi, "updateQuorumNumerator", [4n], "Sets the quorum to 4 % of all tokens"],
   [
     ["function updateDelay(uint256 newDelay)"],
     "updateDelay",
     [86_400n],
-    "Delays passed proposals by 1 d 0 h before execution",
+    "Delays passed proposals by 1 day before execution",
   ],
 ])(
   "%# a contract call is described with its effect and its contract",

@@ -51,5 +51,5 @@ test("a wallet is shown with its balance and its first pending transactions", ()
   const hash = `0x${"ab".repeat(32)}`;
   const pending = Array.from({ length: 7 }, (_, nonce) => ({ nonce, hash, ageMs: 9_000 }));
   const lines = walletColumns.Pending.links({ pending }).map(({ text }) => text);
-  expect([lines[0], lines[5]]).toEqual(["nonce 0, 0xabab…abab, for 9 s", "and 2 more"]);
+  expect([lines[0], lines[5]]).toEqual(["nonce 0, 0xabab…abab, for 9 sec", "and 2 more"]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readDuration, signedDuration } from "../../../scripts/lib/duration.ts";
+import { formatDuration, readDuration, signedDuration } from "../../../scripts/lib/duration.ts";
 
 test.for([
   ["+1h", 3_600_000, "+1h"],
@@ -22,3 +22,17 @@ test.for(["", "h", "1", "+1w", "1000h", "--1h", "1.5h", "+ 1h"])(
     expect(() => readDuration(text)).toThrow("Expected a length of time such as +1h");
   },
 );
+
+test.each([
+  [0, "0 seconds"],
+  [-1, "0 seconds"],
+  [1, "1 second"],
+  [90.4, "1 minute, 30 seconds"],
+  [7_200, "2 hours"],
+  [7_290, "2 hours, 2 minutes"],
+  [2 * 86_400 - 1, "2 days"],
+  [36 * 3_600, "1 day, 12 hours"],
+  [2 ** 256, "52,124,995,687 days, 4 hours"],
+])("%d seconds are shown as %s", (seconds, text) => {
+  expect(formatDuration(seconds)).toBe(text);
+});

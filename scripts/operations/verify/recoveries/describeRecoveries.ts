@@ -1,5 +1,5 @@
 /** Puts a contract's recoveries into words. */
-import { formatDuration } from "../audit/summary.ts";
+import { formatDuration } from "../../../lib/duration.ts";
 import { formatTime } from "../timelock/describePending.ts";
 import type { Declaration, Recoveries, Rollback } from "./recoveryTypes.ts";
 

@@ -121,13 +121,13 @@ test("governance takes ownership of the contract through a --call proposal", asy
   const { id } = document as Proposed;
   const voteCommand = `vote ${id} for --rpc ${anvil.url} --governance ${governance} --unlocked ${developmentAccount}`;
   expect(text).toContain(voteCommand);
-  expect(text).toMatch(/begins in 24 hours, and ends in 6 days/);
+  expect(text).toMatch(/begins in 1 day, and ends in 6 days/);
   await expect(runAsDeveloper("propose", ...accepting, "--why", "It is ours")).rejects.toThrow(
     `proposed already, as ${id}`,
   );
 
   const idPrefix = id.slice(0, 8);
-  await expect(runAsDeveloper("vote", id, "for")).rejects.toThrow("the vote begins in 24 hours");
+  await expect(runAsDeveloper("vote", id, "for")).rejects.toThrow("the vote begins in 1 day");
   await advanceTime(pace.votingDelay + 1);
   await expect(runAsDeveloper("carry", idPrefix)).rejects.toThrow(
     /the proposal is open, .* ends in 5 days/,
@@ -228,9 +228,9 @@ test("an invalid ballot is reported with the reason", async () => {
   );
   await refused({ chainId: 1 }).toThrow(/on chain 1: expected .* on chain 31337/);
 
-  // As a hardware wallet signs and PowerShell saves.
+  // As a hardware wallet signs and an editor on Windows saves.
   const saved = JSON.stringify(first).replace(/1([bc])"}$/, (_, v) => `0${v === "b" ? 0 : 1}"}`);
-  await writeFile(file, `\ufeff${saved}`, "utf16le");
+  await writeFile(file, `\ufeff${saved}`);
   expect(await runAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
   await writeFile(file, JSON.stringify(second));
   await expect(runAs(other, "cast", file)).rejects.toThrow("nonce is already used");
@@ -372,6 +372,6 @@ test("a proposal is not queued if it would expire before the delay ends", async 
   await runAsDeveloper("vote", id, "for");
   await advanceTime(pace.votingPeriod + 13 * days);
   await expect(runAsDeveloper("carry", id)).rejects.toThrow(
-    "expires in 24 hours, before the delay of 2 days would end",
+    "expires in 1 day, before the delay of 2 days would end",
   );
 });
