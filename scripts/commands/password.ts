@@ -2,11 +2,9 @@
 
 import type { Command } from "commander";
 import { hashPassword } from "../../node/src/http/etcd/passwords.ts";
-import { decodeText, readStreamBytes } from "../../node/src/lib/textFile.ts";
 import { askSecret } from "../lib/askSecret.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
-import { describeError } from "../lib/failure.ts";
-import { withProgress } from "../lib/progress.ts";
+import { readStandardInput } from "../lib/givenFile.ts";
 import { findPasswordProblem } from "../lib/rootPassword.ts";
 
 export function command(): Command {
@@ -21,7 +19,9 @@ export function command(): Command {
 
 export async function main(args: readonly string[]): Promise<Result> {
   command().parse(args, { from: "user" });
-  const password = process.stdin.isTTY ? await askTwice() : await readInput();
+  const password = process.stdin.isTTY
+    ? await askTwice()
+    : (await readStandardInput()).replace(/(?<!\n)\n+$/, "");
   const problem = findPasswordProblem(password);
   if (problem !== null) throw new UsageError(problem);
   const hash = await hashPassword(password);
@@ -32,13 +32,4 @@ async function askTwice(): Promise<string> {
   const password = (await askSecret("Password: ")) ?? "";
   if (password === ((await askSecret("Once more: ")) ?? "")) return password;
   throw new UsageError("the two passwords differ: expected the same one twice");
-}
-
-/** @returns the text without the line ends after it */
-async function readInput(): Promise<string> {
-  try {
-    return decodeText(await withProgress(null, readStreamBytes(process.stdin))).replace(/\n+$/, "");
-  } catch (error) {
-    throw new UsageError(`standard input: ${describeError(error)}`, { cause: error });
-  }
 }

@@ -1,7 +1,7 @@
 /** Parsers for arguments and options, with errors that say what was expected. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import * as Value from "ox/Value";
-import { isUrlList, splitList, splitUrls } from "../../node/src/lib/list.ts";
+import { hasOtherNotation, isUrlList, splitList } from "../../node/src/lib/list.ts";
 import { checksumProblem, findMistypedAddress } from "./checksum.ts";
 import { printError } from "./terminal.ts";
 
@@ -12,17 +12,22 @@ export function isHttpUrl(text: string): boolean {
 /** @throws InvalidArgumentError */
 export function httpUrl(text: string): string {
   if (isHttpUrl(text)) return text;
-  if (splitUrls(text).filter(isHttpUrl).length > 1)
+  if (/https?:.*https?:/is.test(text))
     throw new InvalidArgumentError("Expected one URL, not a list.");
   throw new InvalidArgumentError("Expected an http or https URL.");
 }
 
 /** Returns the parser of an option that takes a list. If the option is repeated, its lists are joined. */
-export function listOf<Entry>(parseEntry: (text: string) => Entry, split = splitList) {
+export function listOf<Entry>(parseEntry: (text: string) => Entry) {
   // Commander passes an option's default in the same way as its earlier value.
   const parsedLists = new WeakSet<readonly Entry[]>();
   return (text: string, previous?: readonly Entry[] | null): readonly Entry[] => {
-    const entries = split(text);
+    const entries = splitList(text);
+    if (entries.some(hasOtherNotation)) {
+      throw new InvalidArgumentError(
+        "Expected only commas between the entries, and no semicolons, blanks, brackets or quotes.",
+      );
+    }
     // The entry's parser says what is expected in place of an empty list.
     const added = (entries.length === 0 ? [text] : entries).map((entry) => parseEntry(entry));
     const earlier = previous != null && parsedLists.has(previous) ? previous : [];
@@ -32,7 +37,7 @@ export function listOf<Entry>(parseEntry: (text: string) => Entry, split = split
   };
 }
 
-export const urls = listOf(httpUrl, (text) => splitUrls(text).flatMap((url) => url.split(",")));
+export const urls = listOf(httpUrl);
 
 /** @throws InvalidArgumentError */
 export function wholeNumber(text: string, min: number, max: number): number {

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { writeDurably } from "../../node/src/lib/durableFile.ts";
-import { decodeText, readBytes } from "../../node/src/lib/textFile.ts";
+import { readText } from "../../node/src/lib/textFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 import { printLine } from "./terminal.ts";
@@ -13,9 +13,9 @@ import { printLine } from "./terminal.ts";
  */
 export async function loadOrCreateKey(file: string): Promise<string> {
   try {
-    const text = decodeText(readBytes(file)).trim();
+    const text = readText(file).trim();
     if (/^(0x)?[0-9a-fA-F]{64}$/.test(text)) return `0x${text.replace(/^0x/, "")}`;
-    throw new UsageError(`--key ${file}: expected 64 hex digits`);
+    throw new UsageError(`--key ${file}: expected 64 hex digits, in UTF-8`);
   } catch (error) {
     if (error instanceof UsageError) throw error;
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") {

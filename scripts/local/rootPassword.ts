@@ -17,9 +17,9 @@ export async function obtainRootPassword({ rootPassword: file }: Layout): Promis
   if (!existsSync(file))
     await writeDurably(file, `${randomBytes(16).toString("hex")}\n`, { mode: 0o600 });
   const password = readText(file).trim();
-  if (password === "")
+  if (!/^[^\0]+$/.test(password))
     throw new StartError(
-      `${file} is empty; expected root's password, or use --fresh to start over`,
+      `${file} has no password; expected root's password in UTF-8, or use --fresh to start over`,
     );
   // Loaded only now, because it would delay every other start.
   const { hashPassword } = await import("../../node/src/http/etcd/passwords.ts");

@@ -1,4 +1,5 @@
 /** The fields of an app-compose.json that change what the guest measures, and which keys it gets. */
+import { parseExactJson } from "../../node/src/lib/textFile.ts";
 
 const keyProviders = ["kms", "local", "tpm", "none"] as const;
 export type KeyProvider = (typeof keyProviders)[number];
@@ -17,8 +18,7 @@ type Fields = ReadonlyMap<string, unknown>;
 
 /** @throws Error that says what was expected */
 export function parseCompose(raw: Uint8Array): Compose {
-  const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(raw);
-  const value: unknown = JSON.parse(text);
+  const value = parseExactJson(raw);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new Error("expected a JSON object");
   }
@@ -31,7 +31,7 @@ export function parseCompose(raw: Uint8Array): Compose {
   if (!initScripts.every((script) => typeof script === "string"))
     throw new Error("expected init_script to be text, or a list of texts");
   return {
-    text,
+    text: Buffer.from(raw).toString(),
     appName: typeof name === "string" ? name : "",
     isAnonymous: fields.get("no_instance_id") === true,
     keyProvider: readKeyProvider(fields),

@@ -1,9 +1,8 @@
 /** Parsers for the values of options. For a bad value, the error says what was expected. */
 
-import { readFileSync } from "node:fs";
 import { hexToBytes } from "@noble/hashes/utils.js";
 import { InvalidArgumentError } from "commander";
-import { decodeText } from "../../node/src/lib/textFile.ts";
+import { decodeText, readBytes } from "../../node/src/lib/textFile.ts";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { parseCompose } from "./appCompose.ts";
 import {
@@ -153,7 +152,7 @@ function parseFile<Content>(
   parse: (raw: Buffer) => Content,
 ): Content {
   try {
-    return parse(readFileSync(path));
+    return parse(readBytes(path));
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new InvalidArgumentError(`Expected a file with ${expected}: ${reason}.`);

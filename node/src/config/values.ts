@@ -3,8 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { z } from "zod";
-import { isUrlList } from "../lib/list.ts";
-import { extractPem } from "../lib/textFile.ts";
+import { hasOtherNotation, isUrlList } from "../lib/list.ts";
 import { type TcbStatus, tcbStatuses } from "../runtime/attestation.ts";
 import { formatMebibytes, readSize } from "./sizes.ts";
 
@@ -176,37 +175,40 @@ export function readHostAndPort(value: string): string | undefined {
   return port !== undefined && Number(port) >= 1 && Number(port) <= 65_535 ? value : undefined;
 }
 
-/** @returns the PEM of each authority. The value has PEM blocks, or their base64 contents separated by commas. */
+/** @returns the PEM of each authority */
 export function readAuthorities(value: string): readonly string[] | undefined {
-  const [before, ...blocks] = value.split("-BEGIN ");
-  const entries =
-    blocks.length > 0
-      ? blocks.map((block, index) => `${index === 0 ? before : ""}-BEGIN ${block}`)
-      : value.split(",");
-  const authorities = entries.map(readCertificate);
-  const isAuthority = (pem: string | undefined): pem is string =>
-    pem !== undefined && new X509Certificate(pem).ca;
-  return authorities.every(isAuthority) ? authorities : undefined;
+  const authorities = readCertificates(value);
+  return authorities?.every(({ ca }) => ca) ? authorities.map(String) : undefined;
 }
 
-/** @returns PEM. A line in a settings file cannot contain line breaks, so the value may also be base64 alone. */
+/** @returns PEM. Several certificates are refused, since only the first would be used. */
 export function readCertificate(value: string): string | undefined {
+  const certificates = readCertificates(value);
+  return certificates?.length === 1 ? String(certificates[0]) : undefined;
+}
+
+const pemBlock = /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g;
+
+/**
+ * Reads PEM blocks, or their base64 contents separated by commas. A settings file has one line for each variable, so a
+ * block's line breaks may be missing or escaped.
+ */
+function readCertificates(value: string): readonly X509Certificate[] | undefined {
+  const blocks = Array.from(value.matchAll(pemBlock), ([, base64 = ""]) => base64);
+  // Text around the blocks is ignored, so it must not hold a certificate, whose base64 begins with `MI`.
+  if (blocks.length > 0 && /-BEGIN |MI[A-Za-z0-9+/]{62}/.test(value.replace(pemBlock, "")))
+    return undefined;
   try {
-    const pem = extractPem(Buffer.from(value, value.includes("-BEGIN ") ? "utf8" : "base64"));
-    // Several certificates are refused, since only the first would be used.
-    const first = new X509Certificate(pem);
-    return pem === first.toString() && !hasFurtherCertificate(value, first) ? pem : undefined;
+    const entries = (blocks.length > 0 ? blocks : value.split(",")).map((base64) => {
+      const der = Uint8Array.fromBase64(base64.replace(/\\[rn]/g, ""));
+      return { der, certificate: new X509Certificate(der) };
+    });
+    // The parser ignores all that follows the first certificate.
+    if (!entries.every(({ der, certificate }) => certificate.raw.equals(der))) return undefined;
+    return entries.map(({ certificate }) => certificate);
   } catch {
     return undefined;
   }
-}
-
-/** A certificate's base64 begins with `MI`, and the parser ignores all that follows the first certificate. */
-function hasFurtherCertificate(value: string, { raw }: X509Certificate): boolean {
-  const rest = value
-    .replace(/\s|\\[rn]/g, "")
-    .replace(raw.toString("base64").replace(/=+$/, ""), "");
-  return /MI[A-Za-z0-9+/]{200}/.test(rest);
 }
 
 export function readTokenId(value: string): bigint | undefined {
@@ -231,8 +233,18 @@ export function readDamageIds(value: string): string[] | undefined {
 export function readServicesOn(value: string): "all" | string[] | undefined {
   if (value.trim() === "all") return "all";
   if (value.trim() === "none") return [];
+  const names = readNames(value);
+  return names?.some((name) => ["", "all", "none"].includes(name)) ? undefined : names;
+}
+
+export function readNames(value: string): string[] | undefined {
   const names = value.split(",").map((name) => name.trim());
-  return names.some((name) => ["", "all", "none"].includes(name)) ? undefined : names;
+  return names.some(hasOtherNotation) ? undefined : names;
+}
+
+/** A path may have blanks. */
+export function readPaths(value: string): string[] | undefined {
+  return /^\[|;/.test(value) ? undefined : value.split(",");
 }
 
 export const logLevels = ["debug", "info", "warn", "error", "silent"] as const;

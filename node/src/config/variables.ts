@@ -38,10 +38,12 @@ import {
   readHostAndPort,
   readHttpOrigin,
   readLogLevel,
+  readNames,
   readNetworks,
   readOrigin,
   readOrigins,
   readOriginWithLogin,
+  readPaths,
   readRootPassword,
   readRoutes,
   readServicesOn,
@@ -534,7 +536,7 @@ export const variables = {
     threat: threats.refusedClients,
   },
   SERVICES: {
-    schema: text("files, separated by commas", (value) => value.split(",")).default([]),
+    schema: text("files, separated by commas", readPaths).default([]),
     group: "services",
     description: "The files with [your own services](docs/services.md).",
     setBy: "operator",
@@ -549,9 +551,7 @@ export const variables = {
     threat: threats.otherPrograms,
   },
   SERVICES_OFF: {
-    schema: text("names, separated by commas", (value) =>
-      value.split(",").map((name) => name.trim()),
-    ).default([]),
+    schema: text("names, separated by commas", readNames).default([]),
     group: "services",
     description: "The built-in services that do not run. A name cannot be in both lists.",
     setBy: "operator",

@@ -1,33 +1,21 @@
-/**
- * Reads a list as people type it: with commas, semicolons, blanks or line breaks between its entries, perhaps in
- * brackets or quotes as in JSON, and with a separator at its end.
- */
+/** Lists in options and variables have commas between their entries. */
 
-// The lookbehinds keep the time linear in a long run of such characters.
-const quotes = /^["'`“”‘’]+|(?<!["'`“”‘’])["'`“”‘’]+$/g;
-/** A URL may contain commas and semicolons, so they separate only before a blank, the next URL or the end. */
-const urlSeparator = /(?<![,;|])(?:[,;|]*(?:\s+|$)|[,;|]+(?=["'`“‘]?(?:http|ws)s?:\/\/))/i;
-
-/** For entries that contain no separator, such as names, numbers and keys. */
 export function splitList(text: string): string[] {
-  return splitAt(text, /[\s,;]+/);
+  return text.split(",").flatMap((entry) => entry.trim() || []);
 }
 
-export function splitUrls(text: string): string[] {
-  return splitAt(text, urlSeparator);
+/** Whether an entry is really several, or has the brackets or quotes of another notation. */
+export function hasOtherNotation(entry: string): boolean {
+  return /^https?:/i.test(entry) ? isUrlList(entry) : /^[[("'`“‘]|[\s;]/.test(entry);
 }
 
-/** Whether a URL's parser would take a separator, or the rest of a list, as a part of the first URL. */
+/**
+ * Whether a URL's parser would take a separator, or the rest of a list, as a part of the first URL. A password or a path
+ * may contain commas and semicolons.
+ */
 export function isUrlList(text: string): boolean {
-  const [first] = text.trim().split(urlSeparator);
-  return first !== text.trim() || /[,;]/.test(URL.parse(text)?.host ?? "");
-}
-
-function splitAt(text: string, separator: RegExp): string[] {
-  return text
-    .trim()
-    .replace(/^\[(.*)\]$|^\((.*)\)$/s, "$1$2")
-    .split(separator)
-    .map((entry) => entry.replace(quotes, ""))
-    .filter((entry) => entry !== "");
+  return (
+    /\s|[,;|](?:$|\W?(?:http|ws)s?:\/\/)/i.test(text.trim()) ||
+    /[,;]/.test(URL.parse(text)?.host ?? "")
+  );
 }

@@ -1,8 +1,8 @@
 /**
- * Reads users' text files, in the encodings and line endings that editors and shells use on any system. Invalid input
- * is refused with its position; nothing is guessed.
+ * Reads users' text files, which must be UTF-8. No message quotes a file, because it may hold secrets.
+ *
+ * UTF-16 without a byte-order mark can be valid UTF-8. It then fails to parse, so each parser's message names UTF-8 too.
  */
-import { X509Certificate } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 
 /** The message describes the problem with the text, and starts with the file's name if that is known. */
@@ -11,7 +11,6 @@ export class TextError extends Error {
 }
 
 const lineEnd = /\r\n?|\n/;
-const expectedEncoding = "expected UTF-8, or UTF-16 with a byte-order mark";
 const mebibyte = 1_048_576;
 /** Far above any key, certificate or settings file. Without a limit, a wrong file could fill the memory. */
 const inputBytesMax = 16 * mebibyte;
@@ -77,19 +76,12 @@ export function readTextIfExists(file: string, bytesMax = inputBytesMax): string
   }
 }
 
-/**
- * @returns the PEM blocks, as `extractPem` does
- * @throws TextError with the file's name, or the system's error
- */
-export function readPem(file: string): string {
-  return parseFile(file, extractPem);
-}
-
-function parseFile(
+/** @throws TextError with the file's name, or the system's error */
+export function parseFile<Value>(
   file: string,
-  parse: (bytes: Uint8Array) => string,
+  parse: (bytes: Uint8Array) => Value,
   bytesMax = inputBytesMax,
-): string {
+): Value {
   const bytes = readBytes(file, bytesMax);
   try {
     return parse(bytes);
@@ -100,14 +92,18 @@ function parseFile(
 
 /** @returns the text without a byte-order mark, with `\n` for every line end @throws TextError */
 export function decodeText(bytes: Uint8Array): string {
-  const encoding = detectEncoding(bytes);
+  return decode(createDecoder(), bytes).replace(/\r\n?/g, "\n");
+}
+
+function createDecoder() {
+  return new TextDecoder("utf-8", { fatal: true });
+}
+
+function decode(decoder: ReturnType<typeof createDecoder>, bytes?: Uint8Array, stream = false) {
   try {
-    return normalizeText(new TextDecoder(encoding, { fatal: true }).decode(bytes));
-  } catch (error) {
-    if (!(error instanceof TypeError)) throw error;
-    const text = new TextDecoder(encoding).decode(bytes);
-    const location = formatPosition(text, text.indexOf("\ufffd"));
-    throw new TextError(`it has an unsupported encoding at ${location}; ${expectedEncoding}`);
+    return decoder.decode(bytes, { stream });
+  } catch {
+    throw new TextError("it is not UTF-8 text; save it as UTF-8");
   }
 }
 
@@ -126,7 +122,7 @@ export async function* linesIn(
     partialLine = lines.pop() ?? "";
     for (const line of lines) {
       number += 1;
-      if (line.trim() !== "") yield { text: normalizeText(line), number };
+      if (line.trim() !== "") yield { text: line, number };
     }
   }
 }
@@ -135,43 +131,13 @@ export async function* linesIn(
 async function* decodeChunks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<string> {
-  let decoder: InstanceType<typeof TextDecoder> | undefined;
-  let pendingBytes = Buffer.alloc(0);
-  const decode = (stream: boolean): string => {
-    decoder ??= new TextDecoder(detectEncoding(pendingBytes), { fatal: true });
-    try {
-      return decoder.decode(pendingBytes, { stream });
-    } catch {
-      throw new TextError(`it has an unsupported encoding; ${expectedEncoding}`);
-    } finally {
-      pendingBytes = Buffer.alloc(0);
-    }
-  };
-  for await (const chunk of chunks) {
-    pendingBytes = Buffer.concat([pendingBytes, chunk]);
-    if (pendingBytes.length >= 2) yield decode(true);
-  }
-  yield `${decode(false)}\n`;
-}
-
-function detectEncoding([first, second]: Uint8Array): string {
-  if (first === 0xff && second === 0xfe) return "utf-16le";
-  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
-}
-
-/** Zero bytes indicate UTF-16 without a byte-order mark, UTF-32 or a binary file. */
-function normalizeText(text: string): string {
-  if (text.includes("\0")) throw new TextError(`it has zero bytes; ${expectedEncoding}`);
-  return text.replace(/\r\n?/g, "\n");
+  const decoder = createDecoder();
+  for await (const chunk of chunks) yield decode(decoder, chunk, true);
+  yield `${decode(decoder)}\n`;
 }
 
 export function splitLines(text: string): readonly string[] {
   return text.split(lineEnd);
-}
-
-function formatPosition(text: string, offset: number): string {
-  const lines = splitLines(text.slice(0, offset));
-  return `line ${lines.length}, column ${(lines.at(-1) ?? "").length + 1}`;
 }
 
 /** Parsed JSON with many small values takes thirty times the memory of its text. @throws TextError */
@@ -185,80 +151,24 @@ export function requireFewJsonValues(text: string): void {
   }
 }
 
-/** @throws TextError with line and column. It quotes one character only, since the text may hold secrets. */
+/** @throws TextError, without the message of `JSON.parse`, which quotes the text */
 export function parseJsonText(text: string): unknown {
   requireFewJsonValues(text);
   try {
     return JSON.parse(text);
   } catch {
-    if (text.trim() === "") throw new TextError("it is empty");
-    const offset = findValidJsonLength(text);
-    const codePoint = text.codePointAt(offset);
-    const problem =
-      codePoint === undefined ? "it ends early" : `unexpected ${characterName(codePoint)}`;
-    throw new TextError(`it is not JSON: ${problem} at ${formatPosition(text, offset)}`);
+    throw new TextError(text.trim() === "" ? "it is empty" : "it is not JSON in UTF-8");
   }
-}
-
-/** The length of the longest prefix that could continue as JSON. The parser reports no position for most errors. */
-function findValidJsonLength(text: string): number {
-  let [validLength, invalidLength] = [0, text.length + 1];
-  while (invalidLength - validLength > 1) {
-    const middle = (validLength + invalidLength) >>> 1;
-    if (isJsonPrefix(text.slice(0, middle))) validLength = middle;
-    else invalidLength = middle;
-  }
-  return validLength;
-}
-
-function isJsonPrefix(prefix: string): boolean {
-  try {
-    JSON.parse(prefix);
-    return true;
-  } catch (error) {
-    const { message } = error as SyntaxError;
-    const position = / at position (\d+)(?: \(.*\))?$/.exec(message)?.[1];
-    return message.startsWith("Unexpected end") || Number(position) >= prefix.length;
-  }
-}
-
-function characterName(code: number): string {
-  if (code > 0x20 && code < 0x7f) return `\`${String.fromCharCode(code)}\``;
-  return `U+${code.toString(16).toUpperCase().padStart(4, "0")}`;
 }
 
 /**
- * Finds certificates and keys among other text, even if they are on one line, indented, or have a literal `
- * ` for line breaks.
- *
- * @param bytes PEM, or one certificate as DER
- * @returns only the PEM blocks, in the form that every library accepts
+ * Parses a file that a guest measures byte for byte. The guest's parser accepts no byte-order mark.
  * @throws TextError
  */
-export function extractPem(bytes: Uint8Array): string {
-  // The text around the blocks may have any encoding.
-  const text = new TextDecoder(detectEncoding(bytes)).decode(bytes);
-  const [, ...blocks] = text.replace(/\\[rn]/g, " ").split(/-+BEGIN /);
-  if (blocks.length > 0) return blocks.map(normalizePemBlock).join("");
-  try {
-    return new X509Certificate(bytes).toString();
-  } catch {
-    throw new TextError('it has no line "-----BEGIN …"; expected PEM');
-  }
-}
-
-function normalizePemBlock(block: string, index: number): string {
-  if (/^ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(block)) {
-    throw new TextError(
-      "its key is encrypted; expected no password: remove it with `openssl pkey`",
-    );
-  }
-  const [, label, body] = /^([A-Z0-9 ]+)-+([A-Za-z0-9+/=\s]+)-+END \1-/.exec(block) ?? [];
-  if (body === undefined) {
-    throw new TextError(`its PEM block ${index + 1} is damaged; expected base64, then "-----END"`);
-  }
-  const lines = body.replace(/\s/g, "").match(/.{1,64}/g) ?? [];
-  return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
+export function parseExactJson(bytes: Uint8Array): unknown {
+  const value = parseJsonText(decodeText(bytes));
+  if (bytes[0] === 0xef) throw new TextError("expected UTF-8 without a byte-order mark");
+  return value;
 }
 
 /**
@@ -274,7 +184,8 @@ export function readEnvironmentText(file: string): string | null {
   const lines = splitLines(text).map((line, index) => {
     if (/^\s*(#|$)/.test(line)) return line;
     const [, name, value = ""] = /^\s*(?:export\s+)?(\w+)\s*=(.*)$/s.exec(line) ?? [];
-    if (name === undefined) throw new TextError(`${file}: line ${index + 1}: expected NAME=value`);
+    if (name === undefined)
+      throw new TextError(`${file}: line ${index + 1}: expected NAME=value, in UTF-8`);
     // A trailing `#` is ambiguous: some hosts' programs read it as a comment, and others as part of the value.
     if (/^(?!\s*['"]).*\s#/.test(value)) {
       throw new TextError(`${file}: line ${index + 1}: expected a comment on a line of its own`);

@@ -4,7 +4,8 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import type { ClientTls, FilePaths } from "../config/config.ts";
 import type { ServerTls } from "../http/tls.ts";
-import { extractPem, readBytes } from "../lib/textFile.ts";
+import { decodeCertificates, decodePrivateKey } from "../lib/pem.ts";
+import { readBytes } from "../lib/textFile.ts";
 import type { Log } from "../runtime/ports.ts";
 import { type OsMeasurements, readOsMeasurements } from "../tee/osMeasurements.ts";
 import { readSavedKeys, type SavedKeys, savedKeysPath } from "../tee/own/savedKeys.ts";
@@ -93,7 +94,7 @@ function readCertificate(tls: ClientTls, tryRead: TryRead): ServerTls | null | u
 
 /** @returns PEM @throws Error if a server could not use the chain */
 export function parseCertificateChain(bytes: Uint8Array): string {
-  const pem = extractPem(bytes);
+  const pem = decodeCertificates(bytes);
   createSecureContext({ cert: pem });
   return pem;
 }
@@ -104,7 +105,7 @@ export function parsePrivateKey(
   certificate: string | undefined,
   certificateFile: string,
 ): KeyObject {
-  const key = createPrivateKey(extractPem(bytes));
+  const key = createPrivateKey(decodePrivateKey(bytes));
   if (certificate === undefined || new X509Certificate(certificate).checkPrivateKey(key))
     return key;
   throw new Error(`it is not the key of the certificate in ${certificateFile}`);

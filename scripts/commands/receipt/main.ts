@@ -1,12 +1,10 @@
 /** Verifies a receipt: reads it and the roster, runs the checks, and prints their results. */
 
-import { decodeText, readStreamBytes } from "../../../node/src/lib/textFile.ts";
 import { findChain, findContract, findRecord } from "../../clusterAccess/find.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
-import { readArgumentFile } from "../../lib/givenFile.ts";
+import { readArgumentFile, readStandardInput } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
-import { withProgress } from "../../lib/progress.ts";
 import { withStep } from "../../operations/receipts/certificate.ts";
 import { verifyOnChain } from "../../operations/receipts/onChain.ts";
 import { isProof, verifyProof } from "../../operations/receipts/proof.ts";
@@ -60,9 +58,7 @@ async function readSignerNames(
 }
 
 async function readReceipt(file: string): Promise<string> {
-  return file === "-"
-    ? withUsageErrors(withProgress(null, readStreamBytes(process.stdin)).then(decodeText))
-    : readArgumentFile(file);
+  return file === "-" ? readStandardInput() : readArgumentFile(file);
 }
 
 async function resolveRoster(options: ReceiptOptions): Promise<SavedRoster> {

@@ -2,7 +2,6 @@
 
 import { InvalidArgumentError } from "commander";
 import { splitRecipients } from "../../../node/src/config/backupValues.ts";
-import { withCommas } from "../../../node/src/config/listVariables.ts";
 import { checksumProblem, findMistypedAddress } from "../../lib/checksum.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
 
@@ -19,8 +18,5 @@ export function collectValues(text: string, previous: ClusterValues = {}): Clust
     throw new InvalidArgumentError(`Its ${checksumProblem}.`);
   // A file of age's recipients may have comments.
   const hasLines = name.endsWith("_RECIPIENTS") && value.includes("\n");
-  return {
-    ...previous,
-    [name]: withCommas(name, hasLines ? splitRecipients(value).join() : value),
-  };
+  return { ...previous, [name]: hasLines ? splitRecipients(value).join() : value };
 }

@@ -1,7 +1,6 @@
 /** Parses the name of a role that a workload is to get. The contract takes any text, and a grant costs gas. */
 import { InvalidArgumentError } from "commander";
 import { editDistance } from "../../../node/src/config/unknownVariables.ts";
-import { splitList } from "../../../node/src/lib/list.ts";
 import { privateRole } from "../../../node/src/stateMachine/etcd/reservedNames.ts";
 import { printError } from "../../lib/terminal.ts";
 
@@ -15,7 +14,7 @@ export function parseRole(text: string): string {
 /** These are valid names in etcd, so they are not refused. */
 export function warnOfMistypedRole(role: string): void {
   const name = JSON.stringify(role);
-  if (splitList(role).length > 1) printError(`warning: ${name} is read as one role, not as a list`);
+  if (/\S\s+\S/.test(role)) printError(`warning: ${name} is read as one role, not as a list`);
   else if (role !== privateRole && editDistance(role.toLowerCase(), privateRole) <= 2)
     printError(`warning: the role ${name} gives no private keys; did you mean ${privateRole}?`);
 }

@@ -32,8 +32,11 @@ export function withStoreAccessOptions(command: Command): Command {
 export const storeAccessFlags = ["--user", "--token", "--pin", "--cacert", "--cert", "--key"];
 
 function parsePin(text: string, previous = ""): string {
-  const pins = splitList(text);
+  // curl has semicolons between its pins.
+  const pins = splitList(text.replaceAll(";", ","));
   if (pins.length > 0 && pins.every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin)))
-    return [...splitList(previous), ...pins].join(";");
-  throw new InvalidArgumentError("Expected sha256// and a hash in base64.");
+    return [previous, ...pins].filter(Boolean).join(";");
+  throw new InvalidArgumentError(
+    "Expected sha256// and a hash in base64, or several with commas or semicolons between them.",
+  );
 }

@@ -3,7 +3,6 @@
 import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError, type Option } from "commander";
 import { countKeysNeeded, readRpcKeys, rpcUrls } from "../../../node/src/config/rpcUrls.ts";
-import { splitUrls } from "../../../node/src/lib/list.ts";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import {
   type MemberOptions,
@@ -199,7 +198,7 @@ export function existingRecord(path: string): string {
 }
 
 function collectHttpUrls(text: string, previous: readonly string[]): readonly string[] {
-  const all = [...previous, ...listOf(httpUrl, splitUrls)(text)];
+  const all = [...previous, ...listOf(httpUrl)(text)];
   // An endpoint that is given twice would trivially agree with itself, so duplicates are refused.
   if (new Set(all).size < all.length) throw new InvalidArgumentError("Expected different URLs.");
   return all;

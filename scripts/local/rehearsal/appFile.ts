@@ -1,7 +1,7 @@
 /** Finds the sidecar in an app's Compose file. */
-import { parse, parseAllDocuments } from "yaml";
+import { parse, parseAllDocuments, YAMLParseError } from "yaml";
 import { z } from "zod";
-import { readText } from "../../../node/src/lib/textFile.ts";
+import { readText, splitLines } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { findForeignUrl, splitOption } from "./foreignUrls.ts";
@@ -56,11 +56,22 @@ export function readAppFile(
   }
 }
 
+/** The library's own message would quote the file. */
+function parseYaml(text: string): unknown {
+  try {
+    return parse(text, { merge: true, prettyErrors: false });
+  } catch (error) {
+    if (!(error instanceof YAMLParseError)) throw error;
+    const line = splitLines(text.slice(0, error.pos[0])).length;
+    throw new Error(`line ${line}: it is not YAML in UTF-8`);
+  }
+}
+
 function findSidecar(text: string) {
   if (parseAllDocuments(text).length > 1)
     throw new Error("it has several YAML documents: expected one, so remove each further `---`");
-  const file = fileSchema.safeParse(parse(text, { merge: true }));
-  if (!file.success) throw new Error("expected a Compose file with `services`");
+  const file = fileSchema.safeParse(parseYaml(text));
+  if (!file.success) throw new Error("expected a Compose file in UTF-8, with `services`");
   const services = Object.entries(file.data.services).map(([name, service]): [string, Service] => {
     if (typeof service === "object" && service !== null) return [name, service];
     throw new Error(`the service ${name} has no fields: check the indentation below it`);

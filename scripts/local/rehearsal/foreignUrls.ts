@@ -1,6 +1,6 @@
 /** Keeps a command that trusts the simulator's quotes away from real chains and servers. */
 import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
-import { splitUrls } from "../../../node/src/lib/list.ts";
+import { splitList } from "../../../node/src/lib/list.ts";
 import { listRpcUrls } from "../../clusterAccess/addresses.ts";
 import type { RunningRehearsal } from "./running.ts";
 
@@ -16,12 +16,12 @@ export function findForeignUrl(
   const chains = [
     ...listValues(args, "--rpc"),
     ...args.flatMap((arg) => /^RPC_URLS=(.*)/s.exec(arg)?.[1] ?? []),
-  ].flatMap(splitUrls);
+  ].flatMap(splitList);
   // Another port on this machine may be a tunnel to a real chain.
   if (chains.some((url) => ![rpc, ...providers].includes(URL.parse(url)?.origin ?? "")))
     return `which has its own chain: expected ${rpc}, or its providers ${providers.join()}, in --rpc and RPC_URLS`;
   const remote = args
-    .flatMap(splitUrls)
+    .flatMap((arg) => arg.split(/[,;|](?=\W?https?:)/i))
     .flatMap((arg) => arg.match(/(?:^https?:|(?:https?|postgres(?:ql)?):\/\/)[^,\s]+/gi) ?? [])
     .flatMap((text) => URL.parse(text) ?? [])
     .find(({ href, hostname }) => !isLoopback(href) && !hostname.endsWith(".localhost"));

@@ -40,7 +40,7 @@ async function loadIdentities(file: string) {
     .filter((line) => line.startsWith("AGE-SECRET-KEY-"));
   if (identities.length === 0) {
     throw new UsageError(
-      `--identity ${file}: expected a line that begins with AGE-SECRET-KEY-, as \`age-keygen\` writes it; for any other kind of key, pipe \`age -d\` into this command, with - as the file`,
+      `--identity ${file}: expected a line that begins with AGE-SECRET-KEY-, in UTF-8 as \`age-keygen\` writes it; for any other kind of key, pipe \`age -d\` into this command, with - as the file`,
     );
   }
   for (const identity of identities) {

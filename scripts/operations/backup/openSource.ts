@@ -5,7 +5,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { isDirectory } from "../store/directory.ts";
 import { type Input, openInput } from "../store/input.ts";
-import { describeOtherFormat, readStart, recogniseFormat } from "../store/otherFormats.ts";
+import { readStart, recogniseFormat } from "../store/restoreFormats.ts";
 import { type BackupSource, checkBackupFile } from "./backupFile.ts";
 import { readClusterSnapshot } from "./clusterSnapshot.ts";
 import { decryptInput } from "./decrypt.ts";
@@ -91,10 +91,7 @@ function describeFormat(start: string): string {
   if (start === "") return `it is empty; ${expected}`;
   if (recogniseFormat(start) === "backup")
     return "it is a backup in a later format, or damaged; expected the release that wrote it";
-  return (
-    describeOtherFormat(start, "restore") ??
-    `it is not a backup, or its start is damaged; ${expected}`
-  );
+  return `it is not a backup, or its start is damaged; ${expected}. Unpack a compressed file first, and give saved keys to \`dstack-cluster store restore\``;
 }
 
 /**

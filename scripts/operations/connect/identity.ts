@@ -2,7 +2,8 @@
 
 import { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { readPem } from "../../../node/src/lib/textFile.ts";
+import { decodeCertificates, decodePrivateKey } from "../../../node/src/lib/pem.ts";
+import { parseFile } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -40,7 +41,10 @@ export function createIdentityLoader(files: IdentityFiles): () => Identity {
 }
 
 function readIdentity(files: IdentityFiles): Identity {
-  return parseIdentity(readPem(files.cert), readPem(files.key));
+  return parseIdentity(
+    parseFile(files.cert, decodeCertificates),
+    parseFile(files.key, decodePrivateKey),
+  );
 }
 
 /** `cert` and `key` are both in PEM format. */

@@ -100,10 +100,8 @@ while [ "$left" -gt 0 ]; do
 done
 : "\${cvm:?a name after --name}"
 [ -r "$member.env" ] || refuse "the file is missing or unreadable"
-case "$(od -An -tx1 -N2 "$member.env" | tr -d ' ')" in
-  efbb | fffe | feff) refuse "it begins with a byte-order mark; expected UTF-8 without one" ;;
-esac
-lines="$(tr -d '\\r' < "$member.env")"
+# The shell would drop zero bytes.
+lines="$(LC_ALL=C tr -d '\\r' < "$member.env" | LC_ALL=C tr '\\000' '?')"
 # Sets name to the first variable whose line matches.
 has() {
   name="$(printf '%s\\n' "$lines" | grep -E "$1" | head -n 1 | cut -d = -f 1)"
@@ -118,8 +116,8 @@ if has "^(RPC_KEYS|DATABASE_PASSWORD|BACKUP_S3_CREDENTIALS)=.*[#\\\\[:blank:]'\\
 fi
 if has "^[A-Z0-9_]+=[[:blank:]]*['\\"]"; then refuse "$name is in quotes; expected a value without them"; fi
 if has '^[A-Za-z0-9_]+=.*[[:blank:]]#'; then refuse "$name: expected a comment on a line of its own"; fi
-number="$(printf '%s\\n' "$lines" | grep -nvE '^([[:blank:]]*(#|$)|[A-Za-z0-9_]+=)' | head -n 1 | cut -d : -f 1)"
-[ -z "$number" ] || refuse "line $number: expected NAME=value"
+number="$(printf '%s\\n' "$lines" | LC_ALL=C grep -nvE '^([[:blank:]]*(#|$)|[A-Za-z0-9_]+=)' | head -n 1 | cut -d : -f 1)"
+[ -z "$number" ] || refuse "line $number: expected NAME=value, in UTF-8 without a byte-order mark"
 needed="ENDPOINT PEER_ENDPOINT${keys}${credentials}"
 if grep -q "{gatewayDomain}" "$member.env"; then needed="$needed GATEWAY_DOMAIN"; fi
 for each in $needed; do

@@ -22,6 +22,12 @@ async function askAndSave(): Promise<number | null> {
   const password = await askSecret("Keystore password: ");
   // `cast` drops the blanks at the end of a file.
   if (password === null || password !== password.trimEnd()) return null;
+  return saveInMemory(password);
+}
+
+/** @returns a file descriptor, which stays open; null on a system without a folder in memory */
+export function saveInMemory(password: string): number | null {
+  if (!existsSync(memoryFolder)) return null;
   const path = join(memoryFolder, randomUUID());
   const descriptor = openSync(path, "wx+", 0o600);
   unlinkSync(path);

@@ -2,7 +2,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { z } from "zod";
-import { readText } from "../../../node/src/lib/textFile.ts";
+import { decodeCertificates } from "../../../node/src/lib/pem.ts";
+import { parseFile } from "../../../node/src/lib/textFile.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -63,7 +64,9 @@ export async function tryPublicUrl(
   wallets: Deployment["members"],
   caFile: string | undefined,
 ): Promise<UrlTrial> {
-  const secureContext = caFile ? createSecureContext({ ca: readText(caFile) }) : undefined;
+  const secureContext = caFile
+    ? createSecureContext({ ca: parseFile(caFile, decodeCertificates) })
+    : undefined;
   const calls = await Promise.allSettled(
     Array.from({ length: callCount }, async (_, index) => {
       await pause(index * callEveryMs);

@@ -9,16 +9,16 @@ import { existsSync, statSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { deliverTransaction, type Pace } from "../../lib/deliverTransaction.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { addGasMargin } from "../../lib/gasLimit.ts";
+import { readArgumentFile } from "../../lib/givenFile.ts";
 import { withProgress } from "../../lib/progress.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
-import { openPasswordFile } from "./keystorePassword.ts";
+import { openPasswordFile, saveInMemory } from "./keystorePassword.ts";
 import { readNonce, takeOver } from "./pendingTransaction.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
@@ -145,12 +145,15 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
   if (wallet === null) return null;
   const { toAccount } = await import("viem/accounts");
   const { keystore = options.account, passwordFile = "" } = options;
-  // `cast` reads these files without a limit. A pipe must be left to it.
-  for (const file of [options.keystore, passwordFile])
-    if (file && statSync(file, { throwIfNoEntry: false })?.isFile()) readBytes(file);
-  const input =
-    keystore === undefined || passwordFile !== "" ? null : await openPasswordFile(keystore);
-  const password = input === null ? [] : ["--password-file", "/dev/stdin"];
+  // `cast` reads these files without a limit, and takes a byte-order mark for text. A pipe must be left to it.
+  const [, savedPassword] = [options.keystore, passwordFile].map((file) =>
+    file && statSync(file, { throwIfNoEntry: false })?.isFile() ? readArgumentFile(file) : null,
+  );
+  let input: number | null = null;
+  if (keystore !== undefined && passwordFile === "") input = await openPasswordFile(keystore);
+  else if (keystore !== undefined && savedPassword != null) input = saveInMemory(savedPassword);
+  const passwordPath = input === null ? passwordFile : "/dev/stdin";
+  const password = keystore && passwordPath ? ["--password-file", passwordPath] : [];
   const signWithCast = async (command: readonly string[], payloadArguments: readonly string[]) =>
     (await cast([...command, ...wallet, ...password, ...payloadArguments], input)) as Hex;
   return toAccount({
@@ -163,22 +166,17 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
   });
 }
 
-/** `cast` treats a byte-order mark as part of the password, and cannot read UTF-16. */
-async function explainPasswordFile(error: Error, { passwordFile }: SignerOptions): Promise<never> {
+function explainPasswordFile(error: Error, { passwordFile }: SignerOptions): never {
   // `cast` repeats the path, which may be the password by mistake.
   if (passwordFile && !existsSync(passwordFile)) {
     throw new UsageError(
       "--password-file or ETH_PASSWORD: there is no such file; expected the path of a file with the password",
     );
   }
-  // Only regular files are inspected. A pipe has been read already, and reading it again would block forever.
-  const isFile =
-    passwordFile !== undefined && statSync(passwordFile, { throwIfNoEntry: false })?.isFile();
-  if (!isFile) throw error;
-  const firstBytesHex = readBytes(passwordFile).toString("hex", 0, 2);
-  if (!/^(efbb|fffe|feff|00..|..00)$/.test(firstBytesHex)) throw error;
-  throw new UsageError(
-    `--password-file ${passwordFile}: it has a byte-order mark or is UTF-16; expected UTF-8 without the mark`,
+  if (!passwordFile) throw error;
+  throw new Error(
+    `${error.message}; expected the keystore's password in ${passwordFile}, as UTF-8`,
+    { cause: error },
   );
 }
 
@@ -193,18 +191,17 @@ function transactionArguments(transaction: TransactionSerializable): readonly st
 }
 
 function walletArguments(options: SignerOptions): readonly string[] | null {
-  const { account, keystore, passwordFile, ledger, trezor, unlocked, calldata } = options;
+  const { account, keystore, ledger, trezor, unlocked, calldata } = options;
   const signingMethods = { account, keystore, ledger, trezor, unlocked, calldata };
   const chosenOptions = Object.entries(signingMethods).flatMap(([name, method]) =>
     method ? [`--${name}`] : [],
   );
   if (chosenOptions.length > 1)
     throw new UsageError(`${chosenOptions.join(" and ")}: expected one of them`);
-  const password = passwordFile ? ["--password-file", passwordFile] : [];
   if (ledger) return ["--ledger"];
   if (trezor) return ["--trezor"];
-  if (keystore !== undefined) return ["--keystore", keystore, ...password];
-  return account === undefined ? null : ["--account", account, ...password];
+  if (keystore !== undefined) return ["--keystore", keystore];
+  return account === undefined ? null : ["--account", account];
 }
 
 /**

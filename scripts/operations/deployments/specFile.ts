@@ -2,10 +2,8 @@
 
 import { statSync } from "node:fs";
 import { z } from "zod";
-import { decodeText, readStreamBytes, TextError } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
-import { readArgumentFile } from "../../lib/givenFile.ts";
-import { withProgress } from "../../lib/progress.ts";
+import { readArgumentFile, readStandardInput } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { resolveComposeFile } from "./compose/resolve.ts";
 
@@ -31,6 +29,8 @@ export type SpecFile = {
  * @throws UsageError
  */
 export async function readSpecFile(file: string): Promise<SpecFile> {
+  if (file === "-" && process.stdin.isTTY)
+    throw new UsageError("--file -: expected JSON or YAML through a pipe");
   const text = file === "-" ? await readStandardInput() : readArgumentFile(file, "--file");
   const isJson = file.endsWith(".json") || /^\s*([{[]|$)/.test(text);
   // A pipe can be read only once, so Compose gets its text instead of its path.
@@ -41,13 +41,4 @@ export async function readSpecFile(file: string): Promise<SpecFile> {
   const parsed = readJson(json, anySpec);
   if (!parsed.ok) throw new UsageError(`--file ${file}: ${parsed.problem}`);
   return { content: parsed.value, isJson, composePath, warnings };
-}
-
-async function readStandardInput(): Promise<string> {
-  if (process.stdin.isTTY) throw new UsageError("--file -: expected JSON or YAML through a pipe");
-  try {
-    return decodeText(await withProgress(null, readStreamBytes(process.stdin)));
-  } catch (error) {
-    throw error instanceof TextError ? new UsageError(`--file -: ${error.message}`) : error;
-  }
 }

@@ -52,16 +52,3 @@ export function formatTokens(amount: bigint): string {
   const grouped = whole.replace(/\B(?=(\d{3})+$)/g, ",");
   return fraction === undefined ? grouped : `${grouped}.${fraction}`;
 }
-
-const units = [
-  ["day", 86_400],
-  ["hour", 3_600],
-  ["minute", 60],
-] as const;
-
-/** Uses the largest unit that fits at least 1.9 times, so that two days minus a second still reads as two days. */
-export function formatDuration(seconds: number): string {
-  const [name, size] = units.find(([, length]) => seconds >= 1.9 * length) ?? ["second", 1];
-  const count = Math.ceil(seconds / size);
-  return `${count} ${name}${count === 1 ? "" : "s"}`;
-}

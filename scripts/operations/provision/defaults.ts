@@ -5,7 +5,6 @@ import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import * as Value from "ox/Value";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { splitList } from "../../../node/src/lib/list.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { findPasswordProblem } from "../../lib/rootPassword.ts";
@@ -93,7 +92,7 @@ export async function chooseDefaults(
     );
     if (recipients.length === 0) {
       throw new UsageError(
-        `${join(dir, fileNames.backupKey)} is not a key of age: expected lines that begin with AGE-SECRET-KEY-; correct it, or move it elsewhere to get a new key`,
+        `${join(dir, fileNames.backupKey)} is not a key of age: expected lines that begin with AGE-SECRET-KEY-, in UTF-8; correct it, or move it elsewhere to get a new key`,
       );
     }
     Object.assign(values, { BACKUP_RECIPIENTS: recipients.join() });
@@ -119,6 +118,6 @@ export function readSecret(dir: string, name: string): string | null {
 
 /** @returns the public key of each key in a file of age; none if the file has anything else */
 export function toRecipients(keyFile: string): Promise<readonly string[]> {
-  const identities = splitList(keyFile.replace(/#.*/g, ""));
+  const identities = keyFile.replace(/#.*/g, "").match(/\S+/g) ?? [];
   return Promise.all(identities.map((identity) => identityToRecipient(identity))).catch(() => []);
 }

@@ -2,7 +2,6 @@
 import { join } from "node:path";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
-import { withCommas } from "../../../node/src/config/listVariables.ts";
 import {
   fillPlaceholders,
   readDomain,
@@ -83,8 +82,7 @@ export async function buildEnvironment(
   );
   const secrets = Object.entries(secretUses).flatMap(([name, isUsed]) => {
     if (unset.includes(name)) return [];
-    const found = [environment, ...files].map((variables) => variables[name]).find(Boolean);
-    const value = withCommas(name, found ?? "");
+    const value = [environment, ...files].map((variables) => variables[name]).find(Boolean) ?? "";
     if (/[\s#'"\\]/.test(value) && isUsed(values)) {
       throw new UsageError(
         `${name} has a blank, #, quote or backslash: expected a value without them`,

@@ -13,7 +13,7 @@ import {
   findForbiddenHostVariables,
   hostSettableVariables,
 } from "../../../node/src/config/hostVariables.ts";
-import { requireFewJsonValues, splitLines } from "../../../node/src/lib/textFile.ts";
+import { parseExactJson, splitLines } from "../../../node/src/lib/textFile.ts";
 
 /** @returns 64 hex digits, without 0x, as dstack spells it */
 export function computeComposeHash(file: Uint8Array): string {
@@ -92,10 +92,7 @@ export function parseAppCompose(file: Uint8Array): Readonly<Record<string, unkno
     new AppComposeError(`it is not an app-compose.json: ${reason}`);
   let content: unknown;
   try {
-    // A byte order mark is not stripped, so parsing fails. The guest's parser does not accept one either.
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(file);
-    requireFewJsonValues(text);
-    content = JSON.parse(text);
+    content = parseExactJson(file);
   } catch (error) {
     throw refuse(error instanceof Error ? error.message : String(error));
   }

@@ -6,7 +6,7 @@
  * is refused here.
  */
 import { z } from "zod";
-import { readText } from "../../../node/src/lib/textFile.ts";
+import { decodeText, readBytes } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { composeFields } from "./composeFields.ts";
@@ -83,7 +83,7 @@ export function readFurtherServices(file: string): FurtherServices {
     new UsageError(problems.map((problem) => `${file}: ${problem}`).join("\nerror: "));
   let content: unknown;
   try {
-    content = withoutIgnoredFields(parseComposeYaml(readText(file)));
+    content = withoutIgnoredFields(parseComposeYaml(decodeText(readBytes(file))));
   } catch (error) {
     throw refuse([describeError(error)]);
   }
@@ -103,7 +103,7 @@ function describeIssues({ issues }: z.ZodError): readonly string[] {
 /** Drops the top-level `name`, `version` and `x-` fields. */
 function withoutIgnoredFields(content: unknown): unknown {
   const topLevel = z.record(z.string(), z.unknown()).safeParse(content);
-  if (!topLevel.success) throw new Error("expected a compose file, with services");
+  if (!topLevel.success) throw new Error("expected a compose file in UTF-8, with services");
   const fields = Object.entries(topLevel.data);
   return Object.fromEntries(fields.filter(([name]) => !/^(?:x-.*|name|version)$/.test(name)));
 }

@@ -6,7 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { z } from "zod";
-import { readBytes, readText } from "../../../node/src/lib/textFile.ts";
+import {
+  decodeText,
+  parseFile,
+  parseJsonText,
+  readBytes,
+  readText,
+} from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { type Commit, exportCommit, readCommit } from "./commit.ts";
 import { findServiceProject, type ServiceProject, serviceFile } from "./project.ts";
@@ -106,7 +112,8 @@ async function readService(
 
 /** `npm ci` would fail too, but its reason is far above the end of its output. */
 function requireCurrentLock(exported: Exported): void {
-  const read = (file: string) => Object(JSON.parse(readText(locate(exported, file))));
+  const read = (file: string) =>
+    Object(parseFile(locate(exported, file), (bytes) => parseJsonText(decodeText(bytes))));
   const [manifest, locked] = [read("package.json"), read("package-lock.json").packages?.[""] ?? {}];
   const names = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
   const lockedNames = {

@@ -2,7 +2,8 @@
 
 import { createSecureContext } from "node:tls";
 import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
-import { readPem } from "../../../node/src/lib/textFile.ts";
+import { decodeCertificates, decodePrivateKey } from "../../../node/src/lib/pem.ts";
+import { parseFile } from "../../../node/src/lib/textFile.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { type Condition, readCondition } from "../../clusterAccess/conditions.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
@@ -323,7 +324,9 @@ function parseJsonObject(text: string): JsonObject | null {
 function openTransport({ url, pin }: Member, { cacert, cert, key }: Access): Transport {
   if (!url.startsWith("https:")) return createTransport({ pin });
   const files = Object.entries({ ca: cacert, cert, key }).flatMap(([name, file]) =>
-    file === undefined ? [] : [[name, readPem(file)]],
+    file === undefined
+      ? []
+      : [[name, parseFile(file, name === "key" ? decodePrivateKey : decodeCertificates)]],
   );
   try {
     const secureContext = createSecureContext({

@@ -9,7 +9,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { writeNewFile } from "../../lib/newFile.ts";
 import { type Input, openInput } from "./input.ts";
-import { describeOtherFormat, readStart } from "./otherFormats.ts";
+import { readStart, recogniseFormat } from "./restoreFormats.ts";
 
 /** Key and value in base64, as etcd's JSON has them. */
 export type SavedKey = {
@@ -71,8 +71,11 @@ export async function readSaved(
   });
   const lineOfKey = new Map<string, number>();
   try {
-    const otherFormat = describeOtherFormat(await readStart(input), "store restore");
-    if (otherFormat !== null) throw new UsageError(`${file}: ${otherFormat}`);
+    if (recogniseFormat(await readStart(input)) !== null) {
+      throw new UsageError(
+        `${file}: it is a backup, a snapshot or encrypted; run \`dstack-cluster restore FILE\`, or pipe decrypted keys into this command`,
+      );
+    }
     for await (const { saved, number } of readEntries(file, input)) {
       const firstLineNumber = lineOfKey.get(saved.key);
       if (firstLineNumber !== undefined) {
@@ -151,6 +154,6 @@ function parseLine(text: string, number: number): object {
   try {
     return Object(JSON.parse(text));
   } catch {
-    throw new Error(`expected JSON on each line, which line ${number} is not`);
+    throw new Error(`expected JSON in UTF-8 on each line, which line ${number} is not`);
   }
 }

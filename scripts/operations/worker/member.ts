@@ -28,5 +28,5 @@ export async function openMemberWallet(
 function readWalletSecret(file: string): string {
   const text = readText(file).trim();
   if (/^[0-9a-f]{64}$/.test(text)) return text;
-  throw new Error(`expected 64 lower-case hex digits in ${file}`);
+  throw new Error(`expected 64 lower-case hex digits in ${file}, as UTF-8`);
 }

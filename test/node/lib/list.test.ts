@@ -1,11 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
-import { withCommas } from "../../../node/src/config/listVariables.ts";
 import { readAuthorities } from "../../../node/src/config/values.ts";
-import { splitList, splitUrls } from "../../../node/src/lib/list.ts";
+import { hasOtherNotation, splitList } from "../../../node/src/lib/list.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
-import { configProblems, parseTestConfig, requiredVariables } from "../config/support.ts";
+import { configProblems, requiredVariables } from "../config/support.ts";
 
 const separators = [",", ", ", " , ", " ", "\t", ";", "; ", "\n", "\r\n", ",\n  ", "\u00a0"];
 const styles = fc.record({
@@ -25,23 +24,23 @@ function typedLists(pool: string[]) {
 }
 
 test.each([
-  ["names", splitList, ["jobs", "10.0.0.0/8", "::1", "db:5432=6000+slot"]],
-  ["URLs", splitUrls, [...urls, "http://[::1]", "https://d.example/a,b"]],
-])("a list of %s has the same entries however it is typed", async (_, split, pool) => {
+  ["names", ["jobs", "10.0.0.0/8", "::1", "db:5432=6000+slot"]],
+  ["URLs", [...urls, "http://[::1]"]],
+])("a list of %s is read as it was meant, or recognised as another notation", async (_, pool) => {
   await fc.assert(
     fc.property(typedLists(pool), ({ entries, text }) => {
-      expect(split(text)).toEqual(entries);
+      if (!splitList(text).some(hasOtherNotation)) expect(splitList(text)).toEqual(entries);
+      expect(splitList(`${entries.join(" ,\n")},`)).toEqual(entries);
+      expect(entries.filter(hasOtherNotation)).toEqual([]);
     }),
   );
 });
 
-test("a node reads RPC_URLS as it was meant or refuses it, and reads what the commands write", async () => {
+test("a node reads RPC_URLS as it was meant or refuses it", async () => {
   await fc.assert(
     fc.property(typedLists(urls), ({ entries, text }) => {
       const result = readConfig({ ...requiredVariables, RPC_URLS: text });
-      const RPC_URLS = withCommas("RPC_URLS", text);
-      if (result.ok) expect([result.config.rpcUrls, RPC_URLS]).toEqual([entries, text]);
-      expect(parseTestConfig({ RPC_URLS }).rpcUrls).toEqual(entries);
+      if (result.ok) expect(result.config.rpcUrls).toEqual(entries);
     }),
     { numRuns: 300 },
   );
@@ -50,6 +49,16 @@ test("a node reads RPC_URLS as it was meant or refuses it, and reads what the co
 test.each(separators)("PCCS_URL refuses a list with %j", (separator) => {
   expect(configProblems({ PCCS_URL: urls.join(separator) })).toHaveLength(1);
 });
+
+test.each(["SERVICES", "SERVICES_ON", "SERVICES_OFF"])(
+  "%s refuses semicolons and brackets",
+  (name) => {
+    for (const list of ["jobs;content", '["jobs","content"]'])
+      expect(configProblems({ [name]: list })).toEqual([
+        expect.stringContaining("separated by commas"),
+      ]);
+  },
+);
 
 test("CLIENT_CA never drops an authority", () => {
   const base64 = intelRoot.replace(/-----[A-Z ]+-----|\s/g, "");

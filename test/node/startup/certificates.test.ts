@@ -120,7 +120,7 @@ test("a renewal keeps the minimum version of TLS, and HTTP/2", async () => {
 
 test.each([
   ["has another key", /key\.pem: it is not the key of the certificate/],
-  ["is cut short", /cert\.pem: its PEM block 1 is damaged/],
+  ["is cut short", /cert\.pem: expected a certificate in PEM/],
   ["is missing", /cert\.pem: ENOENT/],
 ])("the previous certificate is served while the new one %s", async (fault, reason) => {
   const { files, issue, write, lines, readServedName, readDaysLeft } = await startServer();

@@ -110,7 +110,9 @@ test("all unusable files are reported together, each with its variable and probl
     tls: { kind: "files", certificate: none, key: none },
   });
   expect(problems).toEqual([
-    expect.stringContaining(`ATTESTATION_ROOT: ${other} cannot be used: it has no line`),
+    expect.stringContaining(
+      `ATTESTATION_ROOT: ${other} cannot be used: expected a certificate in PEM`,
+    ),
     expect.stringMatching(/^OS_MEASUREMENTS: .*none cannot be used: .*ENOENT/),
     expect.stringMatching(/^WALLET_SECRET: .* cannot be used: expected 64 lower-case hex digits/),
     expect.stringMatching(/^TLS_CERT: .*none cannot be used: ENOENT/),

@@ -13,20 +13,24 @@ function captureWarnings(parse: () => unknown): string {
   return write.mock.calls.map(([text]) => text).join("");
 }
 
-test.each([`${a},${b}`, `${a} ${b}`, `${a};${b};`, JSON.stringify([a, b])])(
-  "%s is two URLs",
-  (list) => {
-    expect(parseConnectOptions(["--rpc", list, "--cluster", list])).toMatchObject({
-      rpc: [a, b],
-      cluster: [a, b],
-    });
-    expect(parseDeployOptions(["--rpc", a, `RPC_URLS=${list}`]).values).toEqual({
-      RPC_URLS: `${a},${b}`,
-    });
-    expect(() => parseConnectOptions(["--url", list])).toThrow("one URL, not a list");
-    expect(() => parseDeployOptions(["--rpc", list])).toThrow("expected --rpc");
-  },
-);
+test.each([`${a},${b}`, `${a}, ${b},`])("%s is two URLs", (list) => {
+  expect(parseConnectOptions(["--rpc", list, "--cluster", list])).toMatchObject({
+    rpc: [a, b],
+    cluster: [a, b],
+  });
+  expect(() => parseConnectOptions(["--url", list])).toThrow("one URL, not a list");
+  expect(() => parseDeployOptions(["--rpc", list])).toThrow("expected --rpc");
+});
+
+test.each([
+  ["--rpc", `${a} ${b}`],
+  ["--rpc", `${a};${b}`],
+  ["--cluster", JSON.stringify([a, b])],
+  ["--tcb-policy", "UpToDate;OutOfDate"],
+  ["--tcb-policy", "“UpToDate”"],
+])("%s refuses %s, and asks for commas", (option, list) => {
+  expect(() => parseConnectOptions([option, list])).toThrow("only commas between the entries");
+});
 
 test("a repeated list is joined, without its default", () => {
   const args = ["--tcb-policy", "OutOfDate", "--tcb-policy", "UpToDate"];

@@ -80,15 +80,14 @@ test.each<readonly [args: readonly string[], problem: string | null]>([
 
 const password = "sesame 123456";
 
-test.each([
-  `${password}\n\n`,
-  `\ufeff${password}\r\n`,
-  Buffer.from(`\ufeff${password}\r\n`, "utf16le"),
-])("password reads %j as the text that an editor shows", async (input) => {
-  const { output } = await runCommand(["password"], input);
-  const [, salt = "", hashed] = output.trim().split(":");
-  expect(scryptSync(password, Buffer.from(salt, "hex"), 32).toString("hex")).toBe(hashed);
-});
+test.each([`${password}\n\n`, `\ufeff${password}\r\n`])(
+  "password reads %j as the text that an editor shows",
+  async (input) => {
+    const { output } = await runCommand(["password"], input);
+    const [, salt = "", hashed] = output.trim().split(":");
+    expect(scryptSync(password, Buffer.from(salt, "hex"), 32).toString("hex")).toBe(hashed);
+  },
+);
 
 test.each([
   ["", "at least 12 characters"],
@@ -96,7 +95,9 @@ test.each([
   [`${password} \n`, "ends with a blank"],
   [`sesame\u00a0123456`, "invisible character"],
   [`sesame\u200b123456`, "invisible character"],
-  [Buffer.from(password, "utf16le"), "zero bytes"],
+  [Buffer.from(password, "utf16le"), "in UTF-8"],
+  [Buffer.from(`${password}\r\n`, "utf16le"), "in UTF-8"],
+  [Buffer.from(`\ufeff${password}`, "utf16le"), "standard input: it is not UTF-8 text"],
   ["a".repeat(1_021), "at most 1020 characters"],
   ["scrypt:0123456789", "a hash already"],
 ])("password refuses %j", async (input, problem) => {

@@ -4,9 +4,10 @@
  *
  * Safety assumes: the file is on the instance's encrypted disk, beside the wallet's secret, and nobody else reads it.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { z } from "zod";
 import { writeDurably } from "../../lib/durableFile.ts";
+import { readText } from "../../lib/textFile.ts";
 import { secretsByRootSchema } from "../../runtime/secrets/secretExchange.ts";
 
 const hex = (bytes: number) => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));
@@ -34,10 +35,10 @@ export const savedKeysPath = (walletSecretFile: string): string => `${walletSecr
  */
 export function readSavedKeys(file: string): SavedKeys | null {
   if (!existsSync(file)) return null;
-  const parsed = savedKeysSchema.safeParse(parseJson(readFileSync(file, "utf8")));
+  const parsed = savedKeysSchema.safeParse(parseJson(readText(file)));
   if (parsed.success) return parsed.data;
   throw new Error(
-    "expected saved keys in format 1; restore the original file, or delete it if the KMS root has not changed since this node was created",
+    "expected saved keys in format 1, as UTF-8; restore the original file, or delete it if the KMS root has not changed since this node was created",
   );
 }
 

@@ -21,7 +21,8 @@ import type { Log } from "../../runtime/ports.ts";
  */
 function parseWalletSecret(bytes: Uint8Array): string {
   const secret = decodeText(bytes).trim();
-  if (!/^[0-9a-f]{64}$/.test(secret)) throw new Error("expected 64 lower-case hex digits");
+  if (!/^[0-9a-f]{64}$/.test(secret))
+    throw new Error("expected 64 lower-case hex digits, in UTF-8");
   return secret;
 }
 

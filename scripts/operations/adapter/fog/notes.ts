@@ -2,9 +2,10 @@
  * What Fog Compute's clients say about their jobs and devices, and the cluster has no field for. The adapter keeps it in
  * one file beside its key.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { z } from "zod";
 import { writeDurably } from "../../../../node/src/lib/durableFile.ts";
+import { readText } from "../../../../node/src/lib/textFile.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { readJson } from "../../../lib/readJson.ts";
 
@@ -73,7 +74,7 @@ export function openNotes(file: string, log: (message: string) => void) {
 
 function readNotes(file: string): z.output<typeof notesFile> {
   if (!existsSync(file)) return { format: 1, jobs: [], devices: [] };
-  const parsed = readJson(readFileSync(file, "utf8"), notesFile);
+  const parsed = readJson(readText(file), notesFile);
   if (parsed.ok) return parsed.value;
   throw new Error(
     `${file}: expected notes of format 1 (${parsed.problem}). Use the release that wrote it, or delete it to forget ` +

@@ -5,7 +5,7 @@ import {
   containerVariables,
   hostSettableVariables,
 } from "../../../../node/src/config/hostVariables.ts";
-import { splitUrls } from "../../../../node/src/lib/list.ts";
+import { splitList } from "../../../../node/src/lib/list.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { type ClusterValues, findValueProblems } from "../../release/appCompose.ts";
 import { parseAppCompose } from "../../release/composeHash.ts";
@@ -96,7 +96,9 @@ function withoutMisreadLists({ CLIENT_CA: _, ...values }: ClusterValues): Cluste
   const lists = Object.entries(values).filter(([name]) => name.endsWith("RPC_URLS"));
   return {
     ...values,
-    ...Object.fromEntries(lists.map(([name, urls]) => [name, splitUrls(urls).join()])),
+    ...Object.fromEntries(
+      lists.map(([name, urls]) => [name, splitList(urls.replace(/[\s;|]/g, ",")).join()]),
+    ),
   };
 }
 

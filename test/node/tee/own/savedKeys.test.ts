@@ -50,5 +50,7 @@ test("saved keys of format 1 are read, and a damaged file is refused without bei
   writeFileSync(file, text);
   expect(readSavedKeys(file)).toEqual(JSON.parse(text));
   writeFileSync(file, text.slice(0, -3));
-  expect(() => readSavedKeys(file)).toThrow(/^expected saved keys in format 1; restore[^{]*$/);
+  expect(() => readSavedKeys(file)).toThrow(
+    /^expected saved keys in format 1, as UTF-8; restore[^{]*$/,
+  );
 });

@@ -91,10 +91,7 @@ test("a receipt cannot inject terminal escapes or a fake verification result", a
 
 test.each([
   ["", "expected a receipt, as GET /receipts/{index} returns it: it is empty"],
-  [
-    "<html>",
-    "expected a receipt, as GET /receipts/{index} returns it: it is not JSON: unexpected `<` at line 1, column 1",
-  ],
+  ["<html>", "expected a receipt, as GET /receipts/{index} returns it: it is not JSON in UTF-8"],
   [
     '{"title":"a","code":"receipt.notYet","detail":"try again","outcome":"definite"}',
     "this is the node's error receipt.notYet, not a receipt: try again",

@@ -59,7 +59,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [contract, "--root", join(directory, "none")], /none: there is no such file/],
   [
     () => [contract, "--root", join(directory, "text")],
-    /\/text is not a root certificate in PEM or DER format: it has no line "-----BEGIN/,
+    /\/text is not a root certificate in PEM or DER format: expected a certificate in PEM/,
   ],
   [
     () => [contract, "--measurements", "package.json"],

@@ -189,7 +189,8 @@ test.each([
     "expected a comment on a line",
   ],
   ["a line without a name", (text: string) => `${text}debug\n`, "line 5: expected NAME=value"],
-  ["a byte-order mark", (text: string) => `\ufeff${text}`, "begins with a byte-order mark"],
+  ["a byte-order mark", (text: string) => `\ufeff${text}`, "without a byte-order mark"],
+  ["UTF-16", (text: string) => Buffer.from(text, "utf16le").toString(), "in UTF-8"],
   [
     "an empty value before a Windows line end",
     (text: string) => text.replace(/^(GATEWAY_DOMAIN=).*/m, "$1").replaceAll("\n", "\r\n"),

@@ -199,11 +199,17 @@ test("a keystore without a terminal fails with an error that names --password-fi
   );
 });
 
-test("a password file with a byte-order mark is reported as the cause", async () => {
+test("a password file may have a byte-order mark, and must be UTF-8", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
-  await writeFile(passwordFile, "\ufeffsecret", "utf16le");
-  await expect(signerAt(gwei, { keystore, passwordFile })).rejects.toThrow("byte-order mark");
+  await writeFile(passwordFile, "\ufeffsecret\r\n\r\n");
+  await expect(signerAt(gwei, { keystore, passwordFile })).resolves.toBeDefined();
+  for (const password of ["\ufeffsecret", "secret"]) {
+    await writeFile(passwordFile, password, "utf16le");
+    await expect(signerAt(gwei, { keystore, passwordFile })).rejects.toThrow(
+      new RegExp(`${RegExp.escape(passwordFile)}.*UTF-8`),
+    );
+  }
 });
 
 test("a keystore's typed-data signature equals the development chain's signature for the same account", async () => {

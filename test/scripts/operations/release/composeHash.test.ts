@@ -110,7 +110,12 @@ test.each<readonly [string, Uint8Array, RegExp]>([
   ["not JSON", bytes("services:"), /^it is not an app-compose\.json: .*JSON/],
   ["not an object", bytes("[]"), /^it is not an app-compose\.json: expected a JSON object$/],
   ["not UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is not an app-compose\.json: .*utf-8/i],
-  ["a byte order mark", bytes("\uFEFF{}"), /^it is not an app-compose\.json: .*JSON/],
+  [
+    "a byte order mark",
+    bytes("\uFEFF{}"),
+    /^it is not an app-compose\.json: .*without a byte-order mark/,
+  ],
+  ["broken JSON, without quoting it", bytes("secret"), /json: it is not JSON in UTF-8$/],
 ])("an app-compose.json is refused: %s", (_, file, message) => {
   expect(() => findUnpinnedInputs(file)).toThrow(message);
 });

@@ -171,7 +171,7 @@ test("deploy keeps added services and settings until they are changed, and app-c
 });
 
 test.each<readonly [text: string, problem: string]>([
-  ["", "expected a compose file, with services"],
+  ["", "expected a compose file in UTF-8, with services"],
   ["services: [", "at line 1"],
   ["services: {}", "services: expected at least one"],
   [member, "services.database.image: dstack-cluster:local-postgres may change"],

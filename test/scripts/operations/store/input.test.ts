@@ -6,8 +6,8 @@ import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
 import { copyOnDemand, copyStream } from "../../../../scripts/operations/store/input.ts";
-import { readStart } from "../../../../scripts/operations/store/otherFormats.ts";
 import { restoreKeys } from "../../../../scripts/operations/store/restore.ts";
+import { readStart } from "../../../../scripts/operations/store/restoreFormats.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const chunks = Array.from({ length: 5 }, () => randomBytes(1_001));
