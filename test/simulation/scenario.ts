@@ -1,9 +1,8 @@
 /** The scenario of one seed: the cluster, its environment, and the faults to come. */
 
-import { unrecordedLeadersVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../scripts/lib/random.ts";
 import { drawAttestation } from "./attestation/settings.ts";
-import { withSuspensions } from "./faults/absences.ts";
+import { withAbsences } from "./faults/absences.ts";
 import { chainOutages, drawChainOutages } from "./faults/chainOutages.ts";
 import { drawEmptyWallets } from "./faults/emptyWallets.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
@@ -16,11 +15,11 @@ import type { NetworkSettings } from "./world/network.ts";
 export const slowBlockMs = 12_000;
 
 export function drawScenario(seed: number): Scenario {
-  const scenario = drawWithoutSuspensions(seed);
-  return withSuspensions(scenario, (scenario.confirmations + 2) * scenario.blockMs);
+  const scenario = drawWithoutAbsences(seed);
+  return withAbsences(scenario, (scenario.confirmations + 2) * scenario.blockMs);
 }
 
-function drawWithoutSuspensions(seed: number): Scenario {
+function drawWithoutAbsences(seed: number): Scenario {
   const random = createRandom(seed).fork(1);
   const memberCount = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7]);
   const isSlowChain = random.chance(0.08);
@@ -77,20 +76,16 @@ function drawWithoutSuspensions(seed: number): Scenario {
       .fork(51)
       .pick(["none", "before-healing"] as const),
     minorityStaysAway: createRandom(seed).fork(29).chance(0.35),
-    ...drawElectionRules(createRandom(seed).fork(31), heartbeatMs),
+    ...drawChainSettings(createRandom(seed).fork(31), heartbeatMs),
   });
 }
 
-/** Most clusters elect without the chain from the start, some once all members have restarted, and a few never. */
-function drawElectionRules(
+function drawChainSettings(
   random: Random,
   heartbeatMs: number,
-): Pick<Scenario, "versions" | "chainWaitMs" | "chainOutage"> {
-  const first = random.chance(0.75) ? unrecordedLeadersVersion : 1;
-  const restarted = first === 1 && random.chance(0.2) ? 2 : unrecordedLeadersVersion;
+): Pick<Scenario, "chainWaitMs" | "chainOutage"> {
   const usualMs = 5 * heartbeatMs;
   return {
-    versions: { first, restarted },
     chainWaitMs: random.chance(0.75) ? usualMs : random.pick([0, 0, null]),
     chainOutage: random.chance(0.7) ? random.pick(chainOutages) : null,
   };

@@ -40,12 +40,9 @@ export type Scenario = {
   readonly checkpointMs: number;
   readonly anchorEveryMs: number | null;
   readonly removeAfterMs: number | null;
-  /** It applies once the cluster version allows suspensions. */
   readonly suspendAfterMs: number;
   /** Number of blocks that a term must have before members may change in it. */
   readonly confirmations: number;
-  /** The cluster versions that the members' first boots support, and all later boots. */
-  readonly versions: { readonly first: number; readonly restarted: number };
   /** `CHAIN_WAIT_MS`; null for `forever`. */
   readonly chainWaitMs: number | null;
   /** Without it, channels need no proofs, and stored views no witnesses. */

@@ -1,5 +1,6 @@
 /** A world without random faults, controlled by hand, for schedules that random seeds rarely hit. */
 
+import { newestVersion, readClusterVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { counterAdapter, submitTo } from "./clients/gateway.ts";
 import { handOver } from "./contract/mandates.ts";
 import { letterAt, memberAt } from "./names.ts";
@@ -66,9 +67,8 @@ const calmScenario: Omit<Scenario, "memberCount" | "siteCount"> = {
   checkpointMs: 1_000_000,
   anchorEveryMs: null,
   removeAfterMs: null,
-  suspendAfterMs: 5_000,
+  suspendAfterMs: 45_000,
   confirmations: 1,
-  versions: { first: 1, restarted: 2 },
   chainWaitMs: 500,
   faults: [],
   livenessCheck: "none",
@@ -78,7 +78,7 @@ const calmScenario: Omit<Scenario, "memberCount" | "siteCount"> = {
 
 export type SetStage = (memberCount: number, changes?: Partial<Scenario>) => Stage;
 
-/** Starts all members, in order, and waits until the first leads term 1. */
+/** Starts all members, in order, and waits until the first leads term 1 and has raised the cluster version. */
 export function setStage(
   memberCount: number,
   changes: Partial<Scenario> = {},
@@ -94,6 +94,11 @@ export function setStage(
     stage.until(`${letterAt(host.site)} registers`, isListed);
   }
   stage.untilWell();
+  stage.until("all have the newest cluster version", () =>
+    world.hosts
+      .flatMap(({ processes }) => processes)
+      .every(({ applied }) => applied.read(readClusterVersion) === newestVersion),
+  );
   return stage;
 }
 

@@ -29,9 +29,7 @@ const attemptsMs = 10_000;
 /** @returns false if no member can be spared, or if the members wait for the chain */
 export function tryWithoutChain(world: World, outage: ChainOutage): boolean {
   const { scenario, hosts } = world;
-  const processes = listMembers(world).flatMap((host) => host.processes);
-  const isEnabled = processes.every(({ replica }) => replica().elections.isEnabled);
-  if (!isEnabled || scenario.chainWaitMs === null || scenario.removeAfterMs !== null) return false;
+  if (scenario.chainWaitMs === null || scenario.removeAfterMs !== null) return false;
   const random = createRandom(scenario.seed).fork(33);
   const minority = [...drawMinority(world, random)];
   if (minority.length === 0) return false;

@@ -112,10 +112,6 @@ export type TimeoutChanged = {
  */
 export type StepDown = { readonly kind: "step-down"; readonly successor: MemberId | null };
 
-/** The cluster version now shows that every member can follow a leader that the contract has not recorded. */
-export type ElectionsEnabled = { readonly kind: "elections-enabled" };
-/** The cluster version now shows that every member knows of suspensions. */
-export type SuspensionsEnabled = { readonly kind: "suspensions-enabled"; readonly afterMs: number };
 /** A call waits for a certificate that covers this entry. The runtime repeats this input until there is one. */
 export type CheckpointRequested = { readonly kind: "checkpoint-requested"; readonly index: number };
 /** An anchor should cover this entry without waiting for the interval. */
@@ -150,6 +146,4 @@ export type Input =
   | VoteSigned
   | RemovalSigned
   | TimeoutChanged
-  | ElectionsEnabled
-  | SuspensionsEnabled
   | StepDown;

@@ -10,6 +10,7 @@ import {
   type Step,
 } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
+import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { signCheckpoint } from "../contract/checkpoints.ts";
 import { signVote } from "../contract/mandates.ts";
 import { fastDigest, fastTree } from "../digest.ts";
@@ -52,9 +53,6 @@ export function startProcess(world: World, member: MemberId, disk: Disk): Proces
   };
   processes.set(boot.bootKey, process);
   world.trace.note(() => `${process.name} starts${describeDisk(process.replica)}`);
-  give(world, process, { kind: "elections-enabled" });
-  if (settings.suspendAfterMs !== null)
-    give(world, process, { kind: "suspensions-enabled", afterMs: settings.suspendAfterMs });
   return process;
 }
 
@@ -63,7 +61,7 @@ function createSetup(settings: Settings, self: Boot): Setup {
   return {
     ...settings,
     self,
-    clusterVersionMax: 7,
+    clusterVersionMax: newestVersion,
     contractVersion: 2,
     digest: fastDigest,
     treeHash: fastTree,

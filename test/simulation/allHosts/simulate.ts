@@ -93,7 +93,7 @@ function drawSettings(random: Random, contractRevision: number): Settings {
     batchBytesMax: random.pick([1, 100, 400, 100_000]),
     retainedEntries: random.pick([0, 2, 50]),
     chainWaitMs: random.pick([0, 0, tickMs * 2, null]),
-    suspendAfterMs: random.chance(0.5) ? tickMs * 5 : null,
+    suspendAfterMs: random.chance(0.5) ? tickMs * 5 : 45_000,
   };
 }
 

@@ -18,11 +18,10 @@ import { emptyLog, type History, type TrueEntry } from "./history.ts";
 
 export type Settings = Pick<
   Setup,
-  "coldStart" | "batchBytesMax" | "retainedEntries" | "chainWaitMs"
+  "coldStart" | "batchBytesMax" | "retainedEntries" | "chainWaitMs" | "suspendAfterMs"
 > & {
   readonly memberCount: 1 | 3 | 5;
   readonly contractRevision: number;
-  readonly suspendAfterMs: number | null;
   /** Replaces the defaults of `process.ts`. */
   readonly setup?: Partial<Setup>;
 };

@@ -9,6 +9,7 @@ import {
   type Step,
 } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
+import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { type Ledger, toContractView } from "../contract/ledger.ts";
 import { fastDigest, fastTree } from "../digest.ts";
 import { memberAt } from "../names.ts";
@@ -23,7 +24,7 @@ const wallMs = 1_700_000_000_000;
 const never = Number.MAX_SAFE_INTEGER;
 
 const calmSetup: Omit<Setup, "self"> = {
-  clusterVersionMax: 2,
+  clusterVersionMax: newestVersion,
   contractVersion: 2,
   digest: fastDigest,
   treeHash: fastTree,
@@ -39,17 +40,17 @@ const calmSetup: Omit<Setup, "self"> = {
   checkpointEvery: never,
   checkpointMs: never,
   anchorEveryMs: null,
+  suspendAfterMs,
   removeAfterMs: null,
 };
 
 export function startMachine(site: number, ordinal: number, disk: Disk): Machine {
   const key = `b${site}${String(ordinal).padStart(4, "0")}`.padEnd(64, "0");
   const self: Boot = { member: memberAt(site), bootKey: bootKey(key) };
-  const booted = bootReplica({ ...calmSetup, self }, readDisk(disk, fastDigest), 0);
   return {
     site,
     boot: self,
-    replica: step(booted, { kind: "suspensions-enabled", afterMs: suspendAfterMs }).replica,
+    replica: bootReplica({ ...calmSetup, self }, readDisk(disk, fastDigest), 0),
     disk: copyDisk(disk),
     unwritten: null,
     clockMs: 0,

@@ -2,7 +2,6 @@
  * Members that stay away until about the time when they are suspended, while others restart, are rolled back or cloned.
  * Faults that are drawn one by one rarely overlap like that.
  */
-import { suspensionsVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import type { Scenario } from "../scenarioType.ts";
 import { drawFault, type Fault, type FaultKind } from "./plan.ts";
@@ -22,24 +21,20 @@ const duringAbsence: readonly FaultKind[] = [
 ];
 
 /**
- * Gives half of the scenarios a release that suspends members. In some, members get it only when they restart.
+ * Half of the scenarios keep the node's own time for a suspension, which few faults outlast. The others get a short time,
+ * and most of those get absences.
  *
  * @param startMs by then the cluster has begun
  */
-export function withSuspensions(scenario: Scenario, startMs: number): Scenario {
-  const { seed, heartbeatMs, versions, memberCount, coldStart } = scenario;
+export function withAbsences(scenario: Scenario, startMs: number): Scenario {
+  const { seed, heartbeatMs, memberCount, coldStart } = scenario;
   const random = createRandom(seed).fork(77);
   if (random.chance(0.5)) return scenario;
-  const first = random.chance(0.8) ? suspensionsVersion : versions.first;
   const suspendAfterMs = random.pick([10, 15, 30]) * heartbeatMs;
-  const upgraded = {
-    ...scenario,
-    versions: { first, restarted: suspensionsVersion },
-    suspendAfterMs,
-  };
-  if (memberCount < 3 || coldStart !== "all" || random.chance(0.2)) return upgraded;
+  const impatient = { ...scenario, suspendAfterMs };
+  if (memberCount < 3 || coldStart !== "all" || random.chance(0.2)) return impatient;
   const faultsMs = Math.max(scenario.faultsMs, startMs + random.integer(50, 150) * heartbeatMs);
-  const longer = { ...upgraded, faultsMs };
+  const longer = { ...impatient, faultsMs };
   // A suspension needs a quorum that serves for a while, so most of the other faults make room.
   const faults = scenario.faults.filter(
     ({ kind }) => kind === "join" || kind === "leave" || random.chance(0.3),

@@ -53,7 +53,7 @@ export function applyRemedy(world: World, majority: Host[], frozenMs: number): R
 
 /**
  * The exceptions, as the simulation knows them: true if none applies. Then the members that are normal, have a log,
- * may elect without the chain, have read the present roster, and go by no election that a revocation has undone, are a
+ * have read the present roster, and go by no election that a revocation has undone, are a
  * quorum of each roster in play.
  */
 function needsNoOperator(world: World, replicas: readonly Replica[]): boolean {
@@ -70,7 +70,6 @@ function needsNoOperator(world: World, replicas: readonly Replica[]): boolean {
       status === "normal" &&
       isValidVoter(membership, roster, setup.self, committed) &&
       log.last.index > 0 &&
-      elections.isEnabled &&
       !listUnrecorded(elections).some(({ successor }) => revoked.has(successor)) &&
       view?.roster.hash === roster.hash &&
       view.beginnings.length === world.chain.head().beginnings.length,

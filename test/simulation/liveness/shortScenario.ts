@@ -1,8 +1,7 @@
 /** Short runs with many faults close together, for the liveness check. A seed takes a fraction of a second. */
-import { unrecordedLeadersVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { drawAttestation } from "../attestation/settings.ts";
-import { withSuspensions } from "../faults/absences.ts";
+import { withAbsences } from "../faults/absences.ts";
 import { drawFault, type Fault, type FaultKind, type Weights } from "../faults/plan.ts";
 import { drawNetwork } from "../scenario.ts";
 import type { Scenario } from "../scenarioType.ts";
@@ -50,7 +49,7 @@ export function drawShortScenario(seed: number): Scenario {
   const siteCount = memberCount + random.pick([0, 0, 1]);
   const blockMs = random.pick([50, 50, 500, 1_000]);
   const confirmations = random.pick([1, 1, 2]);
-  // By then the cluster has begun, and reached its version.
+  // By then the cluster has begun.
   const startMs = 10 * heartbeatMs + (confirmations + 1) * blockMs;
   const faultsMs = startMs + random.integer(20, 100) * heartbeatMs;
   const scenario = drawAttestation({
@@ -77,14 +76,13 @@ export function drawShortScenario(seed: number): Scenario {
     removeAfterMs: null,
     suspendAfterMs: 450 * heartbeatMs,
     confirmations,
-    versions: { first: unrecordedLeadersVersion, restarted: unrecordedLeadersVersion },
     chainWaitMs: random.chance(0.9) ? 5 * heartbeatMs : random.pick([0, null]),
     faults: drawDenseFaults(random.fork(1), { memberCount, siteCount, faultsMs }, startMs),
     livenessCheck: "only",
     minorityStaysAway: false,
     chainOutage: null,
   });
-  return withSuspensions(scenario, startMs);
+  return withAbsences(scenario, startMs);
 }
 
 /** Each run uses only some kinds of fault, so the mix differs between seeds. */

@@ -1,5 +1,4 @@
 /** Takes a healthy cluster through one long outage, and counts the transactions that each member pays for. */
-import { suspensionsVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom } from "../../../scripts/lib/random.ts";
 import { type Stage, setStage } from "../stage.ts";
 import { isServing, type ShapeName, shapes } from "./shapes.ts";
@@ -19,8 +18,6 @@ export function playOutage(shape: ShapeName, seed: number, outageMs: number): Ou
     seed,
     blockMs: 2_000,
     confirmations: 3,
-    suspendAfterMs: 45_000,
-    versions: { first: suspensionsVersion, restarted: suspensionsVersion },
     chainWaitMs: random.pick([500, 500, 500, null]),
   });
   const { world, heartbeatMs } = stage;

@@ -51,12 +51,10 @@ const denied: OnDenied = (_ticket, { code }) => {
 const salt = toBytes("0123456789abcdef");
 
 export function createApplied(
-  { snapshot, setup }: Pick<Replica, "snapshot" | "setup">,
+  { snapshot }: Pick<Replica, "snapshot">,
   leaseTimes: LeaseTimes,
 ): Applied {
-  const { clusterVersionMax } = setup;
-  const options = { sha256: fastBytes, makeSalt: () => salt, leaseTimes, clusterVersionMax };
-  const machine = createStateMachine(options);
+  const machine = createStateMachine({ sha256: fastBytes, makeSalt: () => salt, leaseTimes });
   let appliedIndex = 0;
   let capturedIndex = 0;
   let before = machine.committed();

@@ -16,9 +16,7 @@ import {
   hasAppliedTermStart,
 } from "../../../node/src/runtime/calls/currentLeader.ts";
 import { createVersionRaiser } from "../../../node/src/runtime/state/clusterVersion.ts";
-import { createElectionRules } from "../../../node/src/runtime/state/electionRules.ts";
 import { createLeaseClock } from "../../../node/src/runtime/state/leaseClock.ts";
-import { VersionError } from "../../../node/src/stateMachine/clusterVersion.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Disk } from "../world/disk.ts";
@@ -54,7 +52,6 @@ export type ProcessOptions = {
   readonly replica: Replica;
   readonly disk: Disk;
   readonly snapshotEvery: () => number;
-  readonly suspendAfterMs: number;
   readonly writeMs: () => number;
   /** For leases. */
   readonly nowMs: () => number;
@@ -116,12 +113,6 @@ export function createProcess(options: ProcessOptions): Process {
     isTermApplied: () => hasAppliedTermStart(running.replica, applied.index()),
   });
   const versions = createVersionRaiser({ ...sweeping, replica: () => running.replica });
-  const electionRules = createElectionRules({
-    replica: () => running.replica,
-    replicated: () => applied,
-    input: (enabled) => process.input(enabled),
-    suspendAfterMs: options.suspendAfterMs,
-  });
   const applied = createApplied(replica, leaseClock);
   const running: Running = {
     options,
@@ -156,7 +147,6 @@ export function createProcess(options: ProcessOptions): Process {
       running.inbox.push(input);
       if (input.kind === "tick") {
         for (const swept of [leaseClock, versions]) swept.sweep(findServingLeader(running.replica));
-        electionRules.sweep();
       }
       drain(running, process, writer);
     },
@@ -227,16 +217,12 @@ function perform(running: Running, process: Process, writer: Writer, effect: Eff
       writer.send(effect);
       return;
     case "commit":
-      endIfOutdated(running, process, () => {
-        for (const entry of effect.entries) applyEntry(running, process, entry);
-        captureState(running, process);
-      });
+      for (const entry of effect.entries) applyEntry(running, process, entry);
+      captureState(running, process);
       return;
     case "restore":
-      endIfOutdated(running, process, () => {
-        applied.restore(effect.snapshot);
-        calls.onApplied(applied.index());
-      });
+      applied.restore(effect.snapshot);
+      calls.onApplied(applied.index());
       return;
     case "fetch-files":
       throw new Error("expected a state without files");
@@ -272,16 +258,6 @@ function transmit({ alive, options }: Running, process: Process, effect: Send): 
   if (!alive) return;
   options.watch.sending(process, effect);
   options.send(process, effect);
-}
-
-/** If this release is too old for the log, the process ends, and its supervisor starts the next release. */
-function endIfOutdated({ options }: Running, process: Process, run: () => void): void {
-  try {
-    run();
-  } catch (error) {
-    if (!(error instanceof VersionError)) throw error;
-    options.halted(process, "replaced", error.message);
-  }
 }
 
 function applyEntry(running: Running, process: Process, entry: Entry): void {

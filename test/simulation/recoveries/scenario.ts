@@ -1,5 +1,4 @@
 /** Short runs in which the owner declares one or two recoveries. Old and new clusters each have faults of their own. */
-import { suspensionsVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { drawFault, type Fault, type FaultKind } from "../faults/plan.ts";
 import { drawShortScenario } from "../liveness/shortScenario.ts";
@@ -67,7 +66,6 @@ export function drawRecoveryScenario(seed: number): Scenario {
     checkpointEvery: 5,
     checkpointMs: 1_000 * heartbeatMs,
     anchorEveryMs: 10 * heartbeatMs,
-    versions: { first: suspensionsVersion, restarted: suspensionsVersion },
     recoveries,
     faultsMs,
     faults: faults.sort((a, b) => a.atMs - b.atMs),

@@ -23,10 +23,14 @@ export const electionRules: readonly Rule[] = [
     threatens: "liveness",
   },
   {
-    name: "elections wait for the chain below cluster version 4",
+    name: "elections wait for the chain with CHAIN_WAIT_MS=forever",
     section: "13.2",
     edits: [
-      { file: "leadership/unrecordedElections.ts", find: " || !elections.isEnabled", replace: "" },
+      {
+        file: "leadership/unrecordedElections.ts",
+        find: "if (setup.chainWaitMs === null) return stay(replica);",
+        replace: "",
+      },
     ],
     threatens: "safety",
   },

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import type { Election } from "../../../node/src/consensus/message.ts";
 import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
-import { unrecordedLeadersVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { signVote } from "../contract/mandates.ts";
 import { revoke } from "../contract/roster.ts";
 import { memberAt } from "../names.ts";
@@ -13,20 +12,13 @@ import { checkContractCatchesUp, checkServesWithoutChain, expiryMs } from "../wi
 
 const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 
-/** A leads, and the cluster version allows elections without the chain. */
+/** A leads, and blocks are two heartbeats apart. */
 export function setElectingStage(
   set: SetStage,
   size: number,
   changes: Partial<Scenario> = {},
 ): Stage {
-  const versions = { first: unrecordedLeadersVersion, restarted: unrecordedLeadersVersion };
-  const stage = set(size, { versions, blockMs: 200, ...changes });
-  stage.until("all know the cluster version", () =>
-    stage.world.hosts
-      .slice(0, size)
-      .every(({ site }) => stage.process(site).replica().elections.isEnabled),
-  );
-  return stage;
+  return set(size, { blockMs: 200, ...changes });
 }
 
 function expectServesWithout({ world }: Stage, absent: readonly number[], forMs = 0): void {
@@ -198,8 +190,8 @@ const providerFailsDuringHandover: Schedule = (set) => {
   expectServesWithout(stage, [a]);
 };
 
-/** @throws Violation if B or C accepts an election while the chain is halted */
-function expectWaitsForChain(stage: Stage): void {
+const waitsForChain: Schedule = (set) => {
+  const stage = set(3, { chainWaitMs: null });
   stage.world.chain.halt(true);
   stage.crash(a);
   stage.run(100);
@@ -207,9 +199,7 @@ function expectWaitsForChain(stage: Stage): void {
     if (listUnrecorded(replica().elections).length === 0) continue;
     throw new Violation("some elections wait for the chain", `${name} accepted one`);
   }
-}
-
-const olderRelease: Schedule = (set) => expectWaitsForChain(set(3));
+};
 
 /** B's next boot and C elect C, which needs a cold start. The certificate expires before the chain is back. */
 const tooFewNormal: Schedule = (set) => {
@@ -218,7 +208,11 @@ const tooFewNormal: Schedule = (set) => {
   const disk = stage.crash(a);
   stage.start(b, stage.crash(b));
   stage.run(100);
-  stage.start(a, disk);
+  // A's next boot may ask for a cold start of its own before it hears of the election.
+  stage.world.chain.loseTransactions(true);
+  const { replica } = stage.start(a, disk);
+  stage.until("A accepts the election", () => listUnrecorded(replica().elections).length > 0);
+  stage.world.chain.loseTransactions(false);
   stage.run(expiryMs / 400);
   assert.equal(listUnrecorded(stage.process(c).replica().elections).length, 1);
   stage.world.chain.halt(false);
@@ -238,6 +232,6 @@ export const electionSchedules: Readonly<Record<string, Schedule>> = {
   "members that reach different peers prefer different successors": votesSplit,
   "a leader hands over while a member's endpoint is down": handoverWithoutEndpoint,
   "all endpoints fail when only one member has read a handover": providerFailsDuringHandover,
-  "the leader of an older release fails while the chain is halted": olderRelease,
+  "the leader fails while the chain is halted, with CHAIN_WAIT_MS=forever": waitsForChain,
   "the leader and a follower fail while the chain is halted": tooFewNormal,
 };

@@ -110,7 +110,6 @@ function resumeInLaterMandate(set: SetStage): void {
 function beginWithSuspensions(set: SetStage): Stage {
   const stage = set(3, {
     checkpointMs: 300,
-    versions: { first: 7, restarted: 7 },
     suspendAfterMs: 1_500,
     chainWaitMs: null,
   });

@@ -1,6 +1,5 @@
 /** Schedules for members that restart while no endpoint responds (protocol.md, section 14). */
 import assert from "node:assert/strict";
-import { unrecordedLeadersVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { memberAt } from "../names.ts";
 import type { Schedule, SetStage, Stage } from "../stage.ts";
 import { checkContractCatchesUp, checkServesWithoutChain } from "../withoutChain.ts";
@@ -10,11 +9,7 @@ const [a, b, c] = [0, 1, 2];
 
 /** A leads, and the counter is 1. */
 function setServingStage(set: SetStage): Stage {
-  const versions = { first: unrecordedLeadersVersion, restarted: unrecordedLeadersVersion };
-  const stage = set(3, { versions, blockMs: 200 });
-  stage.until("all know the cluster version", () =>
-    [a, b, c].every((site) => stage.process(site).replica().elections.isEnabled),
-  );
+  const stage = set(3, { blockMs: 200 });
   stage.increment(a, 1);
   return stage;
 }

@@ -55,12 +55,13 @@ function writeUntilSnapshotsDiffer(stage: Stage): number {
       assert.equal(stage.increment(a, 1), value);
     }
   };
-  writeTo(3);
+  writeTo(2);
   const heal = stage.part([b], [a, c]);
-  writeTo(7);
+  writeTo(6);
   heal();
-  stage.until("B catches up", () => stage.process(b).replica().commitIndex > value);
-  writeTo(11);
+  const { commitIndex } = stage.process(a).replica();
+  stage.until("B catches up", () => stage.process(b).replica().commitIndex >= commitIndex);
+  writeTo(10);
   assert.ok(
     snapshotAt(b) > 0 && snapshotAt(a) > snapshotAt(b),
     `${snapshotAt(a)} ${snapshotAt(b)}`,

@@ -13,7 +13,8 @@ const [a, b, c] = [0, 1, 2];
  * ignorant, sends them t1's entries; cold start: x must survive."
  */
 export function staleLeader(set: SetStage): void {
-  const stage = set(3);
+  // With any other setting, A would borrow the new mandate from its peers (13.8).
+  const stage = set(3, { chainWaitMs: null });
   assert.equal(stage.increment(a, 1), 1);
   const heal = stage.part([a], [b, c]);
   const endpoint = stage.world.chain.endpoints[a];

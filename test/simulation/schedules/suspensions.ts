@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { isSilentFor } from "../../../node/src/consensus/leadership/removals.ts";
 import { hasSuspension, listSuspended } from "../../../node/src/consensus/state/membership.ts";
-import { suspensionsVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { permitColdStart } from "../contract/mandates.ts";
 import { memberAt } from "../names.ts";
 import type { Schedule, SetStage, Stage } from "../stage.ts";
@@ -13,8 +12,7 @@ const [a, b, c] = [0, 1, 2];
 const suspendAfterHeartbeats = 50;
 
 function setSuspendingStage(set: SetStage): Stage {
-  const versions = { first: suspensionsVersion, restarted: suspensionsVersion };
-  return setElectingStage(set, 3, { versions, suspendAfterMs: suspendAfterHeartbeats * 100 });
+  return setElectingStage(set, 3, { suspendAfterMs: suspendAfterHeartbeats * 100 });
 }
 
 /** @returns the function that reconnects C */

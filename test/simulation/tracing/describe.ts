@@ -60,11 +60,9 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
         `${nameOf(input.boot.bootKey)} answers${input.isResponsive ? " again" : " no more"}`;
     case "timeout-changed":
       return () => `a leader may be silent for ${input.suspectAfterMs} ms`;
-    case "elections-enabled":
     case "files-fetched":
     case "registered":
     case "step-down":
-    case "suspensions-enabled":
     case "write-committed":
       return () => input.kind;
     default:

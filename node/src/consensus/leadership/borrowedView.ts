@@ -32,9 +32,7 @@ export function cannotReadChain({ elections, awakeMs, setup }: Replica): boolean
 
 /** True while the replica asks its peers what they read. It has their responses before it may borrow. */
 export function needsPeerReads(replica: Replica): boolean {
-  // A boot that is still recovering may not know the cluster version.
-  const mayAsk = replica.elections.isEnabled || replica.status === "recovering";
-  return mayAsk && hasWaitedForView(replica, 1 / 2);
+  return hasWaitedForView(replica, 1 / 2);
 }
 
 function hasWaitedForView({ elections, awakeMs, setup }: Replica, timeouts: number): boolean {

@@ -79,7 +79,7 @@ function findOtherViews(replica: Replica, view: ContractView): Obstacle | null {
 
 /** See 4.15, 10.9, 13.1, 13.2 and 17.3. */
 function findStepOnChain(replica: Replica, view: ContractView, rosters: readonly Roster[]) {
-  const { setup, elections, status, log } = replica;
+  const { setup, elections, log } = replica;
   const responding = listResponding(replica, view.roster);
   if (!view.confirmed && replica.refusedTerm === replica.promised?.term) return "cold-start";
   // After a reorganisation, even a cold start that is complete may have to be confirmed again.
@@ -90,8 +90,6 @@ function findStepOnChain(replica: Replica, view: ContractView, rosters: readonly
     if (log.last.index === 0 || isQuorum(view.roster, responding.length)) return "election";
   }
   if (setup.chainWaitMs === null) return "election";
-  // A member that is still recovering has not applied its log, so it may not know the cluster version.
-  if (!elections.isEnabled) return status === "normal" ? "election" : null;
   return listUnrecorded(elections).length >= unrecordedMax ? "election" : null;
 }
 

@@ -315,13 +315,13 @@ export function chooseSuccessor(
   excluded: ReadonlySet<MemberId>,
   byLogAlone = false,
 ): Candidate | null {
-  const { setup, suspicion, elections, following } = replica;
+  const { setup, suspicion, following } = replica;
   const eligible = recentlyHeard(replica, view.roster, setup.suspectAfterMs * 2).filter(
     ({ boot }) => !excluded.has(boot.member) && !view.revoked.includes(boot.member),
   );
   const isLeaving = ({ boot }: Candidate) => view.departing.includes(boot.member);
   // Members remember different failures, depending on when they started. That must not split the next vote (13.10).
-  const hasServed = elections.isEnabled && following?.mandate === view.mandate && following.active;
+  const hasServed = following?.mandate === view.mandate && following.active;
   const isIdle = ({ boot }: Candidate) => !hasServed && suspicion.idleLeaders.has(boot.member);
   const pickBetter = (a: Candidate, b: Candidate): Candidate => {
     if (a.isReachable !== b.isReachable) return a.isReachable ? a : b;

@@ -38,24 +38,23 @@ export function suspendSilent(replica: Replica, responsiveMembers: ReadonlySet<M
 
 /** @returns the key for the next entry of the member's suspension; null if none is due */
 function findNextKey(replica: Replica, roster: Roster, member: MemberId): BootKey | null {
-  const { membership, commitIndex, suspendAfterMs, refusedBoots } = replica;
+  const { membership, commitIndex, refusedBoots } = replica;
   const valid = membership.valid.get(member);
-  if (suspendAfterMs === null || valid === undefined || valid === suspendedBoot) return null;
+  if (valid === undefined || valid === suspendedBoot) return null;
   if ((membership.namedAt.get(member) ?? 0) > commitIndex) return null;
   // A cold start that went on without the member has taken its vote away too.
   if (isPlaceholder(valid)) return suspendedBoot;
   // The members agree to a removal only while the refused boot is the valid one (11.11).
   if (refusedBoots.has(valid)) return null;
-  const isDue =
-    isOverdue(replica, member, suspendAfterMs) && isSilentForAll(replica, roster, member);
+  const isDue = isOverdue(replica, member) && isSilentForAll(replica, roster, member);
   return isDue ? suspendingBoot : null;
 }
 
-function isOverdue(replica: Replica, member: MemberId, afterMs: number): boolean {
+function isOverdue(replica: Replica, member: MemberId): boolean {
   const { awakeMs, isolatedAwakeMs, setup } = replica;
   // A silence is noticed only after one suspicion time.
-  const noticedForMs = Math.max(afterMs - setup.suspectAfterMs, setup.heartbeatMs);
-  const hasTimeToConnect = awakeMs - isolatedAwakeMs >= afterMs * reconnectFraction;
+  const noticedForMs = Math.max(setup.suspendAfterMs - setup.suspectAfterMs, setup.heartbeatMs);
+  const hasTimeToConnect = awakeMs - isolatedAwakeMs >= setup.suspendAfterMs * reconnectFraction;
   return hasTimeToConnect && isSilentFor(replica, member, noticedForMs);
 }
 

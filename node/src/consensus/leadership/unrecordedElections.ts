@@ -34,7 +34,7 @@ const repeatTimeouts = 10;
 export function maybeAcceptCertificate(replica: Replica): Step {
   const { setup, view, suspicion, elections, nowMs } = replica;
   if (suspicion.quorumMs === null || view === null || view.leader === null) return stay(replica);
-  if (setup.chainWaitMs === null || !elections.isEnabled) return stay(replica);
+  if (setup.chainWaitMs === null) return stay(replica);
   if (nowMs - suspicion.quorumMs < setup.chainWaitMs) return stay(replica);
   const votes = findVoteQuorum(suspicion, view) ?? [];
   const firstVote = votes[0]?.[1];

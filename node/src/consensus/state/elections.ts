@@ -21,8 +21,6 @@ export type Renewal = {
 type PeerRead = RecordedLeader & { readonly isOutvoted: boolean; readonly heardAwakeMs: number };
 
 export type Elections = {
-  /** The cluster version shows that every member knows section 13. */
-  readonly isEnabled: boolean;
   /** What this replica itself last read from the contract. */
   readonly chainView: ContractView | null;
   /** When it read that. */
@@ -55,7 +53,6 @@ export type Elections = {
 };
 
 export const noElections: Elections = {
-  isEnabled: false,
   chainView: null,
   readMs: Number.NEGATIVE_INFINITY,
   borrowed: null,

@@ -8,7 +8,6 @@ import { createElectingCluster } from "./electingCluster.ts";
 /** A has handed over to B on the chain, and is gone. Only B reads that. */
 function createClusterAfterHandOver(boots: readonly Boot[], stuck: readonly Boot[] = []) {
   const cluster = createElectingCluster(boots);
-  cluster.enable();
   cluster.crash(a);
   cluster.record(2, b);
   cluster.chain.readers = [b];
@@ -37,7 +36,6 @@ test.each([
 
 test("13.8 members agree on a handover that only one of them read before all endpoints failed", () => {
   const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
   cluster.crash(a);
   cluster.show(makeView(cluster.roster, 2, b), b);
   cluster.run(3_000);
@@ -53,7 +51,6 @@ test("13.8 three members of five serve, although only one of them can read a han
 
 test("13.8 a member whose endpoint is stuck learns that an election was recorded", () => {
   const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
   cluster.crash(a);
   cluster.chain.stuck = [c];
   cluster.run(2_000);
@@ -76,7 +73,6 @@ test("13.8 a borrowed view ends when no member reads it any more", () => {
 
 test("13.8 a peer whose endpoint lies cannot depose the leader of members that cannot read the chain", () => {
   const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
   cluster.record(9, b);
   cluster.chain.readers = [b];
   cluster.run(5_000);
@@ -86,7 +82,6 @@ test("13.8 a peer whose endpoint lies cannot depose the leader of members that c
 
 test("13.8 a quorum with the same read elects its own leader, whatever another member has read", () => {
   const cluster = createElectingCluster([a, b, c, d, e]);
-  cluster.enable();
   cluster.crash(a);
   cluster.record(9, b);
   cluster.chain.readers = [b];
@@ -98,7 +93,6 @@ test("13.8 a quorum with the same read elects its own leader, whatever another m
 
 test("13.8 a quorum of restarted members keeps the read that their cold start needs", () => {
   const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
   cluster.start(a2, cluster.crash(a));
   cluster.start(c2, cluster.crash(c));
   cluster.record(9, b);
@@ -110,7 +104,6 @@ test("13.8 a quorum of restarted members keeps the read that their cold start ne
 
 test("13.8 a member follows a quorum whose endpoints are stuck, and they notice that they are behind", () => {
   const cluster = createElectingCluster([a, b, c]);
-  cluster.enable();
   cluster.record(3, a);
   cluster.chain.stuck = [b, c];
   cluster.start(a2, cluster.crash(a));

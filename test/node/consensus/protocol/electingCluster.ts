@@ -35,15 +35,6 @@ export function createElectingCluster(boots: readonly Boot[], changes: Partial<S
     roster,
     chain,
     signVotes,
-    /** Tells all members that the cluster has the newest version. */
-    enable(): void {
-      for (const member of boots)
-        cluster.take(
-          member,
-          { kind: "elections-enabled" },
-          { kind: "suspensions-enabled", afterMs: 45_000 },
-        );
-    },
     run(ms: number): void {
       for (let passedMs = 0; passedMs < ms; passedMs += 100) {
         if (passedMs % 500 === 0 && chain.readers.length > 0)
@@ -67,7 +58,6 @@ export function createElectingCluster(boots: readonly Boot[], changes: Partial<S
 /** B has replaced A while nobody read the contract. */
 export function electWithoutChain(boots: readonly Boot[]) {
   const cluster = createElectingCluster(boots);
-  cluster.enable();
   cluster.crash(a);
   cluster.run(2_000);
   cluster.forget();

@@ -145,12 +145,14 @@ test.each([
   "4.7 a leader keeps leading for ten times SUSPECT_AFTER_MS if a reorganisation replaces its mandate with $says",
   ({ shown }) => {
     const cluster = createClusterWithRevertedMandate(shown);
-    cluster.pass(9_900);
+    cluster.pass(9_500);
+    // Otherwise A would go by the mandate that its peers have read (13.8).
+    cluster.show(shown, b, c);
+    cluster.pass(400);
     cluster.take(a, propose(1));
     cluster.deliver();
     expect(cluster.replica(a).commitIndex).toBe(cluster.replica(a).log.last.index);
     expect(cluster.replica(a).leadership).toMatchObject({ term: 2, mandate: 2, stage: "active" });
-    cluster.show(shown);
     cluster.pass(200);
     const { leadership } = cluster.replica(a);
     expect(leadership).toMatchObject({ term: 3, mandate: shown.mandate, roster: shown.roster });

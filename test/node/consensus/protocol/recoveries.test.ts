@@ -97,7 +97,6 @@ test.each([
   { role: "follower", informed: b },
 ])("16.3 an old $role stops, although its peers have not read the recovery", ({ informed }) => {
   const cluster = createServingCluster([a, b, c]);
-  for (const boot of [a, b, c]) cluster.take(boot, { kind: "elections-enabled" });
   for (const view of [declared, genesis]) {
     cluster.show(view, informed);
     cluster.pass(5_000);

@@ -9,7 +9,6 @@ const stepDownFor = ({ member }: Boot) => ({ kind: "step-down", successor: membe
 
 function createCluster(boots: readonly Boot[], chainWaitMs: number | null = 500) {
   const cluster = createElectingCluster(boots, { chainWaitMs });
-  cluster.enable();
   cluster.run(500);
   return cluster;
 }

@@ -26,15 +26,13 @@ const view = makeView(makeRoster([a, b, c]), 1, a);
 const omittedC = { member: c.member, bootKey: noBoot };
 const suspendedAt = (cluster: Cluster, one: Boot) => listSuspended(cluster.replica(one).membership);
 
-function createEnabledCluster(boots = [a, b, c], changes: Partial<Setup> = {}): Cluster {
-  const cluster = createServingCluster(boots, changes);
-  for (const one of boots) cluster.take(one, { kind: "suspensions-enabled", afterMs });
-  return cluster;
+function createSuspendingCluster(boots = [a, b, c], changes: Partial<Setup> = {}): Cluster {
+  return createServingCluster(boots, { suspendAfterMs: afterMs, ...changes });
 }
 
 /** C is cut off and suspended, and A and B have committed a write since. */
 function suspendC() {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.cut(c);
   cluster.pass(afterMs + 1_000);
   cluster.take(a, propose(42));
@@ -60,7 +58,7 @@ function addColdStart(before: ContractView, boots: readonly Boot[]): ContractVie
 }
 
 test("15.1 a member is suspended once it has been silent for the whole time", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.crash(c);
   cluster.pass(afterMs - 500);
   expect(hasSuspension(cluster.replica(a).membership, c.member)).toBe(false);
@@ -68,24 +66,15 @@ test("15.1 a member is suspended once it has been silent for the whole time", ()
   expect([a, b].map((one) => suspendedAt(cluster, one))).toEqual([[c.member], [c.member]]);
 });
 
-test.each([
-  {
-    title: "before every member knows of suspensions",
-    create: () => createServingCluster([a, b, c]),
-  },
-  {
-    title: "with COLD_START=majority",
-    create: () => createEnabledCluster([a, b, c], { coldStart: "majority" }),
-  },
-])("15.1 nobody is suspended $title", ({ create }) => {
-  const cluster = create();
+test("15.1 nobody is suspended with COLD_START=majority", () => {
+  const cluster = createSuspendingCluster([a, b, c], { coldStart: "majority" });
   cluster.crash(c);
   cluster.pass(afterMs * 2);
   expect(hasSuspension(cluster.replica(a).membership, c.member)).toBe(false);
 });
 
 test("15.1 a member that a follower still hears is not suspended", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.cut(c);
   for (let passedMs = 0; passedMs < afterMs * 2; passedMs += 500) {
     cluster.pass(500);
@@ -96,7 +85,7 @@ test("15.1 a member that a follower still hears is not suspended", () => {
 });
 
 test("15.1 a member is not suspended for a silence in which the leader was cut off itself", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.cut(b, c);
   cluster.pass(afterMs * 2);
   cluster.mend(b);
@@ -105,7 +94,7 @@ test("15.1 a member is not suspended for a silence in which the leader was cut o
 });
 
 test("15.2 the proof follows only once the suspension is committed", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.crash(c);
   cluster.pass(afterMs - 500);
   cluster.holdDisk(b);
@@ -118,7 +107,7 @@ test("15.2 the proof follows only once the suspension is committed", () => {
 });
 
 test("15.2 a member that a permit left out is suspended at once, so the next restart needs no permit", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.crash(c);
   cluster.start(b2, cluster.crash(b));
   for (const one of [a, b2]) cluster.take(one, { kind: "permit-read", absent: [c.member] });
@@ -197,7 +186,7 @@ test("15.3 the damaged disk of a suspended member that responds does not block a
 
 test("15.3 a cold start waits for a second silent member, and reports only that one", () => {
   const five = [a, b, c, d, e];
-  const cluster = createEnabledCluster(five);
+  const cluster = createSuspendingCluster(five);
   cluster.crash(e);
   cluster.pass(afterMs + 1_000);
   cluster.crash(d);
@@ -298,7 +287,7 @@ test("15.4 two members pay for no elections while one of them is suspended witho
 });
 
 test("15.4 the leader of a finished cold start keeps its mandate while it waits, and can name the same boots again", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   const permit = (...absent: Boot[]) => {
     for (const one of [a, b2])
       cluster.take(one, { kind: "permit-read", absent: absent.map(({ member }) => member) });
@@ -324,7 +313,7 @@ test("15.4 the leader of a finished cold start keeps its mandate while it waits,
 });
 
 test("a member that is suspended for a stalled disk is still asked for its free space", () => {
-  const cluster = createEnabledCluster();
+  const cluster = createSuspendingCluster();
   cluster.holdDisk(c);
   cluster.take(a, propose(42));
   cluster.pass(afterMs * 2);

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
+import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { createAbsenceLog } from "../../../../node/src/runtime/report/absenceLog.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { a, b, b2, c } from "../../consensus/boots.ts";
 import { createServingCluster } from "../../consensus/protocol/cluster.ts";
 
-function watchLeader() {
-  const cluster = createServingCluster([a, b, c]);
+function watchLeader(changes: Partial<Setup> = {}) {
+  const cluster = createServingCluster([a, b, c], changes);
   const { log, lines } = recordingLog();
   const names = { forWallet: (id: string) => (id === c.member ? "node3" : id) };
   const { sweep } = createAbsenceLog({ log, names }, () => cluster.replica(a));
@@ -19,8 +20,7 @@ function watchLeader() {
 }
 
 test("a suspension and its end are logged once each", () => {
-  const { cluster, lines, run } = watchLeader();
-  cluster.take(a, { kind: "suspensions-enabled", afterMs: 2_000 });
+  const { cluster, lines, run } = watchLeader({ suspendAfterMs: 2_000 });
   cluster.cut(c);
   run(5);
   cluster.mend(c);

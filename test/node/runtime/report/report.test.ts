@@ -140,7 +140,7 @@ function makePeer(member: MemberId, commitIndex: number): Peer {
   const boot = { member, bootKey: otherMember.bootKey };
   const gossip = {
     kind: "report",
-    clusterVersionMax: 2,
+    clusterVersionMax: 8,
     status: "normal",
     mandate: mandate(2),
     promisedTerm: term(2),
@@ -536,9 +536,11 @@ test("the status has the names of this node and of the leader, and the id of its
   expect(unlisted.node).toMatchObject({ name: null, tokenId: null });
 });
 
-test("a node that has no leader and cannot reach the chain reports that the election is waiting for the chain", () => {
+test("with CHAIN_WAIT_MS=forever, a node without a leader and without the chain reports that the election waits for it", () => {
   const chainProblem = "the chain cannot be reached: connection refused";
-  const survivor = createNodeState(outage("normal", [[1, "normal"]]), [viewWith(all)]);
+  const replica = outage("normal", [[1, "normal"]]);
+  const waiting = { ...replica, setup: { ...replica.setup, chainWaitMs: null } };
+  const survivor = createNodeState(waiting, [viewWith(all)]);
   const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;
   expect(getNodeStatus(withChainProblem(survivor, chainProblem), nowMs).waitingFor).toBe(
     waitingFor,
@@ -552,11 +554,10 @@ test("a node that has no leader and cannot reach the chain reports that the elec
   );
 });
 
-test("from cluster version 4 on, a node waits for the chain only for a cold start or with CHAIN_WAIT_MS=forever", () => {
+test("a node waits for the chain only for a cold start or with CHAIN_WAIT_MS=forever", () => {
   function findWaitingFor(replica: Replica, chainWaitMs: number | null): string | undefined {
-    const elections = { ...replica.elections, isEnabled: true };
-    const enabled = { ...replica, elections, setup: { ...replica.setup, chainWaitMs } };
-    const nodeState = withChainProblem(createNodeState(enabled, [viewWith(all)]), "it is down");
+    const changed = { ...replica, setup: { ...replica.setup, chainWaitMs } };
+    const nodeState = withChainProblem(createNodeState(changed, [viewWith(all)]), "it is down");
     return getNodeStatus(nodeState, nowMs).waitingFor;
   }
   const survivor = outage("normal", [[1, "normal"]]);

@@ -149,7 +149,6 @@ test("a leader that alone cannot read the chain hands over, and follows the othe
         throw error;
       }
     }, 500);
-  // Private keys need a cluster version that also elects without the chain.
   setGrants([grant]);
   await untilServed(other);
   setGrants([]);

@@ -60,11 +60,6 @@ test("SUSPECT_AFTER_MS, CHAIN_WAIT_MS: a silent leader is voted out, and with `f
   const { chain, serveAll, setClockSpeed, stepClock } = createTestBed(simulator, 3);
   const variables = { ...impatient, CHAIN_WAIT_MS: "forever", HEARTBEAT_MS: "400" };
   const nodes = await serveAll(variables, (nth) => inboxes[nth]?.adapters ?? {});
-  // Elections without the chain need the newest cluster version, like a restore.
-  for (const { request } of nodes)
-    await until(async () =>
-      expect((await request("POST /@cluster/restore/inspect")).status).toBe(200),
-    );
   const { leader, mandate } = chain.ledger();
   const findNewestMandate = async () =>
     Math.max(

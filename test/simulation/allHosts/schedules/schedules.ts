@@ -26,7 +26,7 @@ const defaults: Settings = {
   batchBytesMax: 100_000,
   retainedEntries: 0,
   chainWaitMs: null,
-  suspendAfterMs: null,
+  suspendAfterMs: 45_000,
 };
 
 export function playAttack({ play, ...settings }: Schedule, isRecording = false): Outcome {
