@@ -101,10 +101,6 @@ export type Transaction = {
   ): Steps<void>;
   compact(revision: number): void;
   readonly leaseTimes: LeaseTimes;
-  /**
-   * The most recent term before this one that may have a command in the log; null if there is none, or it is not known.
-   */
-  readonly formerTerm: Term | null;
   /** Reads keys of the `system` keyspace. */
   readonly lookup: Lookup;
   /** The user's name; null if not signed in. */
@@ -150,7 +146,6 @@ export type TransactionOptions = {
   readonly writes: Write[];
   readonly makeSalt: MakeSalt;
   readonly leaseTimes: LeaseTimes;
-  readonly formerTerm: Term | null;
   readonly caller: string | null;
   readonly externalAuth: ExternalAuth;
   /** Once the quota is exceeded, puts of clients' keys are refused. */
@@ -186,7 +181,6 @@ export function beginTransaction(
     writes,
     makeSalt,
     leaseTimes,
-    formerTerm,
     caller,
     externalAuth,
     quota,
@@ -278,7 +272,6 @@ export function beginTransaction(
     deleteInSteps,
     compact: (revision) => write({ kind: "compact", revision }),
     leaseTimes,
-    formerTerm,
     lookup,
     caller,
     rights: resolveRights(lookup, caller),

@@ -62,7 +62,7 @@ export function createApplied(
   if (snapshot !== null) restore(snapshot);
 
   function restore({ at, state }: Snapshot): void {
-    if (!finish(machine.restore(state, at.index, at.term))) {
+    if (!finish(machine.restore(state, at.index))) {
       throw new Violation("a snapshot can be read", `the one at ${at.index} cannot`);
     }
     appliedIndex = at.index;

@@ -45,9 +45,7 @@ export function* rebuildState(
   // The commands may switch to the files of a restore, which the member's own store does not use yet.
   const staged = options.staged && { open: options.staged.open, adopt: () => undefined };
   const machine = createStateMachine({ ...options, staged });
-  yield* machine.restoreWith({ state: new Uint8Array(), index: 0, term: null }, () =>
-    copyKeys(parts),
-  );
+  yield* machine.restoreWith({ state: new Uint8Array(), index: 0 }, () => copyKeys(parts));
   for (const command of parts.commands) {
     yield* machine.applyInSteps(command);
     yield;

@@ -8,10 +8,11 @@
  * therefore costs no writes. A renewal stores a time in the future, so that further renewals until then need no writes
  * either.
  *
- * A leader of an earlier release renews leases without recording the renewals. So a new leader uses the records only if
- * the checkpoint is from the term of the last command. Otherwise all leases count as renewed now.
+ * A store from before `renewalsVersion` may lack renewals, so all its leases count as renewed until the entry that raises
+ * the version.
  */
 import { type Bytes, singleKey, toBytes } from "../../store/bytes.ts";
+import { readClusterVersion, renewalsVersion } from "../clusterVersion.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Lookup } from "./rights.ts";
 
@@ -54,11 +55,11 @@ export function readCheckpoint(lookup: Lookup): LeaseCheckpoint | null {
  * @returns the checkpoint as of now
  */
 export function updateCheckpoint(transaction: Transaction): LeaseCheckpoint {
-  const { lookup, leaseTimes, position, formerTerm } = transaction;
+  const { lookup, leaseTimes, position, store } = transaction;
   const { term } = position;
   const stored = readCheckpoint(lookup);
   const leaseTimeMs = leaseTimes.leaseTimeMs(stored?.leaseTimeMs ?? 0);
-  const hasAllRenewals = stored !== null && (stored.term === term || stored.term === formerTerm);
+  const hasAllRenewals = stored !== null && readClusterVersion(store) >= renewalsVersion;
   const allRenewedMs = hasAllRenewals ? stored.allRenewedMs : leaseTimeMs;
   if (isCheckpointDue(stored, { term, leaseTimeMs })) {
     transaction.put("system", checkpointKey, toBytes(`${term} ${leaseTimeMs} ${allRenewedMs}`));

@@ -1,8 +1,13 @@
 /** The time of leases across changes of leader. All leaders share one log, and each has a clock of its own. */
+
 import * as fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
+import {
+  encodeRaiseVersion,
+  newestVersion,
+} from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
@@ -14,11 +19,10 @@ import {
 } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { encodeWrites } from "../../../../node/src/store/writes.ts";
 import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
 import { a } from "../../consensus/boots.ts";
 
-function createCluster() {
+function createCluster(version = newestVersion) {
   const log: CommandEntry[] = [];
   let [realMs, lastTerm] = [0, 0];
   let leader = startLeader(null);
@@ -42,7 +46,7 @@ function createCluster() {
     });
     const machine = createStateMachine({ ...storeOptions, leaseTimes: clock });
     if (snapshot === null) for (const entry of log) machine.apply(entry);
-    else finish(machine.restore(snapshot, log.length, log.at(-1)?.term));
+    else finish(machine.restore(snapshot, log.length));
     return { machine, requests, state, own, sweep: () => clock.sweep(own) };
   }
 
@@ -57,6 +61,8 @@ function createCluster() {
 
   const send = (service: string, command: string) =>
     commit(encodeRequest({ caller: null, service, idempotencyKey: null, command }));
+
+  commit(encodeRaiseVersion(version));
 
   return {
     log,
@@ -84,13 +90,7 @@ function createCluster() {
     changeLeader({ fromSnapshot = false } = {}): void {
       leader = startLeader(fromSnapshot ? finish(leader.machine.capture()) : null);
     },
-    /** A leader of an earlier release renews a lease by an entry without writes. Then a new leader takes over. */
-    renewAtEarlierRelease(): void {
-      lastTerm += 1;
-      const payload = encodeWrites([], storeOptions.sha256);
-      log.push({ index: log.length + 1, term: term(lastTerm), timeMs: 0, payload });
-      leader = startLeader(null);
-    },
+    raiseVersion: () => commit(encodeRaiseVersion(newestVersion)),
   };
 }
 
@@ -129,21 +129,31 @@ test("a long lease's TTL starts to count down five minutes after its renewal, ho
   }
 });
 
-test("a long lease gets its full TTL again after a leader of an earlier release", () => {
-  const { grant, pass, renewAtEarlierRelease, changeLeader, timeToLive } = createCluster();
-  grant(7n, 600);
-  pass(500);
-  renewAtEarlierRelease();
-  pass(101);
-  changeLeader();
-  expect(timeToLive(7n)).toBe(500);
-});
+test.each([
+  { order: "before", secondsBefore: 0 },
+  { order: "after", secondsBefore: 1 },
+])(
+  "a long lease in a store of version 2 gets its full TTL once, if the raise comes $order the term's checkpoint",
+  ({ secondsBefore }) => {
+    const { grant, pass, raiseVersion, changeLeader, timeToLive } = createCluster(2);
+    grant(7n, 600);
+    pass(501);
+    changeLeader();
+    pass(secondsBefore);
+    raiseVersion();
+    pass(101 - secondsBefore);
+    changeLeader();
+    expect(timeToLive(7n)).toBe(500);
+  },
+);
 
 test("idle leases together cost one log entry every five seconds, and none unless a lease is long", () => {
   const { log, grant, revoke, pass, leader } = createCluster();
+  const keysBefore = leader().machine.store().system.keyCount;
   grant(1n, 59);
+  const lengthBefore = log.length;
   pass(50);
-  expect(log).toHaveLength(1);
+  expect(log).toHaveLength(lengthBefore);
   revoke(1n);
   const leases = Array.from({ length: 100 }, (_, at) => BigInt(at + 1));
   for (const lease of leases) grant(lease, 60);
@@ -154,7 +164,7 @@ test("idle leases together cost one log entry every five seconds, and none unles
   pass(50);
   expect(log).toHaveLength(granted + 10 + leases.length);
   // Only the checkpoint is left.
-  expect(leader().machine.store().system.keyCount).toBe(1);
+  expect(leader().machine.store().system.keyCount).toBe(keysBefore + 1);
 });
 
 test("a new leader counts down no lease before it has applied the entries of earlier terms", () => {
@@ -168,7 +178,7 @@ test("a new leader counts down no lease before it has applied the entries of ear
 
 const step = fc.oneof(
   fc.integer({ min: 1, max: 25 }),
-  fc.constantFrom("renew", "renew at an earlier release", "change", "change by snapshot"),
+  fc.constantFrom("renew", "change", "change by snapshot"),
 );
 
 test("a lease never expires before the TTL that its last renewal returned", async () => {
@@ -180,10 +190,9 @@ test("a lease never expires before the TTL that its last renewal returned", asyn
       for (const each of steps) {
         if (typeof each === "number") cluster.pass(each);
         else if (each === "renew") cluster.keepAlive(7n);
-        else if (each === "renew at an earlier release") cluster.renewAtEarlierRelease();
         else cluster.changeLeader({ fromSnapshot: each === "change by snapshot" });
         if (cluster.realMs() >= promisedMs) return;
-        if (String(each).startsWith("renew")) promisedMs = cluster.realMs() + 60_000;
+        if (each === "renew") promisedMs = cluster.realMs() + 60_000;
         expect(cluster.timeToLive(7n) * 1_000).toBeGreaterThanOrEqual(
           promisedMs - cluster.realMs(),
         );

@@ -33,7 +33,6 @@ function begin(): Transaction {
     writes: [],
     makeSalt: () => toBytes("s".repeat(16)),
     leaseTimes: noLeaseTimers,
-    formerTerm: null,
     caller: null,
     externalAuth: {},
     quota: {},
