@@ -16,7 +16,6 @@ import {
 } from "../../../../scripts/operations/backup/privateState.ts";
 import { restoreSource } from "../../../../scripts/operations/backup/restore.ts";
 import type { Item, RestoreSource } from "../../../../scripts/operations/backup/source.ts";
-import { RefusalError } from "../../../../scripts/operations/store/etcd.ts";
 import {
   type BackupCluster,
   type BackupClusterOptions,
@@ -276,25 +275,6 @@ test("a sealed batch is not staged for an unsigned restore that starts over whil
     const batch = items.find((item) => item.kind === "sealed")?.content ?? {};
     expect(await send("/batches?position=0&sealed=true", batch)).toMatchObject({ position: 0 });
   });
-});
-
-test("a restore through the log refuses a private key", async () => {
-  const { file } = await backUpMarks();
-  const next = createPrivateCluster();
-  const plant = async (source: RestoreSource) =>
-    changeRow(await withoutPrivateState(source), { key: toBytes(`${prefix}x`) });
-  const etcd = next.connect();
-  const replayOnly: typeof etcd = {
-    async call(path, options) {
-      if (path.endsWith("/staged")) throw new RefusalError("404", "request.unknownPath");
-      return await etcd.call(path, options);
-    },
-  };
-  const restoring = withSource({ file }, async (source) =>
-    restoreSource(replayOnly, await plant(source), { bump: 1, startsOver: false }),
-  );
-  await expect(restoring).rejects.toThrow("expected the records of a backup");
-  expect(listPrivate(next)).toEqual([]);
 });
 
 test("a cluster with private keys is not empty, and does not name them", async () => {

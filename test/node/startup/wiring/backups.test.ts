@@ -20,17 +20,18 @@ const emptyBackup = {
   memoryBytes: 0,
   diskBytes: 0,
   startsOver: false,
+  staged: { recordCount: 0, signed: null },
 };
 
 test("ALLOW_RESTORE: a node with real quotes begins a restore only with it", async () => {
   async function beginRestore(ALLOW_RESTORE: string) {
     const node = await createTestBed(simulator).serve({ ALLOW_RESTORE });
-    // A restore needs the newest cluster version, which the leader raises in a moment.
+    // The node has to have a leader first.
     await until(async () =>
       expect((await node.request("POST /@cluster/restore/inspect")).status).toBe(200),
     );
     const headers = { "restore-ticket": "ab".repeat(32) };
-    return await node.request("POST /@cluster/restore", emptyBackup, { headers });
+    return await node.request("POST /@cluster/restore/staged", emptyBackup, { headers });
   }
   expect((await beginRestore("")).text).toContain("does not allow a restore");
   expect((await beginRestore("on")).status).toBe(200);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import * as fc from "fast-check";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   encodeFrame,
   frameBytesMax,
@@ -297,7 +297,6 @@ test("a backup of format 1 that a real cluster wrote still opens", async () => {
 
 test.for([
   { response: { owners: [{ owner: "a", keys: 0 }] }, problem: null },
-  { response: new RefusalError("an earlier release", "request.unknownPath"), problem: null },
   { response: { owners: [{ owner: "a", keys: 1 }] }, problem: "has private state (a)" },
   { response: new RefusalError("no leader", "node.unavailable"), problem: "no leader" },
 ])(
@@ -319,16 +318,6 @@ test("a damaged end of an encrypted backup is not blamed on the key", async () =
   await expect(withSource(options, async () => null)).rejects.toThrow(
     "is damaged: it cannot be decrypted",
   );
-});
-
-test("private state is not sent to members that cannot stage it", async () => {
-  const old = createPrivateCluster();
-  await plantMarks(old);
-  const call = vi.fn(() => Promise.reject(new RefusalError("upgrade", "members.behind")));
-  await expect(old.restore(await old.backUp(), { etcd: { call } })).rejects.toThrow(
-    "0.4.0 or later",
-  );
-  expect(call).toHaveBeenCalledOnce();
 });
 
 test.each([
