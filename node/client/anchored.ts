@@ -44,7 +44,7 @@ export async function callAnchored(
 
 const ignoredHeader = {
   code: "anchored.ignored",
-  detail: "it ran the call, but ignored the header Anchored. Upgrade the cluster.",
+  detail: "it ran the call, but ignored the header Anchored. Check that no proxy removes it.",
 };
 
 function checkInput(route: string, { anchored, idempotencyKey }: CallInput): void {

@@ -67,7 +67,7 @@ export class UnansweredError extends CallError {
 export class UnconfirmedError extends CallError {
   override readonly name = "UnconfirmedError";
   readonly status: number;
-  /** "anchored.ignored" if the call has succeeded at an older member, and otherwise the error's, such as "grpc.8". */
+  /** "anchored.ignored" if the call has succeeded without the confirmation, and otherwise the error's, such as "grpc.8". */
   readonly code: string;
 
   constructor(

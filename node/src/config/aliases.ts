@@ -92,7 +92,7 @@ function isValid(name: string, value: string | undefined): boolean {
   return schema.shape[name as keyof typeof schema.shape].safeParse(value).success;
 }
 
-/** Earlier releases ignored these variables, so no value of them may keep a node from starting. */
+/** An invalid value of these variables is ignored with a warning, and never keeps a node from starting. */
 function resolveReputationAliases(environment: Environment): ResolvedVariables {
   const pairs = Object.entries(reputationAliases);
   const given = pairs.filter(([alias]) => environment[alias] !== undefined);

@@ -1,6 +1,6 @@
 /** Derives the cluster's state from a report: the leader, the healthy members, and the failure tolerance. */
 import { formatTime } from "./format.js";
-import { memberName, nameInSlot, nameList } from "./names.js";
+import { memberName, nameList } from "./names.js";
 
 /** @import { Link, Mandate, Member, Report, Reports, Status } from "../../browser/responses.ts" */
 
@@ -80,13 +80,7 @@ const describeByReason = {
  *
  * @param {Report} report
  */
-export function leaderChanges(report) {
-  // Members of earlier releases report only slots.
-  const mandates = report.mandates.map((item) => ({
-    ...item,
-    leaderName: item.leaderName ?? nameInSlot(report, item.leader),
-    voterNames: item.voterNames ?? item.voters.map((slot) => nameInSlot(report, slot)),
-  }));
+export function leaderChanges({ mandates }) {
   return mandates.flatMap((item, index) => {
     const how = describeByReason[item.reason]?.(item, mandates[index + 1]);
     return how === undefined ? [] : [{ ...item, how }];

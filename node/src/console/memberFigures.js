@@ -1,15 +1,13 @@
 /** The table of what each member reports about itself: its version, its disk and its latency. */
 import { panel } from "./dom.js";
 import { bytes, latency } from "./format.js";
-import { isBehindConnect } from "./source.js";
 import { liveTable } from "./table.js";
 
 /** @import { Report } from "../../browser/responses.ts" */
 /** @import { Panel } from "./dom.js" */
 
 /**
- * `own` is null if the member has sent no report, and undefined until it has been asked. Members of
- * earlier releases report only their version.
+ * `own` is null if the member has sent no report, and undefined until it has been asked.
  *
  * @typedef {{ name: string, wallet: string, own: Report | null | undefined }} Row
  */
@@ -47,7 +45,7 @@ export function memberFigures() {
 
 /** @param {Row["own"]} own */
 function describeVersion(own) {
-  if (own === null) return isBehindConnect() ? "–" : "no response";
+  if (own === null) return "no response";
   return own?.status.node.version ?? "…";
 }
 

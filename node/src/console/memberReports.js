@@ -18,9 +18,7 @@ export function pollMembers(getMembers) {
   async function poll({ wallet, endpoint }) {
     // A browser refuses attested certificates. The page's node then fetches the report over its own channel.
     const direct = isBehindConnect() ? null : await fetchReport("/ws/metrics", endpoint);
-    const report = direct ?? (await fetchReport(sourceUrl(`ws/metrics?member=${wallet}`)));
-    // A node of 0.6.0 or earlier ignores `member`.
-    reports.set(wallet, direct ?? (report?.status.node.wallet === wallet ? report : null));
+    reports.set(wallet, direct ?? (await fetchReport(sourceUrl(`ws/metrics?member=${wallet}`))));
   }
 
   async function pollAll() {

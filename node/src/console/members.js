@@ -5,7 +5,6 @@ import { h, setAttribute, setText, shortHash, syncList } from "./dom.js";
 import { abbreviate, ago, count, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
 import { request } from "./request.js";
-import { isBehindConnect } from "./source.js";
 import { tokenPicture } from "./tokenPicture.js";
 
 /** @import { Measurements, Member, Report, Reports } from "../../browser/responses.ts" */
@@ -163,8 +162,7 @@ function contractStatus({ slot, role }, state) {
 /** @param {Report | null | undefined} own */
 function describeReportedLeader(own) {
   if (own === undefined) return "…";
-  // Behind `connect`, a healthy member of 0.6.0 or earlier has no report either.
-  if (own === null) return isBehindConnect() ? "–" : "no response";
+  if (own === null) return "no response";
   const { leader, term } = own.status;
   return leader === null || !own.health.ok ? "none" : `${memberName(leader.wallet)}, term ${term}`;
 }

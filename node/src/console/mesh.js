@@ -3,7 +3,6 @@
 import { linkFinder } from "./clusterState.js";
 import { h, panel, setAttribute, setText, syncList } from "./dom.js";
 import { ago, latency } from "./format.js";
-import { isBehindConnect } from "./source.js";
 
 /** @import { Link, Member } from "../../browser/responses.ts" */
 /** @import { Component, Panel } from "./dom.js" */
@@ -185,7 +184,7 @@ function matrix() {
  * @returns {MatrixCell}
  */
 function describeLink(link) {
-  if (link === undefined) return { text: isBehindConnect() ? "–" : "no response" };
+  if (link === undefined) return { text: "no response" };
   const { connected, roundTripMs, lastHeardMs } = link;
   if (connected) return { text: roundTripMs === null ? "…" : latency(roundTripMs) };
   const note = lastHeardMs === null ? "never heard" : ago(lastHeardMs);

@@ -1,8 +1,7 @@
 /**
  * Members' names. A member is called by the name of its token, such as "node2".
  *
- * Names are remembered by wallet: deployments know members only by wallet, a member may have left, and members of
- * earlier releases report no names.
+ * Names are remembered by wallet: deployments know members only by wallet, and a member may have left.
  */
 import { abbreviate } from "./format.js";
 
@@ -17,15 +16,13 @@ const lists = new Intl.ListFormat("en-GB");
  * Remembers the report's names.
  *
  * @param {Report} report
- * @returns {Report} the report with a name for each member, and the members sorted by name
+ * @returns {Report} the report with the members sorted by name
  */
 export function withNames(report) {
   if (report.members === null) return report;
-  for (const { wallet, name } of report.members) {
-    if (name !== undefined) namesByWallet.set(wallet, name);
-  }
-  const members = report.members.map((member) => ({ ...member, name: memberName(member.wallet) }));
-  return { ...report, members: members.sort((a, b) => collator.compare(a.name, b.name)) };
+  for (const { wallet, name } of report.members) namesByWallet.set(wallet, name);
+  const members = report.members.toSorted((a, b) => collator.compare(a.name, b.name));
+  return { ...report, members };
 }
 
 /**

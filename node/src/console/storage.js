@@ -11,7 +11,6 @@ import { ago, bytes, count } from "./format.js";
 
 /** The same limit as in the alert StoreNearlyFull. */
 export const nearlyFullShare = 0.8;
-const notReported = { text: "–", note: "not reported by this node", tone: null };
 
 /** @returns {Panel} */
 export function storageTiles() {
@@ -49,7 +48,7 @@ function figureTile(title) {
  * @returns {Figure}
  */
 export function describeQuota(usage) {
-  if (usage === undefined) return notReported;
+  if (usage === undefined) return { text: "–", note: "not reported by this node", tone: null };
   const { usedBytes, quotaBytes } = usage;
   const text = bytes(usedBytes);
   if (quotaBytes === null) return { text, note: "no quota", tone: null };
@@ -61,15 +60,14 @@ export function describeQuota(usage) {
 }
 
 /**
- * @param {Partial<Pick<Status, "backup">>} status members of earlier releases do not report backups
+ * @param {Pick<Status, "backup">} status
  * @param {number} nowMs the cluster time, because the browser's clock may be wrong
- * @param {Partial<Pick<Status, "backup">>} [leaderStatus] only the member that attempted a backup knows of its failure
+ * @param {Pick<Status, "backup">} [leaderStatus] only the member that attempted a backup knows of its failure
  * @returns {Figure}
  */
 export function describeBackup({ backup }, nowMs, leaderStatus) {
-  if (backup === undefined) return notReported;
   const { last, schedule } = backup;
-  const failure = backup.failure ?? leaderStatus?.backup?.failure ?? null;
+  const failure = backup.failure ?? leaderStatus?.backup.failure ?? null;
   const plan = schedule === null ? "no schedule" : `schedule ${schedule}`;
   const problems = [
     failure && `the last scheduled attempt failed: ${failure}`,

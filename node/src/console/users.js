@@ -81,7 +81,6 @@ export function users() {
   return {
     ...page,
     update({ contract }) {
-      // Members of earlier releases do not report the grants.
       const reported = contract?.grants ?? grants;
       haveGrantsChanged ||= JSON.stringify(reported) !== JSON.stringify(grants);
       grants = reported;

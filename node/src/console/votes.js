@@ -77,7 +77,5 @@ function changeItem(change) {
 /** @param {Pick<Mandate, "block" | "mandate" | "transaction">} change */
 function recordOnChain({ block, mandate, transaction }) {
   const blockLabel = `Block ${count(block)}, mandate ${mandate}`;
-  // Members of earlier releases do not report the transaction.
-  if (transaction === undefined) return blockLabel;
   return shortHash(transaction, "transaction ", h("p", {}, blockLabel));
 }

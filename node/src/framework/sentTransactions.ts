@@ -29,7 +29,7 @@ export type ChainId = number | null;
 
 const signedVersionsKey = (id: string, nth: number, chain: ChainId) =>
   toBytes(`service/sent/${id}/${nth}${chainSuffix(chain)}`);
-/** These have their own key, because earlier releases would report a mined one as the effect's transaction. */
+/** These have their own key, because a mined one is not the effect's transaction. */
 const emptyVersionsKey = (id: string, nth: number, chain: ChainId) =>
   toBytes(`service/sent/${id}/empty/${nth}${chainSuffix(chain)}`);
 const nonceKey = (service: string, chain: ChainId, generation = 0) =>

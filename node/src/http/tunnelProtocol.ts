@@ -2,8 +2,8 @@
  * What `connect` tells a member about a connection that it forwards. It copies the client's bytes unchanged, so it uses the
  * name of the application protocol in the TLS handshake (ALPN), such as `dstack-cluster/1;h2;2379;namespace`.
  *
- * A member that understands the name selects it. The handshake protects both the offer and the choice, so a host can read
- * them, but cannot change them. Members of earlier releases select the plain protocol, which is offered second.
+ * The member selects that name. The handshake protects both the offer and the choice, so a host can read them, but
+ * cannot change them.
  */
 import { TLSSocket } from "node:tls";
 

@@ -51,7 +51,7 @@ export type NodeStatus = {
     /** null until the guest agent has responded. */
     readonly wallet: MemberId | null;
     readonly instanceId: string | null;
-    /** The app epoch of the wallet. It is absent until the contract has been read, and in earlier releases. */
+    /** The app epoch of the wallet. It is absent until the contract has been read. */
     readonly appEpoch?: number;
     readonly bootKey: BootKey;
     /** Also null until the guest agent has responded, if the endpoint contains one of the node's ids. */
@@ -112,7 +112,7 @@ export type NodeStatus = {
     readonly stored?: true;
     /** RPC endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
     readonly disagreeing: readonly string[];
-    /** `CHAIN_GRACE_MS`; absent until the member has started, and in releases without that setting. */
+    /** `CHAIN_GRACE_MS`; absent until the member has started. */
     readonly graceMs?: number;
     /** Why the last read failed, if it did. */
     readonly problem?: string;
@@ -124,10 +124,10 @@ export type NodeStatus = {
   readonly backup: {
     /** The last complete backup. */
     readonly last: LastBackup | null;
-    /** The newest backup, if it is incomplete. Earlier releases do not report this, nor `pruneFailure`. */
-    readonly incomplete?: LastBackup | null;
+    /** The newest backup, if it is incomplete. */
+    readonly incomplete: LastBackup | null;
     /** What this member could not delete after the last scheduled backup; null if nothing. */
-    readonly pruneFailure?: string | null;
+    readonly pruneFailure: string | null;
     /** The cron expression of scheduled backups; null if there are none. */
     readonly schedule: string | null;
     /** Why this member's last scheduled attempt failed; null if it did not. */
@@ -207,7 +207,7 @@ export type LogRecord = {
   readonly kind: "term-start" | "rejoin" | "command" | "mark" | "checkpoint";
   /** The entry's content: for a command its writes; null for a mark. */
   readonly content: unknown;
-  /** For increments, as in the first release: the counter's new value, if the caller may read it. */
+  /** For increments: the counter's new value, if the caller may read it. */
   readonly application?: "counter";
   readonly result?: number;
   readonly hash: string;
@@ -482,8 +482,7 @@ export type LiveReport = {
   readonly storage: StorageReport | null;
   /** Only the leader reports them. */
   readonly failingEffects?: readonly FailingEffects[];
-  /** Members of 0.6.0 and earlier report none. */
-  readonly serviceFailures?: readonly ServiceFailure[];
+  readonly serviceFailures: readonly ServiceFailure[];
 };
 
 /** `quotaBytes` is null if there is no quota. */

@@ -90,7 +90,7 @@ const viewSchema = z.object({
   block: blockSchema,
 });
 const fileSchema = z.object({
-  /** Format 2 has a recovery, which earlier releases would ignore. */
+  /** Format 2 has a recovery. */
   format: z.literal([1, 2]),
   chainId: z.number(),
   contract: z.string(),

@@ -72,7 +72,7 @@ export function createAppOsCheck(options: AppOsOptions): CheckAppOs {
     const running = readMemberRegisters(options.listMemberVerdicts(), image.osImageHash);
     const recorded = record.read(image);
     if (extendsRecord(recorded, running)) {
-      // A leader of an earlier release refuses this. The next sign-in repeats it.
+      // If this fails, the next sign-in repeats it.
       record.add({ ...image, registers: running }).catch((error: unknown) => {
         log.info({ reason: getErrorMessage(error) }, "the members' OS could not be recorded yet");
       });

@@ -21,7 +21,7 @@ import { type BootIdentity, tlsOptions } from "./identity.ts";
 import type { Limits } from "./limits.ts";
 import { createRepeatBudget } from "./repeatBudget.ts";
 
-/** The ALPN protocol of connections for heartbeats only. Members that do not know it refuse it. */
+/** The ALPN protocol of connections for heartbeats only. */
 export const heartbeatProtocol = "dstack-cluster-heartbeat";
 
 export type Repeater = {

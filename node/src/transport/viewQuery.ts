@@ -7,7 +7,7 @@ import { viewNonceBytes } from "../runtime/ports.ts";
 import { parseTarget } from "./dialler.ts";
 import { type BootIdentity, tlsOptions } from "./identity.ts";
 
-/** The ALPN protocol. A member of an earlier release ends the TLS handshake. */
+/** The ALPN protocol. */
 export const viewProtocol = "view/1";
 
 /** Returns null while the node has no view. */

@@ -114,19 +114,13 @@ test("the leader is never shown as behind", () => {
   expect(slowestMember({ members: [{ role: "leader", lagEntries: 3 }, follower] })).toBe(follower);
 });
 
-test("members are sorted by name, and keep their names in reports of earlier releases", () => {
-  const names = ["node1", "node2", "node3"];
-  const { members } = reportOf("FLF");
-  expect(members.map(({ name }) => name)).toEqual(names);
-  const unnamed = members.map((member) => ({ ...member, name: undefined }));
-  expect(withNames({ members: unnamed }).members.map(({ name }) => name)).toEqual(names);
+test("members are sorted by name", () => {
+  expect(reportOf("FLF").members.map(({ name }) => name)).toEqual(["node1", "node2", "node3"]);
 });
 
-test("a change of leader names its voters, also if the member reports only slots", () => {
-  const bySlot = { reason: "no-confidence", leader: 1, voters: [1, 2] };
-  const named = { ...bySlot, leaderName: "node7", voterNames: ["node10", "node7"] };
-  expect(leaderChanges(reportOf("FLF", {}, [bySlot, named]))).toMatchObject([
-    { leaderName: "node2", how: "was voted in by node1 and node2" },
+test("a change of leader names its voters", () => {
+  const change = { reason: "no-confidence", leaderName: "node7", voterNames: ["node10", "node7"] };
+  expect(leaderChanges(reportOf("FLF", {}, [change]))).toMatchObject([
     { leaderName: "node7", how: "was voted in by node7 and node10" },
   ]);
 });

@@ -68,10 +68,9 @@ test("a follower's console shows that the leader's backup failed", () => {
   expect(describeBackup({ backup }, 0, leaderStatus).note).toContain("failed: status 403");
 });
 
-test("a member of an earlier release shows its version, and no warning for what it lacks", () => {
-  const own = { status: { node: { version: "0.2.0" } } };
+test("a member that is starting shows its version, and no warning for the figures that it lacks", () => {
+  const own = { status: { node: { version: "1.2.3" } }, storage: null, timings: null };
   const cells = Object.values(memberFigureColumns).map((show) => show({ name: "node1", own }));
-  expect(cells).toEqual(["node1", "0.2.0", "–", "–", "–", "–"]);
-  expect(describeBackup(own.status, 0)).toMatchObject({ text: "–", tone: null });
+  expect(cells).toEqual(["node1", "1.2.3", "–", "–", "–", "–"]);
   expect(describeQuota(undefined)).toMatchObject({ text: "–", tone: null });
 });

@@ -57,7 +57,7 @@ export const status: NodeStatus = {
     disagreeing: [],
   },
   attestationRoot: "intel",
-  backup: { last: null, schedule: null, failure: null },
+  backup: { last: null, incomplete: null, schedule: null, failure: null, pruneFailure: null },
   uptimeMs: 5_000,
 };
 
@@ -104,6 +104,7 @@ export const live: LiveReport = {
   writesPerSecond: 12,
   unanchored: { entries: 1_230, ageMs: null },
   loopDelayMs: 1,
+  serviceFailures: [],
   calls: null,
   timings: {
     isStarting: false,

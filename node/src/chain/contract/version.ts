@@ -32,8 +32,6 @@ export type ContractIdentity =
 const versionFunction = AbiFunction.fromAbi(membershipAbi, "VERSION");
 const revisionFunction = AbiFunction.fromAbi(membershipAbi, "REVISION");
 const mandateFunction = AbiFunction.fromAbi(membershipAbi, "mandate");
-/** Only the contract before version 1 has this function. */
-const termFunction = AbiFunction.from("function term() view returns (uint64)");
 
 /** @throws ChainError chain.unreachable; RpcRefusal if the endpoint does not respond for this contract */
 export async function identifyContract(
@@ -45,11 +43,9 @@ export async function identifyContract(
   const version = await callView(versionFunction);
   if (version !== null) return checkVersion(Number(version));
   if ((await callView(mandateFunction)) !== null) return { version: 1 };
-  const isBeforeVersion1 = (await callView(termFunction)) !== null;
   return {
-    problem: isBeforeVersion1
-      ? "it predates version 1 and counts terms instead of mandates: run the release that created it, or deploy a new contract"
-      : "it does not implement mandate(): expected the address at which `deploy` created the membership contract",
+    problem:
+      "it does not implement mandate(): expected the address at which `deploy` created the membership contract",
   };
 }
 

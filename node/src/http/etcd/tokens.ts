@@ -11,7 +11,6 @@
  */
 import { createHmac, hash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
-import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   haveRolesExpired,
@@ -181,8 +180,6 @@ function readValidClaims(lookup: Lookup, token: string): VerifiedClaims | null {
   const claims = secret === null ? null : readSignedClaims(secret, token);
   if (claims === null) return null;
   const { name, fingerprint } = claims;
-  // This name gets no tokens (auth/login.ts), but a member of 0.5.0 issues them during an upgrade.
-  if (isAnyVersionUser(name)) return null;
   if (isOutdatedName(lookup, name)) return null;
   const isValid = fingerprint.startsWith(passwordlessPrefix)
     ? fingerprint === getPasswordlessFingerprint(lookup, name) &&

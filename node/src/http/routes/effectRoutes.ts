@@ -3,7 +3,6 @@ import type { Context } from "hono";
 import { readResult, toRequest } from "../../framework/command.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import { createUnknownEffectRefusal } from "../../framework/giveUp.ts";
-import { CallError } from "../../runtime/calls/calls.ts";
 import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
 import { readBody } from "../message/body.ts";
 import { readStringFields } from "../message/jsonBody.ts";
@@ -55,11 +54,8 @@ async function giveUp(options: AppOptions, context: Context): Promise<HttpRespon
     idempotencyKey: null,
   });
   const { status, body } = readResult((await service.command(request, true)).result);
-  if (status === 200) return jsonResponse({ id, service: duty.service, name: duty.name });
-  if (status >= 400) return { status, type: problemType, headers: {}, body };
-  // Earlier releases take the command for a timer or an effect that has finished.
-  const reason = "the leader's release cannot give up transactions: upgrade all members first";
-  throw new CallError({ code: "command.refused", reason }, reason);
+  if (status !== 200) return { status, type: problemType, headers: {}, body };
+  return jsonResponse({ id, service: duty.service, name: duty.name });
 }
 
 async function release(options: AppOptions, context: Context): Promise<HttpResponse> {

@@ -11,7 +11,6 @@ export const anchoringService = "dstack-cluster-anchors";
 
 const requestSchema = z.object({
   kind: z.enum(["admit", "anchor"]),
-  /** A leader of 0.6.0 accepts 40 characters, so it refuses the calls of a service with a name of over 31. */
   app: z.string().max(72),
   term: z.number(),
 });

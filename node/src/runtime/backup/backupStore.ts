@@ -32,7 +32,6 @@ export type PruneOptions = {
 };
 
 const namePattern = /^\d{4}-\d\d-\d\dT\d{6}Z-r\d+(?:\.incomplete)?\.backup\.age$/;
-/** Members of earlier releases neither count nor delete such objects. */
 const incompleteSuffix = ".incomplete.backup.age";
 /** A store that fails every deletion slowly must not keep this member from the next run. */
 const pruneMsMax = 600_000;

@@ -46,7 +46,7 @@ export type OpenBackup = {
 };
 
 export type BackupRequest = {
-  /** Otherwise a lost value ends the backup, because earlier commands would report the file as complete. */
+  /** Otherwise a lost value ends the backup, because a plain download would take the file for complete. */
   readonly acceptsLostValues?: boolean;
   /** Takes the last state that a quorum has signed. That needs no leader, and may lack the latest writes. */
   readonly isLastSigned?: boolean;

@@ -122,7 +122,7 @@ export const headerSchema = z.object({
   block: count,
   certified: z.object(certifiedShape),
   private: sealedSummarySchema.optional(),
-  /** Absent before 0.5.0, whose readers ignore it, and if the member lacked the key. */
+  /** Absent in files written before 0.5.0, and if the member lacked the key. */
   endorsement: endorsementSchema.optional(),
   canRecover: canRecoverSchema,
 });

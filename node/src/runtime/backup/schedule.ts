@@ -2,8 +2,7 @@
  * Writes backups by a schedule. Every member runs this, and a claim in the state (scheduleClaim.ts) selects one of them.
  *
  * A run is due from the first scheduled time after the last scheduled backup until a new one is recorded. So a run that
- * failed or was missed is made up, once. Nothing is uploaded without a claim, so a leader of an earlier release, which
- * can neither grant claims nor record backups, only delays the run.
+ * failed or was missed is made up, once. Nothing is uploaded without a claim.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

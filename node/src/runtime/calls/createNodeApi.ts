@@ -205,7 +205,7 @@ async function fetchEffects(options: NodeApiOptions): Promise<EffectsReport> {
   });
   if (response.kind === "service") return JSON.parse(Buffer.from(response.answer).toString());
   throw unavailableError(
-    "the leader cannot list its effects: its release is too old, or it cannot derive the wallets' keys",
+    "the leader cannot list its effects, because it cannot derive the wallets' keys",
   );
 }
 

@@ -2,9 +2,8 @@
  * Collects evidence for the cluster time from the other members and the chain, and logs a warning if the wall clock is
  * wrong.
  *
- * Members query each other with a service message. Earlier releases respond that they have no such service, and so do
- * not count. The chain is queried only while the time is in doubt: otherwise the regular reads of the contract are
- * enough.
+ * Members query each other with a service message. The chain is queried only while the time is in doubt: otherwise the
+ * regular reads of the contract are enough.
  */
 import { z } from "zod";
 import { validBoot } from "../../consensus/state/membership.ts";

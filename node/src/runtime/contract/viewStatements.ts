@@ -25,8 +25,8 @@ const statementSchema = z.object({
   viewHash: hashSchema,
   admissionHashes: z.array(hashSchema).max(admissionsMax),
   ageMs: z.number().nonnegative(),
-  admissionsAgeMs: z.number().nonnegative().optional(),
-  graceAgeMs: z.number().nonnegative().optional(),
+  admissionsAgeMs: z.number().nonnegative(),
+  graceAgeMs: z.number().nonnegative(),
   block: blockSchema,
 });
 

@@ -25,10 +25,10 @@ export type ViewStatement = {
   readonly admissionHashes: readonly string[];
   /** The time since the view was read from the chain. */
   readonly ageMs: number;
-  /** The age of the oldest admission, which may exceed the view's. Members of release 0.4 do not state it. */
-  readonly admissionsAgeMs?: number | undefined;
-  /** The time since the member's grace period began. Members before 0.6.0 do not state it. */
-  readonly graceAgeMs?: number | undefined;
+  /** The age of the oldest admission, which may exceed the view's. */
+  readonly admissionsAgeMs: number;
+  /** The time since the member's grace period began. */
+  readonly graceAgeMs: number;
   /** The block at which the view was read. */
   readonly block: Block;
 };
@@ -50,13 +50,21 @@ export type ConfirmedKnowledge = ContractKnowledge & {
 
 export type Unconfirmed = { readonly problem: string };
 
+/** The admissions and the grace period are stated as old as the view. */
 export function createViewStatement(
   { view, admissions }: ContractKnowledge,
   ageMs: number,
   block = view.block,
 ): ViewStatement {
   const admissionHashes = admissions.map(hashAdmission);
-  return { viewHash: hashView(view), admissionHashes, ageMs, block };
+  return {
+    viewHash: hashView(view),
+    admissionHashes,
+    ageMs,
+    admissionsAgeMs: ageMs,
+    graceAgeMs: ageMs,
+    block,
+  };
 }
 
 /** The part of a stored view that a node may start from (14.3). */
@@ -87,9 +95,9 @@ export function confirmStoredView(
     block: oldest.block,
     admissionsAgeMs: Math.max(
       oldest.ageMs,
-      ...witnesses.map(({ admissionsAgeMs = 0 }) => admissionsAgeMs),
+      ...witnesses.map(({ admissionsAgeMs }) => admissionsAgeMs),
     ),
-    graceAgeMs: Math.min(...witnesses.map(({ ageMs, graceAgeMs = ageMs }) => graceAgeMs)),
+    graceAgeMs: Math.min(...witnesses.map(({ graceAgeMs }) => graceAgeMs)),
     timeMsMin: Math.max(...witnesses.map(({ block, ageMs }) => block.timestampMs + ageMs)),
   };
 }

@@ -108,7 +108,7 @@ export function createEffectsReporter(
         if (duty === null) return [];
         const { service, id, failures } = task;
         const lastError = task.lastFailure?.message ?? null;
-        // Earlier releases did not store when an effect was started.
+        // An effect that an earlier release stored may lack the time of its start.
         const ageMs = toAgeMs(duty.dueMs || task.foundMs);
         const isGivenUp = versionAt(system, giveUpKey(id), moment.system) !== null;
         const status = { service, name: duty.name, id, failures, ageMs, lastError };

@@ -10,7 +10,7 @@ export const liveService = "dstack-cluster-live";
 const sharedMs = 1_000;
 const responseMsMax = 1_500;
 
-/** @returns a function that resolves to null if the member is unknown, does not respond, or runs 0.6.0 or earlier */
+/** @returns a function that resolves to null if the member is unknown, or does not respond */
 export function createPeerReportFetcher(
   nodeState: Pick<NodeState, "member">,
   nowMs: () => number,

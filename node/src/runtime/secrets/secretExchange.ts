@@ -2,7 +2,7 @@
  * Keeps the keyrings of members equal, so that a secret outlives the member that derived it. A member sends its secrets
  * to each boot that connects, and again when they change. The response has the other member's secrets.
  *
- * These are service messages in JSON. Earlier releases respond that they have no such service.
+ * These are service messages in JSON.
  */
 import { z } from "zod";
 import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";

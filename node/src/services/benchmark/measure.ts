@@ -6,7 +6,7 @@ import { z } from "../../framework/service.ts";
 
 const clientsByType = { latency: 1, throughput: 16, stress: 128 };
 
-/** The settings that the caller may choose. Other fields are ignored, because 0.1.0 accepted any body. */
+/** The settings that the caller may choose. Other fields are ignored. */
 export const settings = z.object({
   type: z.enum(["latency", "throughput", "stress"]).default("throughput"),
   /** In seconds. */

@@ -141,11 +141,11 @@ export type Capacity = z.output<typeof machine>;
 const member = z.object({
   /** Its slot on the contract; null if the leader did not see it there. */
   slot: z.int().nullable().default(null),
-  /** The name of the member's membership token. Leaders of earlier releases omit it. */
+  /** The name of the member's membership token. Rows that an earlier release wrote may lack it. */
   name: z.string().optional(),
   /** Its wallet. */
   member: z.string(),
-  /** The member's URL for clients. Members and leaders that run commit e48c7c7e omit it. */
+  /** The member's URL for clients. Rows written by 0.1.0 lack it. */
   endpoint: z.string().optional(),
   /** The capacity of its machine for workloads; null if it has no engine, or publishes it only sealed. */
   capacity: machine.nullable(),

@@ -1,6 +1,5 @@
 /**
- * Refuses to follow a job book that does not exist. `job post` of release 0.1.0 computes the book's address from its
- * own bytecode, makes the members follow that address, and then sends the reward there without a check of its own.
+ * Refuses to follow a job book that does not exist, because rewards that are sent to its address would be lost.
  *
  * Other sources may be followed before they are created, and the command that creates a deployment book does so.
  */
@@ -30,6 +29,6 @@ export async function requireJobBookCode({
     codeSchema.safeParse(result).data ?? failCheck("the RPC endpoint's response is invalid");
   if (code !== "0x") return;
   refuse(409, "source.noCode", {
-    detail: `there is no contract at ${address} on the cluster's chain, so rewards that are sent there would be lost. If this is \`job post\` of release 0.1.0, use the command of the cluster's release. If the job book was just created, try again`,
+    detail: `there is no contract at ${address} on the cluster's chain, so rewards that are sent there would be lost. If the job book was just created, try again`,
   });
 }

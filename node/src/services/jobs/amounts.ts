@@ -91,13 +91,13 @@ type Jobs = { readonly jobs: Rows<Job>; readonly lookup: Rows<string> };
 
 /**
  * By token: the rewards of undecided jobs whose funding the chain reverted. The stored sums include them until the
- * job ends, as members of earlier releases expect.
+ * job ends.
  */
 function sumRevertedFunding({ jobs, lookup }: Jobs): ReadonlyMap<string, bigint> {
   const sums = new Map<string, bigint>();
   for (const [, id] of lookup.entries("takenBack/")) {
     const job = jobs.get(id);
-    // A leader of an earlier release does not update this index.
+    // An index that an earlier release stored may have outdated entries.
     if (job?.chain?.isTakenBack !== true || isFinal(job)) continue;
     const token = job.token ?? nativeCoin;
     sums.set(token, (sums.get(token) ?? 0n) + BigInt(job.reward));

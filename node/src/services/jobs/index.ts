@@ -269,8 +269,6 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "submits the result",
-      // Workers send `names` unasked, and must not lose their result over it.
-      worksWithOlderMembers: true,
       body: signedBody({
         fence,
         result: z.array(cid).max(256),
@@ -286,7 +284,6 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "adds to the output of a running job",
-      worksWithOlderMembers: true,
       body: signedBody({ fence, ...logChunkFields }),
     },
     (context) => ({

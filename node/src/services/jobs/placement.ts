@@ -129,8 +129,7 @@ function reviewPostponed(context: JobTables): void {
     if (ids.size >= reviewedMax.due) break;
     ids.add(id);
   }
-  // Also check a random sample, because a leader of an earlier release ends a job without marking its dependent jobs
-  // for review.
+  // Also check a random sample, because the tables that an earlier release stored may lack a job's mark for review.
   for (const id of sampleRows(context.lookup, "postponed/", reviewedMax.sampled, () => true, 200))
     ids.add(id);
   for (const id of ids) reviewPostponedJob(context, requireJob(context, id));

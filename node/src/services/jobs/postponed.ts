@@ -2,8 +2,8 @@
  * Jobs that wait for other jobs, or for a start time.
  *
  * Such a job gets its description only when it is ready to start, with the results of its predecessors added to its
- * inputs. Until then it looks like a funded job whose description has not been submitted yet. So members and workers of
- * earlier releases do not start it too soon, and do not need to know why it is waiting.
+ * inputs. Until then it looks like a funded job whose description has not been submitted yet. So the code that places
+ * jobs does not need to know why it is waiting.
  */
 
 import type { JobCall } from "./findJob.ts";

@@ -59,8 +59,8 @@ export const description = z.strictObject({
 const afterState = z.enum(["confirmed", "submitted"]);
 
 /**
- * A description, plus the conditions under which the job may start. These are separate, because members of earlier
- * releases cannot read a stored description with additional fields.
+ * A description, plus the conditions under which the job may start. These are stored separately, and only while the
+ * job waits.
  */
 export const order = description.extend({
   after: z
@@ -161,7 +161,7 @@ export const submittedResult = z.object({
   /** Whether the worker was verified when it submitted this. */
   isVerified: z.boolean(),
   /**
-   * The digest of the result's file names. Workers of earlier releases send no names, so results can agree even if the
+   * The digest of the result's file names. A worker need not send names, so results can agree even if the
    * names differ.
    */
   namesDigest: z.string().optional(),
@@ -194,7 +194,7 @@ export const job = z.object({
   fence: z.int().nullable(),
   /** When the offer or claim ends without a heartbeat. */
   leaseEndsMs: z.number().nullable(),
-  /** The term in which the lease was granted or last renewed; null after a restore. Earlier releases compare it. */
+  /** The term in which the lease was granted or last renewed; null after a restore. */
   leaseTerm: z.int().nullable(),
   /** When the current state times out, in seconds of chain time. */
   endsAt: z.int(),

@@ -23,9 +23,9 @@ export type Traffic = {
   readonly failed: number;
   /** Requests that it decrypted itself. */
   readonly answered: number;
-  /** What it relayed to each gateway, keyed by wallet. Members of earlier releases report neither this nor `uptimeMs`. */
-  readonly paths?: Readonly<Record<string, PathTraffic>>;
-  readonly uptimeMs?: number;
+  /** What it relayed to each gateway, keyed by wallet. */
+  readonly paths: Readonly<Record<string, PathTraffic>>;
+  readonly uptimeMs: number;
 };
 
 export type PathTraffic = Pick<Traffic, "relayed" | "failed"> & { readonly isInUse: boolean };
@@ -151,7 +151,6 @@ export function sumTraffic(reports: readonly MemberTraffic[]) {
 export type Circuit = ReturnType<typeof listCircuits>[number];
 
 const unusedPath: PathTraffic = { relayed: 0, failed: 0, isInUse: false };
-const uncountedPath = { relayed: null, failed: null, isInUse: null };
 
 /** Pairs each relay with each other member that can act as its gateway. */
 export function listCircuits(reports: readonly MemberTraffic[]) {
@@ -164,9 +163,7 @@ export function listCircuits(reports: readonly MemberTraffic[]) {
         .map((gateway) => ({
           relay: toIdentity(relay),
           gateway: toIdentity(gateway),
-          ...(relay.paths === undefined
-            ? uncountedPath
-            : (relay.paths[gateway.member] ?? unusedPath)),
+          ...(relay.paths[gateway.member] ?? unusedPath),
         })),
     );
 }

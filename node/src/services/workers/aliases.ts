@@ -36,7 +36,7 @@ export const aliases: readonly Alias[] = [
   { route: "GET /api/reputation/:address", to: "GET /api/v1/workers/:address" },
   {
     route: "GET /api/reputation/:address/jobs",
-    // Earlier releases listed the jobs at this route, so a request with paging parameters still gets a page of jobs.
+    // A request with paging parameters gets a page of jobs, and any other gets their number.
     to: "GET /api/v1/workers/:address/jobs",
     fallback: [
       ["skip", "limit"],

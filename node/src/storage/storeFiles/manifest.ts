@@ -5,8 +5,7 @@
  * and the JSON, under a key that only the members' enclaves have. The manifest has the hash of each piece of the index,
  * and the index has the hash of each value. So the seal covers the whole state, with its history.
  *
- * The seal also covers whether the index is masked. So earlier releases refuse such a manifest. They would otherwise
- * copy the index without its key, and install a snapshot that no release can read.
+ * The seal also covers whether the index is masked.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { z } from "zod";

@@ -41,7 +41,7 @@ beforeAll(async () => {
 });
 afterAll(() => world?.stop());
 
-const tooOldMessage = /it predates version 1 .*: run the release that created it, or deploy/;
+const tooOldMessage = /it does not implement mandate\(\)/;
 
 test("a node refuses a contract older than version 1 at startup, and says what to do", async () => {
   const reason = expect.stringMatching(tooOldMessage);

@@ -193,11 +193,8 @@ test("after a grant by app id, no token of the app counts, nor the certificate o
   await connection.closed;
   const service = { store, timeMs: Date.now } as NodeApi;
   const call = { service, caller: null, address: "", signal: new AbortController().signal };
-  for (const holder of [user, ...granted]) {
-    // As a member of 0.5.0 would issue it.
-    const token = await issuePasswordlessToken(call, holder);
-    await expect(identify(service, { token, socket: null })).rejects.toThrow("invalid auth token");
-  }
+  const token = await issuePasswordlessToken(call, user);
+  await expect(identify(service, { token, socket: null })).rejects.toThrow("invalid auth token");
 });
 
 test.runIf(process.platform === "linux")(

@@ -181,7 +181,7 @@ describe("the choice of a writer", () => {
 
   test("nothing is uploaded while the leader refuses claims, and attempts become rare", async () => {
     const { addMember, clock, objects } = createCluster();
-    const send = vi.fn(refuse("the leader runs an earlier release"));
+    const send = vi.fn(refuse("a restore is in progress"));
     const { check } = addMember({ send });
     for (let seconds = 0; seconds < 3_600; seconds += 10) {
       await check();

@@ -55,7 +55,7 @@ test.each<[string, (nonce: Uint8Array) => string | null]>([
 
 test("a statement in format 1 has these bytes", () => {
   expect(sign(new Uint8Array(32))).toMatchInlineSnapshot(`
-    "0x87109d4b48c6324706d6a0a5ae9327365845682fd0ca83ef90d776ba9b5fa8a80d13031c4e59d34088c140e14ed5ae30fec448616d30b7139b2678bf4b1846e91c
-    {"viewHash":"7e8ec59adb635dea443f9349656cd138a6d00f9311bdc30eee82e4cb0ca4f3f7","admissionHashes":["e511b5a7eb409f83366065d1bf7ab3b416a0f06696d14bfe4788099318ee6a26"],"ageMs":5000,"block":{"number":"100","hash":"0xb1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1","timestampMs":1000000}}"
+    "0x815d6e47b0f4a34c728bfc149f21f89f6b9f7c08e2c0c9c38b1f3fb19545782d69ec52acd2cef4f7875b8175d3512266dd683656f2c86528e6baf30209dd752b1c
+    {"viewHash":"7e8ec59adb635dea443f9349656cd138a6d00f9311bdc30eee82e4cb0ca4f3f7","admissionHashes":["e511b5a7eb409f83366065d1bf7ab3b416a0f06696d14bfe4788099318ee6a26"],"ageMs":5000,"admissionsAgeMs":5000,"graceAgeMs":5000,"block":{"number":"100","hash":"0xb1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1","timestampMs":1000000}}"
   `);
 });

@@ -26,13 +26,13 @@ function submit({ say }: Market, id: string, result: object, key = ann) {
 const confirm = ({ say }: Market, id: string) =>
   say(creator, `POST /api/v1/jobs/${id}/confirm`, { quality: 90 });
 
-/** Reads and writes the tables as a member of an earlier release does. */
-const earlier = service("earlier", jobTables)
+/** Reads and writes the tables directly. */
+const direct = service("direct", jobTables)
   .query("GET /descriptions", (c) => Object.fromEntries(c.descriptions.entries()))
   .command("POST /forget-notes", { body: z.string() }, (c) => c.lookup.delete(`review/${c.body}`));
 
 function marketWithAnn() {
-  const market = createMarket(earlier);
+  const market = createMarket(direct);
   market.register(ann);
   return market;
 }
@@ -111,7 +111,7 @@ test("a job starts at notBefore, and no earlier", async () => {
   expect(getJob(market, id)).toMatchObject({ status: "assigned" });
 });
 
-test("members of earlier releases see no job description before the job may start, and none with a new field", async () => {
+test("a job's description is stored only once the job may start, also if its mark for review is missing", async () => {
   const market = marketWithAnn();
   const stored = () => market.cluster.call("GET /descriptions").body as Record<string, object>;
   const id = market.create({ after: [market.create()] });
@@ -119,7 +119,6 @@ test("members of earlier releases see no job description before the job may star
   expect(Object.keys(stored())).toEqual(["j1"]);
   submit(market, "j1", { result: [first] });
   confirm(market, "j1");
-  // An earlier leader would not have written the note.
   expect(market.cluster.call("POST /forget-notes", { body: id }).body).toBe(true);
   await market.cluster.advance(1_000);
   const released =

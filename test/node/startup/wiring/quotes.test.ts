@@ -107,7 +107,7 @@ test.each([
   expect((await node.request(`GET ${path}`)).body).toMatchObject({ vmConfig });
 });
 
-test("proofs for members have no vm_config, because older members refuse unknown fields", async () => {
+test("proofs for members have no vm_config, because members refuse unknown fields", async () => {
   const quoted = await createGuestAgent(socketPath).quote(new Uint8Array(64));
   expect(Object.keys(quoted)).toEqual(["quote", "eventLog"]);
   const cluster = { chainId: 1, contract: `0x${"c0".repeat(20)}` };
